@@ -148,8 +148,8 @@ class Flow {
       this.link.onPassed(Math.min(bytes.length, Math.max(0, room)))
       if (bytes.length > room) {
         if (room > 0) this.to.write(bytes.subarray(0, room))
-        // what was written should arrive before the reset does
-        setTimeout(() => this.link.onCut(), 1)
+        // What was written should be read before the reset comes: libuv takes both at once for an end in order. A timer alone may be due before this process has read again
+        setTimeout(() => setImmediate(this.link.onCut), 1)
       } else this.isWaitingForDrain = !this.to.write(bytes)
     }
   }

@@ -7,6 +7,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, until } from '../rig/processes.mjs'
 import { FaultyProxy } from './proxy.mjs'
 
+/** Longer than any test waits: what comes all the same was not delayed, however slow the machine is. */
+const neverMs = 600_000
+
+/** As on a busy machine, until the returned function is called. @param {number} ms */
+function holdUpTurns(ms) {
+  const hold = () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+    next = setImmediate(hold)
+  }
+  let next = setImmediate(hold)
+  return () => clearImmediate(next)
+}
+
 describe('a faulty proxy', () => {
   /** @type {FaultyProxy} */
   let proxy
@@ -84,15 +97,17 @@ describe('a faulty proxy', () => {
 
   test('delays each direction by itself', async () => {
     const seen = await dial()
-    assert.ok((await says(seen, 'quick')) < 60)
     proxy.shape('forward', { delayMs: 100 })
     const there = await says(seen, 'one way')
-    assert.ok(there >= 99 && there < 180, `${there} ms`)
+    assert.ok(there >= 99, `${there} ms`)
     proxy.shape('backward', { delayMs: 100 })
     const andBack = await says(seen, 'both ways')
-    assert.ok(andBack >= 199 && andBack < 290, `${andBack} ms`)
+    assert.ok(andBack >= 199, `${andBack} ms`)
+    proxy.shape('forward', { delayMs: neverMs })
+    taken.at(-1)?.write('back alone')
+    await until('the other direction is not held up', () => seen.text.endsWith('back alone'))
     proxy.clear()
-    assert.ok((await says(seen, 'quick again')) < 60)
+    await says(seen, 'quick again')
   })
 
   test('jitter never changes the order within a connection', async () => {
@@ -120,18 +135,30 @@ describe('a faulty proxy', () => {
     const seen = await dial()
     await says(seen, 'x')
     proxy.shape('forward', { bytesPerSecond: 100_000 })
-    const tookMs = await says(seen, `${'y'.repeat(20_000)}z`)
-    assert.ok(tookMs >= 190 && tookMs < 400, `${tookMs} ms`)
+    const times = []
+    // A busy machine can only add to it, so the quickest counts
+    await until('20,000 bytes take less than twice their time', async () => {
+      seen.text = ''
+      const tookMs = await says(seen, `${'y'.repeat(20_000)}z`)
+      times.push(tookMs)
+      return tookMs < 400
+    })
+    assert.ok(Math.min(...times) >= 190, times.join())
   })
 
-  test('bytes come in pieces', async () => {
+  test('bytes come in pieces', async (t) => {
     const seen = await dial()
     await says(seen, 'x')
-    const sizes = []
-    seen.socket.on('data', (chunk) => sizes.push(chunk.length))
+    // As they are written: a reader that is late finds several at once
+    const [{ near }] = proxy.connections
+    const write = t.mock.method(near, 'write')
     proxy.shape('backward', { pieceBytes: 3, pieceMs: 5 })
-    await says(seen, '0123456789')
-    assert.ok(sizes.length >= 3 && Math.max(...sizes) <= 6, sizes.join())
+    const tookMs = await says(seen, '0123456789')
+    assert.deepEqual(
+      write.mock.calls.map((call) => String(call.arguments[0])),
+      ['012', '345', '678', '9'],
+    )
+    assert.ok(tookMs >= 19, `${tookMs} ms`)
   })
 
   test('a blocked direction holds bytes and the end of the connection, and lets them go on afterwards', async () => {
@@ -169,13 +196,16 @@ describe('a faulty proxy', () => {
     await says(await dial(), 'again')
   })
 
-  test('a connection is cut in the middle of what it says', async () => {
-    proxy.shape('backward', { cutAfterBytes: 5 })
-    const seen = await dial()
-    seen.socket.write('0123456789')
-    await until('it is cut', () => seen.end === 'ECONNRESET')
-    assert.equal(seen.text, '01234')
-  })
+  for (const turnMs of [0, 3]) {
+    test(`a connection is cut in the middle of what it says, when each turn is held up for ${turnMs} ms`, async (t) => {
+      t.after(holdUpTurns(turnMs))
+      proxy.shape('backward', { cutAfterBytes: 5 })
+      const seen = await dial()
+      seen.socket.write('0123456789')
+      await until('it is cut', () => seen.end !== '')
+      assert.deepEqual([seen.text, seen.end], ['01234', 'ECONNRESET'])
+    })
+  }
 
   test('frozen connections are dead without a word while new ones live; they go on when cleared', async () => {
     const old = await dial()
@@ -222,7 +252,7 @@ describe('a faulty proxy', () => {
     taken.at(-1)?.on('data', (chunk) => got.push(String(chunk)))
     proxy.shape('backward', { isBlocked: true })
     seen.socket.write('a')
-    await until('it arrives', () => got.join('') === 'a', { timeoutMs: 150 })
+    await until('it arrives', () => got.join('') === 'a')
     await sleep(300)
     seen.socket.write('b')
     const fresh = await dial()
@@ -243,29 +273,20 @@ describe('a faulty proxy', () => {
       seen.socket.write(letter)
       await sleep(200)
     }
-    assert.equal(got.join(''), 'abc')
+    await until('all has arrived', () => got.join('') === 'abc')
   })
 
   test('refuses connections while nothing listens behind it, and takes them again soon after', async () => {
     const seen = await dial()
     await says(seen, 'x')
     const { targetPort } = proxy
-    const begin = performance.now()
     target.close()
     for (const socket of taken) socket.resetAndDestroy()
     await until('it is told', () => seen.end === 'ECONNRESET')
-    await until(
-      'the proxy refuses',
-      () =>
-        dial().then(
-          () => false,
-          (error) => error.code === 'ECONNREFUSED',
-        ),
-      { everyMs: 1 },
-    )
-    assert.ok(performance.now() - begin < 100)
+    await until('the proxy notices before anybody dials', () => !proxy.isListening)
+    await assert.rejects(dial(), { code: 'ECONNREFUSED' })
     await listen(targetPort)
-    await until('the proxy listens again', () => proxy.isListening, { timeoutMs: 500 })
+    await until('the proxy listens again', () => proxy.isListening)
     await sleep(5)
     await says(await dial(), 'again')
   })
