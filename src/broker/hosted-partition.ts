@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { type Clock, DiskError } from '../base/ports.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Epoch, type Millis, type NodeId, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import type { LogDirectory } from '../log/log-directory.ts'
 import type { LogConfig } from '../log/log-config.ts'
@@ -52,7 +53,7 @@ export class HostedPartition implements Sleeper {
   private currentDirectory: LogDirectory
   private readonly settling: Settling
   private readonly around: PartitionSurroundings
-  private readonly produces = new Map<number, ProduceDone>()
+  private readonly produces = new TurnoverMap<number, ProduceDone>()
   private readonly lowWatermarkWaiters = new Set<() => void>()
   private nextTicket = 1
   /** Whom this replica is to fetch from, also while it does not for want of room. */

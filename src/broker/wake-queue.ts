@@ -1,5 +1,6 @@
 import { Heap } from '../base/heap.ts'
 import type { Clock, Timer } from '../base/ports.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Millis, NEVER } from '../base/units.ts'
 
 /** Something with deadlines: it says when it next wants to be woken and is told when the time has come. */
@@ -25,7 +26,7 @@ interface Entry {
 export class WakeQueue {
   private readonly clock: Clock
   private readonly heap = new Heap<Entry>((a, b) => a.at - b.at || a.order - b.order)
-  private readonly entered = new Map<Sleeper, Entry>()
+  private readonly entered = new TurnoverMap<Sleeper, Entry>()
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
   private order = 0

@@ -98,7 +98,7 @@ export class ControllerLedger implements HostedLedger<ControllerCommand, Metadat
   }
 
   private newBatch(): RecordBatch {
-    this.state.topicRules.clear()
+    if (this.state.topicRules.size > 0) this.state.topicRules.clear()
     return new RecordBatch(this.image.metadataVersion)
   }
 

@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
 import type { Decision, Ledger, Ticket } from '../base/machine.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Millis, NEVER, type Offset } from '../base/units.ts'
 import { LongWork } from './long-work.ts'
 
@@ -97,7 +98,7 @@ export class LedgerHost<Command, Fact, Reply> {
   private committedEnd: Offset = 0
   private nextTicket: Ticket = 1
   /** Commands that the ledger has not answered. */
-  private readonly parked = new Map<Ticket, Parked<Command, Reply>>()
+  private readonly parked = new TurnoverMap<Ticket, Parked<Command, Reply>>()
   /** Answers that wait for the log, in the order of `after`. */
   private answered: Answered<Command, Reply>[] = []
   private readonly recordsPerTurn: number

@@ -1,4 +1,5 @@
 import { type Disk, type File, isOutOfFiles } from '../base/ports.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 
 interface OpenFile {
   readonly file: File
@@ -20,7 +21,7 @@ export class OpenFiles {
   private readonly disk: Disk
   private readonly openFilesMax: number
   /** In order of use: a Map iterates in insertion order. */
-  private readonly open = new Map<string, OpenFile>()
+  private readonly open = new TurnoverMap<string, OpenFile>()
 
   constructor(disk: Disk, openFilesMax: number) {
     this.disk = disk

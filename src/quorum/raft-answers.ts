@@ -1,3 +1,4 @@
+import { TurnoverMap } from '../base/turnover-map.ts'
 import type { RaftReply } from '../raft/messages.ts'
 import { metadataBatchBytesMax } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
@@ -16,7 +17,7 @@ export interface RaftAnswersEvents {
 
 /** Peers' requests that wait for the machine's reply, and the bytes that go along with it. */
 export class RaftAnswers {
-  private readonly asked = new Map<number, Asked>()
+  private readonly asked = new TurnoverMap<number, Asked>()
   private readonly events: RaftAnswersEvents
   private lastTicket = 0
 

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../base/units.ts'
 import { LogShape } from './log-shape.ts'
 import type { CallId, DurableState, LogLoss, RaftEffect, RaftError, RaftReply, RaftRequest, Standing } from './messages.ts'
@@ -17,7 +18,7 @@ export class RaftCore {
   loss: LogLoss | null
   readonly log: LogShape
   readonly writes: Writes
-  readonly calls = new Map<CallId, Call>()
+  readonly calls = new TurnoverMap<CallId, Call>()
   epoch: Epoch
   /** The vote given in this epoch, if any. */
   voted: ReplicaKey | null

@@ -32,7 +32,7 @@ export class ClientFetchSession {
   private id = noSessionId
   /** Of the next request; 0 asks for a new session. */
   private epoch = initialSessionEpoch
-  private readonly changed = new Set<FetchedPartition>()
+  private changed = new Set<FetchedPartition>()
   private readonly forgotten = new Map<string, FetchedPartition>()
   private readonly known = new Set<string>()
   private readonly underWay: UnderWay[] = []
@@ -82,8 +82,9 @@ export class ClientFetchSession {
       isVoid: false,
     })
     if (!isFull) this.epoch = nextSessionEpoch(this.epoch)
-    this.changed.clear()
-    this.forgotten.clear()
+    // Not `clear()`, with each fetch: see TurnoverMap
+    this.changed = new Set()
+    if (this.forgotten.size > 0) this.forgotten.clear()
     return part
   }
 

@@ -144,8 +144,10 @@ export class FetchSession {
 
   /** Hands out the dirty partitions; `putBack` returns those that stay dirty. Names that meant nothing before are looked up again. */
   takeDirty(names: TopicNames, interest: FetchInterest): readonly SessionPartition[] {
+    if (this.dirty.size === 0) return []
     const taken = [...this.dirty]
-    this.dirty.clear()
+    // Not `clear()`: see TurnoverMap
+    this.dirty = new Set()
     for (const partition of taken) this.resolve(partition, names, interest)
     return taken
   }

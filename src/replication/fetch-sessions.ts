@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
 import type { Entropy } from '../base/ports.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis, Uuid } from '../base/units.ts'
 import { NO_UUID } from '../base/units.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -185,7 +186,7 @@ export class FetchContext {
 export class FetchSessions {
   readonly options: FetchSessionsOptions
   readonly interest = new FetchInterest()
-  private readonly cache = new Map<number, FetchSession>()
+  private readonly cache = new TurnoverMap<number, FetchSession>()
   private evicted = 0
 
   constructor(options: FetchSessionsOptions) {

@@ -85,7 +85,7 @@ export class ReplicaFetcher {
   private readonly options: ReplicaFetcherOptions
   private readonly session = new ClientFetchSession()
   private readonly topics = new Map<Uuid, Map<number, FetchedPartition>>()
-  private readonly busy = new Set<FetchedPartition>()
+  private busy = 0
   private readonly delayed = new Set<FetchedPartition>()
   private readonly settlingNow = new Set<FetchedPartition>()
   /** While a partition is settling. */
@@ -132,7 +132,7 @@ export class ReplicaFetcher {
 
   /** From when on `nextRequest` may give one: a time, -Infinity for at once, NEVER while it waits for the driver. */
   wakeAt(): Millis {
-    if (this.busy.size > 0 || !this.session.mayHaveAnother) return NEVER
+    if (this.busy > 0 || !this.session.mayHaveAnother) return NEVER
     let at: Millis = this.wantsRequest() ? -Infinity : NEVER
     for (const partition of this.delayed) at = Math.min(at, partition.readyAt)
     return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.settlingNow.size > 0 ? this.heldBackUntil : -Infinity)
@@ -241,7 +241,7 @@ export class ReplicaFetcher {
 
   private wantsRequest(): boolean {
     if (this.session.isWaiting) return this.session.hasNews
-    return this.count - this.busy.size - this.settlingNow.size - this.delayed.size - this.fenced > 0
+    return this.count - this.busy - this.settlingNow.size - this.delayed.size - this.fenced > 0
   }
 
   private *readyPartitions(): Iterable<FetchedPartition> {
@@ -318,7 +318,7 @@ export class ReplicaFetcher {
   private becomeBusy(partition: FetchedPartition): void {
     this.leaveState(partition)
     partition.state = 'busy'
-    this.busy.add(partition)
+    this.busy += 1
   }
 
   private delay(now: Millis, partition: FetchedPartition): void {
@@ -337,11 +337,11 @@ export class ReplicaFetcher {
   }
 
   private leaveState(partition: FetchedPartition): void {
-    if (partition.state === 'busy') this.busy.delete(partition)
+    if (partition.state === 'busy') this.busy -= 1
     else if (partition.state === 'delayed') this.delayed.delete(partition)
     else if (partition.state === 'settling') this.settlingNow.delete(partition)
     else if (partition.state === 'fenced') this.fenced -= 1
-    assert(this.fenced >= 0, 'a partition left the state of being fenced twice')
+    assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
     partition.state = 'ready'
   }
 }

@@ -1,3 +1,4 @@
+import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
 
 /**
@@ -6,7 +7,7 @@ import type { Millis } from '../base/units.ts'
  */
 export class UntoldWatermarks<Partition> {
   /** When the first of the rises was, or a little earlier; the longest ago first. */
-  private readonly since = new Map<Partition, Millis>()
+  private readonly since = new TurnoverMap<Partition, Millis>()
 
   note(partition: Partition, now: Millis): void {
     if (!this.since.has(partition)) this.since.set(partition, now)

@@ -1,5 +1,6 @@
 import { assert, AssertionError } from '../base/assert.ts'
 import type { Connection } from '../base/ports.ts'
+import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
@@ -81,7 +82,7 @@ export class ServerConnection implements ConnectionContext {
   private lastActivity: Millis
   private lastPending = 0
   private endingSince: Millis = 0
-  private closers: Set<() => void> | null = null
+  private closers: TurnoverMap<() => void, true> | null = null
 
   constructor(host: ConnectionHost, connection: Connection, id: number) {
     this.host = host
@@ -115,8 +116,8 @@ export class ServerConnection implements ConnectionContext {
       run()
       return () => {}
     }
-    this.closers ??= new Set()
-    this.closers.add(run)
+    this.closers ??= new TurnoverMap()
+    this.closers.set(run, true)
     return () => this.closers?.delete(run)
   }
 
@@ -358,7 +359,7 @@ export class ServerConnection implements ConnectionContext {
   private runClosers(): void {
     const closers = this.closers
     this.closers = null
-    if (closers !== null) for (const run of closers) run()
+    if (closers !== null) for (const run of closers.keys()) run()
   }
 
   /** Holds the connection against its time limits; called now and then. */

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { Prng } from './prng.ts'
+import { TurnoverMap } from './turnover-map.ts'
+
+/** All that is seen of a map in the course of random changes, some of which are made while it is walked. */
+function storyOf(map: Map<number, number> | TurnoverMap<number, number>, seed: number): unknown[] {
+  const prng = new Prng(seed)
+  const seen: unknown[] = []
+  const change = (): void => {
+    const key = prng.between(0, 12)
+    seen.push(map.size, map.has(key), map.get(key))
+    map.delete(prng.between(0, 12))
+    map.set(key, seen.length)
+    if (prng.between(0, 200) === 0) map.clear()
+  }
+  for (let round = 0; round < 200; round += 1) {
+    change()
+    for (const entry of map) {
+      seen.push(entry)
+      change()
+      if (prng.between(0, 8) === 0) break
+    }
+    seen.push([...map.keys()], [...map.values()])
+  }
+  return seen
+}
+
+test('it behaves as a Map does, also when it is changed while it is walked', () => {
+  for (let seed = 1; seed <= 20; seed += 1) assert.deepEqual(storyOf(new TurnoverMap(), seed), storyOf(new Map(), seed))
+})
+
+test('what passes through one that has grown old leaves next to nothing in the old generation, also after a walk that was broken off', () => {
+  setFlagsFromString('--expose_gc')
+  const collect = runInNewContext('gc') as () => void
+  const oldBytes = (): number => getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ?? Number.NaN
+  const passes = 30_000
+  const map = new TurnoverMap<number, number>()
+  map.set(-1, 0)
+  const [first] = map.keys()
+  assert.equal(first, -1)
+  for (let age = 0; age < 3; age += 1) collect()
+  const before = oldBytes()
+  for (let key = 0; key < passes; key += 1) {
+    map.set(key, key)
+    map.delete(key)
+  }
+  const bytesEach = (oldBytes() - before) / passes
+  assert.ok(bytesEach < 25, `${bytesEach} bytes for each entry`)
+})
