@@ -17,6 +17,12 @@ export class FollowerProgress {
   inMaximalIsr: boolean
   private lastFetchTime: Millis = -Infinity
   private leaderLogEndOffsetAtLastFetch: Offset = -1
+  /**
+   * The leader's log end at some earlier fetch, kept until the follower has got there. Kafka looks one fetch back only: where producers keep more on its way than one
+   * fetch carries, a follower that is a moment behind never counts as caught up, and leaves the ISR.
+   */
+  private goalOffset: Offset = -1
+  private goalTime: Millis = -Infinity
 
   /** A member of the ISR is given the benefit of `replica.lag.time.max.ms` from the beginning of the epoch. */
   constructor(brokerId: NodeId, inIsr: boolean, now: Millis) {
@@ -26,12 +32,17 @@ export class FollowerProgress {
     this.lastCaughtUpTime = inIsr ? now : -Infinity
   }
 
-  /** It was caught up then if it holds now all that the leader held when it fetched the time before. */
+  /** It was caught up then if it holds now all that the leader held when it fetched the time before, or when its goal was set. */
   fetched(now: Millis, fetchOffset: Offset, brokerEpoch: number, leaderLogEndOffset: Offset): void {
     if (brokerEpoch !== this.brokerEpoch) this.forgetFetches()
     if (fetchOffset >= leaderLogEndOffset) this.caughtUpAt(now)
     else if (this.leaderLogEndOffsetAtLastFetch >= 0 && fetchOffset >= this.leaderLogEndOffsetAtLastFetch)
       this.caughtUpAt(this.lastFetchTime)
+    if (fetchOffset >= this.goalOffset) {
+      this.caughtUpAt(this.goalTime)
+      this.goalOffset = leaderLogEndOffset
+      this.goalTime = now
+    }
     this.logEndOffset = fetchOffset
     this.brokerEpoch = brokerEpoch
     this.lastFetchTime = now
@@ -66,5 +77,7 @@ export class FollowerProgress {
   private forgetFetches(): void {
     this.lastFetchTime = -Infinity
     this.leaderLogEndOffsetAtLastFetch = -1
+    this.goalOffset = -1
+    this.goalTime = -Infinity
   }
 }
