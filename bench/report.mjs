@@ -78,6 +78,15 @@ function losses(rows) {
   ]
 }
 
+/** Load alone should depose nobody. @param {Results} results */
+function electionsText({ measured }) {
+  const watched = measured.filter(({ elections }) => elections !== undefined)
+  if (watched.length === 0) return []
+  const shaken = watched.filter(({ elections }) => elections !== 0).map(({ name, system, round }) => `${name}, ${system}, round ${round}`)
+  const where = shaken.length === 0 ? `none of ${watched.length} measurements` : shaken.join('; ')
+  return [`A controller was elected, or a broker lost what it led, in: ${where}.`, '']
+}
+
 /** @param {Results} results */
 function doubts(results) {
   const disturbed = results.measured.filter(({ strangers }) => strangers > strangersMax)
@@ -218,6 +227,7 @@ export function report(results) {
     ...rows.map(line),
     '',
     ...losses(rows).flatMap((text) => [text, '']),
+    ...electionsText(results),
     ...conditions(results),
     ...beside(results, rows),
   ]

@@ -12,6 +12,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {string} [why] it failed
  * @property {number} seconds it took, preparations included
  * @property {number} strangers processors that others used meanwhile
+ * @property {number} [elections] of controllers and leaders meanwhile (`Subject.epochs`); left out where that is not known
  * @property {string} [fileSystem] on which the brokers had their data
  * @property {string} [build] of Odradek with which it was measured; the newest of the file when left out
  * @property {Record<string, unknown>} details

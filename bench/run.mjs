@@ -163,6 +163,9 @@ class Run {
   /** A case that fails is told and noted; the others go on. @param {Subject} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
   async measure(subject, it, round) {
     if (!this.given.quick) await claimMemory()
+    // A restart is meant to have elections; of a cluster that does not answer the case itself will tell
+    const epochs = async () => (it.tool === 'start-up' ? null : subject.epochs().catch(() => null))
+    const before = await epochs()
     const since = performance.now()
     const strangers = new Strangers(() => subject.pids)
     const job = { subject, settings: it.settings, unit: it.unit, amount: amountOf(it, this.given.quick), scale: this.given.quick ? 0.1 : 1 }
@@ -172,7 +175,20 @@ class Run {
     say(outcome.value === null ? `    FAILED: ${'why' in outcome ? outcome.why : ''}` : `    ${outcome.value.toPrecision(4)} ${it.unit}`)
     const { fileSystem } = this.given
     const build = this.results.versions.odradek
-    return { name: it.name, system: subject.system, round, build, seconds, strangers: strangers.processors(), fileSystem, ...outcome }
+    const measured = {
+      name: it.name,
+      system: subject.system,
+      round,
+      build,
+      seconds,
+      strangers: strangers.processors(),
+      fileSystem,
+      ...outcome,
+    }
+    const after = await epochs()
+    if (before === null || after === null) return measured
+    if (after > before) say('    warning: a controller or a leader was elected meanwhile')
+    return { ...measured, elections: after - before }
   }
 }
 

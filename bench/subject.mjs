@@ -26,6 +26,8 @@ export class Subject {
     this.cluster = cluster
     this.bootstrap = cluster.bootstrap
     this.count = 0
+    /** A topic at rest, of which each broker leads a partition. @type {string | undefined} */
+    this.witness = undefined
   }
 
   /** @param {System} system @param {string} [dir] where its data lie */
@@ -102,6 +104,15 @@ export class Subject {
   async led(topic) {
     const partitions = await this.cluster.partitions(topic)
     return partitions.map(({ partition, leader }) => ({ partition, port: this.cluster.node(leader).port }))
+  }
+
+  /** A sum of epochs that rises when a controller is elected, and when a broker is fenced: another one then leads its partition of the witness. */
+  async epochs() {
+    const witness = (this.witness ??= await this.topic(replicas, 'bench-witness'))
+    return until('the cluster tells its epochs', async () => {
+      const [quorum, partitions] = [await this.cluster.quorum(), await this.cluster.partitions(witness)]
+      return quorum?.errorCode === 0 && partitions.reduce((sum, { epoch }) => sum + epoch, quorum.leaderEpoch)
+    })
   }
 
   /**

@@ -3,7 +3,7 @@ import { after, before, describe, test } from 'node:test'
 import { generate } from '../../bench/generator/generator.mjs'
 import { Meter } from '../../bench/meter.mjs'
 import { Subject } from '../../bench/subject.mjs'
-import { startCluster } from '../rig/cluster.mjs'
+import { startCluster, until } from '../rig/cluster.mjs'
 
 const patientSeconds = 240
 const limits = { maxWaitMs: 100, maxBytes: 10_000_000, partitionMaxBytes: 1_000_000 }
@@ -94,4 +94,16 @@ describe('the generator against a node', { skip }, () => {
   test('a broker that is not there is a failure with its reason', async () => {
     await assert.rejects(generate(producing({ topic: 't', led: [{ partition: 0, port: 1 }] })), /the load generator failed: .*ECONNREFUSED/)
   })
+})
+
+test('a broker that is fenced shows in the epochs, though the controller stays', { skip }, async (t) => {
+  const three = await Subject.start('odradek')
+  t.after(() => three.stop())
+  const before = await three.epochs()
+  const controller = await three.cluster.activeController()
+  three.cluster.signal(
+    three.cluster.nodes.find((node) => node !== controller),
+    'SIGSTOP',
+  )
+  await until('they have risen', async () => (await three.epochs()) > before)
 })

@@ -42,6 +42,14 @@ test('where Kafka is ahead it is said, and what misses its goal', () => {
   assert.match(page, /Goals that are missed: 1 KiB, Java defaults; idle with 1,000 partitions\./)
 })
 
+test('elections under load are named, and none are claimed where nobody looked', () => {
+  const pageWith = (/** @type {number} */ elections) =>
+    report({ ...recorded, measured: [{ ...recorded.measured[0], name: 'raw-16k', system: 'odradek', round: 2, elections }] }).page
+  assert.match(pageWith(1), /lost what it led, in: raw-16k, odradek, round 2\./)
+  assert.match(pageWith(0), /lost what it led, in: none of 1 /)
+  assert.doesNotMatch(report(recorded).page, /lost what it led/)
+})
+
 test('a quick run, failures and other work on the machine are said first', () => {
   const { page } = report(recorded)
   const head = page.slice(0, page.indexOf('| Case'))

@@ -101,10 +101,15 @@ class Cluster {
   /** The node that leads the metadata quorum. */
   activeController() {
     return until('the quorum has a leader', async () => {
-      const body = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
-      const leader = (await this.ask('describeQuorum', 1, body)).topics[0]?.partitions[0]?.leaderId ?? -1
+      const leader = (await this.quorum())?.leaderId ?? -1
       return leader >= 0 && this.node(leader)
     })
+  }
+
+  /** @returns {Promise<{ errorCode: number, leaderId: number, leaderEpoch: number } | undefined>} */
+  async quorum() {
+    const body = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
+    return (await this.ask('describeQuorum', 1, body)).topics[0]?.partitions[0]
   }
 
   /** Waits until every replica of every partition of the topics is in sync, in the eyes of all nodes that are up. @param {...string} topics */
