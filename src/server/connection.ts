@@ -9,7 +9,9 @@ import { dispatch, RefusedRequest } from './dispatch.ts'
 import type { AnswerMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
 import type { MemoryBudget } from './memory-budget.ts'
+import { type InWork, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
+import type { TurnBudget } from './turn-budget.ts'
 
 /** What a connection needs of its listener. */
 export interface ConnectionHost {
@@ -18,6 +20,7 @@ export interface ConnectionHost {
   readonly limits: ServerLimits
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
+  readonly turn: TurnBudget
   readonly metrics: RequestMetrics
   now(): Millis
   /** Calls `flush` of the connection at the end of the turn. */
@@ -28,9 +31,7 @@ export interface ConnectionHost {
 }
 
 /** A request that has been dispatched; it stays until its answer and those before it have left. */
-interface Slot {
-  readonly apiKey: number
-  readonly requestBytes: number
+interface Slot extends InWork {
   readonly receivedAt: Millis
   /** Undefined: not answered yet. Empty: answered with silence. */
   answer: readonly Buffer[] | undefined
@@ -45,10 +46,10 @@ const silence: readonly Buffer[] = []
  *
  * Invariants:
  *  1. Answers leave in the order of the requests: only a prefix of `slots` is ever moved to `outgoing`.
- *  2. A request is dispatched only while fewer than `inFlightRequestsMax` are unanswered, fewer than `pendingResponseBytesMax` bytes of
- *     answers are untaken and the process has memory; otherwise reading is paused, and resumed by what removes the obstacle: an answer
- *     that leaves, a drain, the budget.
- *  3. What is counted in `memory` is given back exactly once: `charged*` say what is owed.
+ *  2. A request is dispatched only while the pipeline has room, fewer than `pendingResponseBytesMax` bytes of
+ *     answers are untaken, the process has memory and the turn has time; otherwise reading is paused, and resumed by what removes the obstacle: an answer
+ *     that leaves, a drain, a budget.
+ *  3. What is counted in `memory` is given back exactly once: `charged*` and the pipeline say what is owed.
  */
 export class ServerConnection implements ConnectionContext {
   readonly id: number
@@ -64,7 +65,7 @@ export class ServerConnection implements ConnectionContext {
   private readonly assembler: FrameAssembler
   private state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
   private readonly slots: Slot[] = []
-  private inWork = 0
+  private readonly pipeline: Pipeline
   private outgoing: Buffer[] = []
   /** Bytes of answers in `slots` and `outgoing`. */
   private unsentBytes = 0
@@ -77,12 +78,12 @@ export class ServerConnection implements ConnectionContext {
   private pausedAt: Millis | null = null
   private incompleteSince: Millis = 0
   private chargedIncomplete = 0
-  private chargedRequests = 0
   private chargedUnread = 0
   private lastActivity: Millis
   private lastPending = 0
   private endingSince: Millis = 0
   private closers: TurnoverMap<() => void, true> | null = null
+  private readonly goOn = (): void => this.takeRequests()
 
   constructor(host: ConnectionHost, connection: Connection, id: number) {
     this.host = host
@@ -94,6 +95,7 @@ export class ServerConnection implements ConnectionContext {
     this.listenerName = host.listenerName
     this.listenerKind = host.listenerKind
     this.assembler = new FrameAssembler(host.limits.requestBytesMax)
+    this.pipeline = new Pipeline(host.limits, host.memory)
     this.lastActivity = host.now()
     connection.start({
       onData: (bytes) => this.onData(bytes),
@@ -141,6 +143,11 @@ export class ServerConnection implements ConnectionContext {
     this.exempt = true
   }
 
+  /** And not another node, whose votes, heartbeats and replication must not wait behind a crowd. */
+  private get isClient(): boolean {
+    return !this.exempt && this.listenerKind === 'broker'
+  }
+
   private onData(bytes: Buffer): void {
     if (this.state !== 'open') return
     this.lastActivity = this.host.now()
@@ -163,7 +170,9 @@ export class ServerConnection implements ConnectionContext {
       while (this.mayTake()) {
         const frame = this.assembler.next()
         if (frame === null) break
+        const begin = this.host.now()
         this.take(frame)
+        if (this.isClient) this.host.turn.spend(this.host.now() - begin)
       }
     } catch (error) {
       this.fail(error)
@@ -178,8 +187,9 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private mayTake(): boolean {
-    if (this.state !== 'open' || this.holding > 0 || this.inWork >= this.host.limits.inFlightRequestsMax) return false
+    if (this.state !== 'open' || this.holding > 0 || this.pipeline.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
+    if (this.isClient && (this.host.turn.isSpent || this.pipeline.isFullForClient)) return false
     return this.exempt || this.host.memory.admits(this, this.assembler.claimedBytes)
   }
 
@@ -192,8 +202,8 @@ export class ServerConnection implements ConnectionContext {
       this.pausedAt = null
       this.connection.resume()
     } else {
-      if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes))
-        this.host.memory.onRoom(this, () => this.takeRequests())
+      if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes)) this.host.memory.onRoom(this, this.goOn)
+      if (this.isClient && this.host.turn.isSpent) this.host.turn.onTime(this.goOn)
       if (this.pausedAt !== null) return
       this.pausedAt = now
       this.connection.pause()
@@ -228,9 +238,7 @@ export class ServerConnection implements ConnectionContext {
       answerBytes: 0,
     }
     this.slots.push(slot)
-    this.inWork += 1
-    this.chargedRequests += slot.requestBytes
-    this.host.memory.addInWork(slot.requestBytes)
+    this.pipeline.add(slot)
     const answer = dispatch(this.host.handlers, this, frame, slot.receivedAt)
     if (answer instanceof Promise) {
       answer.then(
@@ -248,9 +256,7 @@ export class ServerConnection implements ConnectionContext {
     slot.answer = answer ?? silence
     for (const part of slot.answer) slot.answerBytes += part.length
     this.unsentBytes += slot.answerBytes
-    this.inWork -= 1
-    this.chargedRequests -= slot.requestBytes
-    this.host.memory.addInWork(-slot.requestBytes)
+    this.pipeline.remove(slot)
     const now = this.host.now()
     this.host.metrics.record(slot.apiKey, now - slot.receivedAt)
     this.lastActivity = now
@@ -347,9 +353,9 @@ export class ServerConnection implements ConnectionContext {
     const { memory } = this.host
     memory.forget(this)
     memory.addIncomplete(-this.chargedIncomplete)
-    memory.addInWork(-this.chargedRequests)
+    this.pipeline.abandon()
     memory.addResponse(-this.chargedUnread)
-    this.chargedIncomplete = this.chargedRequests = this.chargedUnread = 0
+    this.chargedIncomplete = this.chargedUnread = 0
     this.slots.length = 0
     this.outgoing = []
     this.runClosers()
@@ -387,7 +393,7 @@ export class ServerConnection implements ConnectionContext {
         `Closed the connection ${from}: it takes nothing of ${pending} bytes of answers while memory for answers is short.`,
       )
       this.destroy()
-    } else if (limits.idleMsMax >= 0 && this.inWork === 0 && quiet > limits.idleMsMax) {
+    } else if (limits.idleMsMax >= 0 && this.pipeline.isEmpty && quiet > limits.idleMsMax) {
       this.destroy()
     }
   }

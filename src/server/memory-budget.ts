@@ -2,7 +2,7 @@ import type { AnswerMemory } from './handlers.ts'
 import { requestMemoryBytesMax, responseMemoryBytesMax } from './limits.ts'
 
 /** Requests up to this size are read whatever the budget says: their number is bounded by connections and requests in flight. */
-const tinyRequestBytes = 4_096
+export const tinyRequestBytes = 4_096
 /** Requests up to this size may use up the budget twice over: heartbeats, metadata and fetches go on while large produces wait. */
 const smallRequestBytes = 65_536
 
@@ -33,6 +33,10 @@ export class MemoryBudget implements AnswerMemory {
 
   get requestBytes(): number {
     return this.inWork + this.incompleteBytes
+  }
+
+  get inWorkBytes(): number {
+    return this.inWork
   }
 
   get responseBytes(): number {

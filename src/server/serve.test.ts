@@ -1,102 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Connection, LogLevel } from '../base/ports.ts'
 import { apis } from '../protocol/apis.ts'
-import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { readResponse, writeRequest } from '../protocol/frames.ts'
 import { MalformedError } from '../protocol/reader.ts'
-import { ManualClock } from '../sim/manual-clock.ts'
-import { MemoryNetwork, type MemoryNetworkOptions } from '../sim/memory-network.ts'
-import { apiVersionsHandler } from './api-versions.ts'
-import { type Handlers, handlerTable, type HandlerTable, noResponse } from './handlers.ts'
+import { deferred, listOffsets, produce, World } from '../sim/wire/listener-world.ts'
+import { noResponse } from './handlers.ts'
 import { defaultLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
-import { serve, type ServeOptions } from './serve.ts'
-
-interface Line {
-  readonly level: LogLevel
-  readonly event: string
-  readonly message: string
-}
-
-class World {
-  readonly clock = new ManualClock()
-  readonly network: MemoryNetwork
-  readonly lines: Line[] = []
-
-  constructor(options: MemoryNetworkOptions = {}) {
-    this.network = new MemoryNetwork(this.clock, options)
-  }
-
-  readonly log = { write: (level: LogLevel, event: string, message: string) => void this.lines.push({ level, event, message }) }
-
-  async serve(handlers: Handlers, options: Partial<ServeOptions> = {}) {
-    const table: HandlerTable = handlerTable({
-      apiVersions: apiVersionsHandler(
-        options.listenerKind ?? 'broker',
-        () => table,
-        () => ({}),
-      ),
-      ...handlers,
-    })
-    return serve(
-      { clock: this.clock, network: this.network, log: this.log },
-      { host: 'b', port: 9092, listenerName: 'PLAINTEXT', listenerKind: 'broker', ...options },
-      table,
-    )
-  }
-
-  async client(): Promise<TestClient> {
-    const dialled = this.network.dial('b', 9092, { timeoutMs: 1000 })
-    await this.clock.settle()
-    return new TestClient(await dialled)
-  }
-
-  events(): string[] {
-    return this.lines.map((line) => line.event)
-  }
-}
-
-class TestClient {
-  readonly frames: Buffer[] = []
-  closed: string | null | undefined
-  readonly connection: Connection
-  private readonly assembler = new FrameAssembler(1 << 30)
-
-  constructor(connection: Connection) {
-    this.connection = connection
-    connection.start({
-      onData: (bytes) => {
-        this.assembler.push(bytes)
-        for (let frame = this.assembler.next(); frame !== null; frame = this.assembler.next()) this.frames.push(Buffer.from(frame))
-        this.assembler.settle()
-      },
-      onDrain: () => {},
-      onClose: (code) => (this.closed = code),
-    })
-  }
-
-  ids(): number[] {
-    return this.frames.map((frame) => frame.readInt32BE(0))
-  }
-
-  listOffsets(correlationId: number): void {
-    this.connection.write(listOffsets(correlationId))
-  }
-}
-
-const listOffsets = (correlationId: number) => writeRequest(apis.listOffsets, 7, correlationId, 'c', { replicaId: -1, topics: [] })
-const produce = (correlationId: number, bytes: number) =>
-  writeRequest(apis.produce, 9, correlationId, 'c', {
-    acks: -1,
-    timeoutMs: 1000,
-    topicData: [{ name: 't', partitionData: [{ index: 0, records: Buffer.alloc(bytes, 1) }] }],
-  })
-
-function deferred<T>() {
-  const resolvers: ((value: T) => void)[] = []
-  return { resolvers, next: () => new Promise<T>((resolve) => void resolvers.push(resolve)) }
-}
 
 test('pipelined requests are dispatched at once and answered in the order of the requests', async () => {
   const world = new World()

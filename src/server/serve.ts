@@ -6,6 +6,7 @@ import type { HandlerTable } from './handlers.ts'
 import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 import { RequestMetrics } from './request-metrics.ts'
+import { TurnBudget } from './turn-budget.ts'
 
 export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log'>
 
@@ -56,6 +57,7 @@ class ListeningServer implements Server, ConnectionHost {
   private readonly connectionLimits: () => ConnectionLimits
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
+  readonly turn: TurnBudget
   readonly metrics: RequestMetrics
   private readonly ports: ServerPorts
   private readonly address: { readonly host: string; readonly port: number }
@@ -78,6 +80,7 @@ class ListeningServer implements Server, ConnectionHost {
     this.connectionLimits = options.connectionLimits ?? (() => this.limits)
     this.handlers = handlers
     this.memory = options.memory ?? new MemoryBudget()
+    this.turn = new TurnBudget(ports.clock, this.limits.turnMsMax)
     this.metrics = options.metrics ?? new RequestMetrics()
   }
 
