@@ -92,6 +92,10 @@ func admin(ctx context.Context, seeds []string, topic string) {
 	created := must(client.CreateTopic(ctx, 3, 3, map[string]*string{"retention.ms": &value}, topic))
 	check(created.Err)
 	metadata := must(client.Metadata(ctx, topic))
+	// Any broker may be asked, and one may hear of the topic a moment later than the one that answered
+	for start := time.Now(); time.Since(start) < patience && len(metadata.Topics[topic].Partitions) == 0; time.Sleep(20 * time.Millisecond) {
+		metadata = must(client.Metadata(ctx, topic))
+	}
 	brokers := []int32{}
 	for _, b := range metadata.Brokers {
 		brokers = append(brokers, b.NodeID)
