@@ -58,7 +58,8 @@ export class Ballast {
     const { disk, log } = this.ports
     try {
       if (!disk.exists(this.path)) return false
-      disk.remove(this.path)
+      // Not `remove`: the write is made again at once, and needs the room then
+      disk.removeTree(this.path)
     } catch (error) {
       if (error instanceof DiskError) return false
       throw error
