@@ -81,12 +81,12 @@ export interface Disk {
   /** Makes the directory and its parents; no error if it is there. */
   makeDirectory(path: string): void
   rename(from: string, to: string): void
-  /** No error if the file is not there. */
+  /** No error if the file is not there. The name is gone at once, the room may be free a little later. */
   remove(path: string): void
-  /** With all it holds; no error if it is not there. */
+  /** A file, or a directory with all it holds; no error if it is not there. Blocks until the room is free. */
   removeTree(path: string): void
-  /** The same for a directory whose name nobody will use again, and without keeping the turn: it may be there for a little longer, empty. */
-  discardTree(path: string): void
+  /** The same for a directory whose name nobody will use again, and without keeping the turn. */
+  discardTree(path: string): Promise<void>
   /** A whole small file. */
   readSmall(path: string): Buffer
   /** A whole small file, replaced at once: temporary file, fsync, rename, fsync of the directory. Returns when it is durable. */
@@ -131,7 +131,7 @@ export interface File {
   truncate(size: number): void
   /** fdatasync. After it has failed once, the file must not be trusted again. */
   sync(): Promise<void>
-  /** fdatasync, blocking: for votes and for metadata quorum appends, which live in a thread of their own. */
+  /** fdatasync, blocking: for the metadata quorum's elections and truncations, in a thread of its own. */
   syncNow(): void
   close(): void
 }

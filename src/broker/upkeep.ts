@@ -17,7 +17,7 @@ export interface UpkeepOptions {
   readonly producerExpirationMs: () => Millis
 }
 
-/** Between two directories that are removed, so that deleting a large topic never holds up the loop for long. */
+/** Between two directories that are removed, so that deleting a large topic leaves the disk to others too. */
 const removalPauseMs: Millis = 20
 /** Before deleted files are looked for again when none was found. */
 const removalIdleMs: Millis = 5_000
@@ -58,7 +58,7 @@ export class Upkeep {
       this.eachPartition((it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())),
     )
     this.every('flush', flushLookMs, () => this.flushWhatIsDue())
-    this.removeLater(removalIdleMs)
+    for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
   }
 
   stop(): void {
@@ -163,16 +163,15 @@ export class Upkeep {
     return since !== undefined && now - since >= log.config.flushMs
   }
 
-  private removeLater(pause: Millis): void {
-    this.later('removal', pause, () => {
-      const removed = this.directories.some((directory) => directory.failure === null && this.removeOne(directory))
-      this.removeLater(removed ? removalPauseMs : removalIdleMs)
+  private removeLater(directory: LogDirectory, pause: Millis): void {
+    this.later(`removal in ${directory.path}`, pause, () => {
+      void this.removeOne(directory).then((removed) => this.removeLater(directory, removed ? removalPauseMs : removalIdleMs))
     })
   }
 
-  private removeOne(directory: LogDirectory): boolean {
+  private async removeOne(directory: LogDirectory): Promise<boolean> {
     try {
-      return directory.removeDeleted()
+      return directory.failure === null && (await directory.removeDeleted())
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.log.write('warn', 'removal-failed', error.message)

@@ -120,8 +120,8 @@ describe('a log directory', () => {
     world.files.closeAll()
     const again = await world.opened()
     assert.deepEqual([again.logs.get('t-0')?.logEndOffset, again.checkpointedHighWatermark('t', 0)], [0, 0])
-    assert.equal(again.removeDeleted(), true)
-    assert.equal(again.removeDeleted(), false)
+    assert.equal(await again.removeDeleted(), true)
+    assert.equal(await again.removeDeleted(), false)
     assert.deepEqual(
       world.disk.list('data').filter((name) => name.startsWith('t-')),
       ['t-0'],

@@ -271,11 +271,11 @@ export class LogDirectory {
     for (const path of this.strays.setAsideBefore(before)) if (!this.doomed.includes(path)) this.doomed.push(path)
   }
 
-  /** Removes one renamed directory; false when none is left. Throws DiskError. */
-  removeDeleted(): boolean {
+  /** Removes one renamed directory; false when none is left. One call at a time. Rejects with DiskError. */
+  async removeDeleted(): Promise<boolean> {
     const path = this.doomed[0]
     if (path === undefined) return false
-    this.ports.disk.discardTree(path)
+    await this.ports.disk.discardTree(path)
     this.doomed.shift()
     return true
   }

@@ -161,8 +161,9 @@ export class MemoryDisk implements Disk {
     this.remove(path)
   }
 
-  discardTree(path: string): void {
+  async discardTree(path: string): Promise<void> {
     this.remove(path)
+    await this.settle()
   }
 
   readSmall(path: string): Buffer {

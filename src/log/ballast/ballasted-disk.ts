@@ -60,8 +60,8 @@ export class BallastedDisk implements Disk {
     this.disk.removeTree(path)
   }
 
-  discardTree(path: string): void {
-    this.disk.discardTree(path)
+  discardTree(path: string): Promise<void> {
+    return this.disk.discardTree(path)
   }
 
   readSmall(path: string): Buffer {

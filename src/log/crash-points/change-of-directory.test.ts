@@ -92,7 +92,7 @@ class Moving {
     known.flushed(next)
     a.removeReplaced('t', 0)
     known.append(next, { producerId: 4 })
-    while (a.removeDeleted());
+    while (await a.removeDeleted());
     for (const directory of [a, b]) await directory.writeCheckpoints((it) => it.flushedOffset)
     known.append(next, { producerId: 4 })
   }

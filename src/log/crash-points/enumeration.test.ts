@@ -50,7 +50,7 @@ async function cutOff(world: CrashWorld, point: Point, work: () => Promise<unkno
 
 async function check(world: CrashWorld, died: boolean): Promise<void> {
   const directory = await world.open()
-  while (directory.removeDeleted());
+  while (await directory.removeDeleted());
   assert.deepEqual(
     world.disk.list('data').filter((name) => name.endsWith('-delete')),
     [],

@@ -230,7 +230,7 @@ export const operations: readonly Operation[] = [
       world.knownOf('t').mustExist = false
       world.directory.remove('t', 0)
       await world.checkpoint()
-      while (world.directory.removeDeleted());
+      while (await world.directory.removeDeleted());
       await world.checkpoint()
     },
   },
@@ -241,7 +241,7 @@ export const operations: readonly Operation[] = [
       world.knownOf('t').mustExist = false
       world.directory.remove('t', 0)
       await world.create('t', otherTopicId)
-      while (world.directory.removeDeleted());
+      while (await world.directory.removeDeleted());
       await world.checkpoint()
     },
   },

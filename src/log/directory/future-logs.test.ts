@@ -93,7 +93,7 @@ describe('a copy of a log in another directory', () => {
     await next.flush()
     a.removeReplaced('t', 0)
     assert.ok(!world.disk.exists('a/t-0'))
-    while (a.removeDeleted());
+    while (await a.removeDeleted());
     assert.deepEqual(
       world.disk.list('a').filter((name) => name.startsWith('t-')),
       [],
@@ -128,7 +128,7 @@ describe('a copy of a log in another directory', () => {
     const { world, b } = await moving()
     b.removeFuture('t', 0)
     assert.ok(!b.hasFuture('t-0'))
-    while (b.removeDeleted());
+    while (await b.removeDeleted());
     assert.deepEqual(
       world.disk.list('b').filter((name) => name.startsWith('t-')),
       [],

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, unlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
+import { Ballast, ballastFileName } from '../../log/ballast/ballast.ts'
 import { writeSmall } from '../../log/small-file.ts'
+import { SystemClock } from './clock.ts'
 import { SystemDisk } from './disk.ts'
 
 function folder(t: TestContext): string {
@@ -181,48 +183,65 @@ test('a small file that a log writes while it is being replaced harms neither', 
 /** Calls into the thread pool that have not come back to us. */
 const underWay = (): number => process.getActiveResourcesInfo().filter((it) => it === 'FSReqCallback').length
 
-test('a large file loses its name at once, and its blocks in a thread that nobody waits for', async (t) => {
-  const path = folder(t)
-  const make = (name: string, bytes: number) => {
-    const file = disk.open(join(path, name), { create: true })
-    file.truncate(bytes)
-    return file
+async function atRest(): Promise<void> {
+  do await new Promise((resolve) => void setImmediate(resolve))
+  while (underWay() > 0)
+}
+
+test('a file loses its name at once, and its blocks in a thread that nobody waits for', async (t) => {
+  const directory = folder(t)
+  const path = join(directory, 'f')
+  const whileRead = (): void => {
+    const file = disk.open(path, { create: false })
+    unlinkSync(path)
+    file.close()
   }
-  const ways: readonly ((bytes: number) => void)[] = [
-    (bytes) => {
-      make('f', bytes).close()
-      disk.remove(join(path, 'f'))
-    },
-    (bytes) => {
-      // As a segment that is removed while somebody reads it
-      const file = make('f', bytes)
-      unlinkSync(join(path, 'f'))
-      file.close()
-    },
+  const ways = [
+    { go: () => disk.remove(path), left: [] },
+    { go: whileRead, left: [] },
+    { go: () => writeSmall(disk, path, 'new'), left: ['f'] },
+    { go: () => disk.replaceSmallSync(path, 'new'), left: ['f'] },
   ]
-  for (const remove of ways) {
-    for (const [bytes, calls] of [[1000, 0] as const, [64 * 1024 * 1024, 1] as const]) {
-      remove(bytes)
-      assert.deepEqual([readdirSync(path), underWay()], [[], calls])
-      while (underWay() > 0) await new Promise((resolve) => void setImmediate(resolve))
-    }
+  for (const { go, left } of ways) {
+    await atRest()
+    writeFileSync(path, 'old')
+    go()
+    assert.deepEqual([readdirSync(directory), underWay()], [left, 1])
   }
 })
 
-test('a directory that is discarded goes after its large files, in a thread that nobody waits for', async (t) => {
-  const path = folder(t)
-  for (const [bytes, left] of [[1000, []] as const, [64 * 1024 * 1024, ['d']] as const]) {
-    disk.makeDirectory(join(path, 'd', 'e'))
-    for (const name of ['f', 'g', 'e/f']) {
-      const file = disk.open(join(path, 'd', name), { create: true })
-      file.truncate(name === 'g' ? 1 : bytes)
-      file.close()
-    }
-    disk.discardTree(join(path, 'd'))
-    // The system keeps whoever removes a directory until its files have given everything back
-    assert.deepEqual(readdirSync(path), left)
-    if (left.length > 0) assert.deepEqual(readdirSync(join(path, 'd')), [])
-    while (underWay() > 0) await new Promise((resolve) => void setImmediate(resolve))
-    assert.deepEqual(readdirSync(path), [])
+test('files that wait to give their blocks back take few descriptors, and none in the end', async (t) => {
+  const path = join(folder(t), 'f')
+  await atRest()
+  const before = readdirSync('/dev/fd').length
+  for (let n = 0; n < 600; n += 1) {
+    writeFileSync(path, 'x')
+    disk.remove(path)
   }
+  assert.ok(readdirSync('/dev/fd').length <= before + 256)
+  await atRest()
+  assert.ok(readdirSync('/dev/fd').length <= before)
+})
+
+test('a ballast that is given up leaves nothing to another thread: its room is needed at once', async (t) => {
+  const path = folder(t)
+  const bytes = 16 * 1024 * 1024
+  writeFileSync(join(path, ballastFileName), Buffer.alloc(bytes))
+  await atRest()
+  new Ballast({ disk, clock: new SystemClock(), log: { write: () => {} } }, path, bytes).giveUp(new DiskError('ENOSPC', path, 'write'))
+  assert.deepEqual([readdirSync(path), underWay()], [[], 0])
+})
+
+test('a directory that is discarded goes in another thread, with all it holds and nothing that it links to', async (t) => {
+  const [path, other] = [folder(t), folder(t)]
+  const doomed = join(path, 'd')
+  disk.makeDirectory(join(doomed, 'e'))
+  for (const file of [join(doomed, 'f'), join(doomed, 'e', 'f'), join(other, 'kept')]) writeFileSync(file, 'x')
+  symlinkSync(other, join(doomed, 'link'))
+  const going = disk.discardTree(doomed)
+  assert.deepEqual(disk.list(doomed), ['e', 'f', 'link'])
+  await going
+  assert.deepEqual([readdirSync(path), readdirSync(other)], [[], ['kept']])
+  await disk.discardTree(doomed)
+  await assert.rejects(disk.discardTree(join(other, 'kept', 'below')), { name: 'DiskError', code: 'ENOTDIR' })
 })

@@ -19,7 +19,7 @@ import type { Disk, File } from '../../base/ports.ts'
 import { lockFile } from './directory-lock.ts'
 import { diskError, wrapped, wrappedAsync } from './disk-errors.ts'
 import { SystemFile } from './file.ts'
-import { removeTreeLightly, unlinkLightly } from './letting-go.ts'
+import { removeTreeLightly, unnameLightly } from './letting-go.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { syncSlots } from './slots.ts'
 
@@ -76,13 +76,13 @@ export class SystemDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
-    wrapped('rename', from, () => renameSync(from, to))
+    wrapped('rename', from, () => renameLightly(from, to))
   }
 
   remove(path: string): void {
     wrapped('remove', path, () => {
       try {
-        unlinkLightly(path)
+        unnameLightly(path, () => unlinkSync(path))
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
       }
@@ -93,8 +93,8 @@ export class SystemDisk implements Disk {
     wrapped('remove', path, () => rmSync(path, { recursive: true, force: true }))
   }
 
-  discardTree(path: string): void {
-    wrapped('remove', path, () => removeTreeLightly(path))
+  discardTree(path: string): Promise<void> {
+    return wrappedAsync('remove', path, () => removeTreeLightly(path))
   }
 
   readSmall(path: string): Buffer {
@@ -130,8 +130,8 @@ export class SystemDisk implements Disk {
       } finally {
         await handle.close()
       }
-      if ((this.replaced.get(path) ?? 0) > order) return unlinkSync(temporary)
-      renameSync(temporary, path)
+      if ((this.replaced.get(path) ?? 0) > order) return this.remove(temporary)
+      renameLightly(temporary, path)
     })
     await this.syncDirectory(dirname(path))
   }
@@ -149,7 +149,7 @@ export class SystemDisk implements Disk {
       } finally {
         closeSync(fd)
       }
-      renameSync(temporary, path)
+      renameLightly(temporary, path)
     })
     this.syncDirectoryNow(dirname(path))
   }
@@ -209,6 +209,10 @@ export class SystemDisk implements Disk {
       throw diskError(error, 'lock', path)
     }
   }
+}
+
+function renameLightly(from: string, to: string): void {
+  unnameLightly(to, () => renameSync(from, to))
 }
 
 function writeAll(fd: number, content: Buffer): void {

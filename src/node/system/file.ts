@@ -66,6 +66,8 @@ export class SystemFile implements File {
   }
 
   truncate(size: number): void {
+    // ext4 writes a file that was cut to nothing out in the call that closes it (auto_da_alloc), a new one too
+    if (size === 0 && this.size() === 0) return
     wrapped('truncate', this.path, () => ftruncateSync(this.open(), size))
   }
 

@@ -1,94 +1,74 @@
-import { close, closeSync, constants, fstatSync, openSync, readdirSync, rmdir, rmSync, unlinkSync } from 'node:fs'
-
-/** From this size on, what it takes to give a file's blocks back is worth a thread. */
-const largeBytes = 4 * 1024 * 1024
-
-/** For the thread pool: to close files that have no name any more, and to remove the directories that they were in. */
-const waiting: ((done: () => void) => void)[] = []
-let isBusy = false
+import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
+import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
+import { Slots, syncSlots } from './slots.ts'
 
 /**
- * Removes the name of a file, and leaves what the system has to do for it to the thread pool. A file gives its blocks and its cached pages back when its name and its
- * last descriptor are gone, in the call that takes the last of them; for a segment of 1 GiB that was a second in which the broker did nothing else. So
- * a large file is held by a descriptor of ours while it loses its name. Throws what the system says; ENOENT too.
+ * A file gives its blocks back when its name and its last descriptor are gone, in the call that takes the last of them. That takes a second for a segment of 1 GiB; and as long for
+ * a single block, where the file system tells a busy device of each (`discard`). So that call is made in the thread pool.
  */
-export function unlinkLightly(path: string): void {
+
+/** Each file that waits takes a descriptor. Beyond so many only large ones do. */
+const waitingMax = 256
+const largeBytes = 4 * 1024 * 1024
+
+const oneAtATime = new Slots(1)
+let waiting = 0
+
+/** `unname` takes the name from what is at `path`, by a removal or by a rename onto it; a descriptor holds the file meanwhile. Throws what `unname` throws. */
+export function unnameLightly(path: string, unname: () => void): void {
   const held = hold(path)
   try {
-    unlinkSync(path)
+    unname()
   } finally {
     if (held !== null) closeLightly(held)
   }
 }
 
-/**
- * The same for a directory with all it holds. The system does not let a directory go before its files have given everything back, and has whoever asks for that wait: where
- * large files were in it, it stays, empty, until a thread of the pool is done with them. What fails then, or is broken off, leaves it there.
- */
-export function removeTreeLightly(directory: string): void {
-  unlinkLargeIn(directory)
-  // No file is giving anything back, of this directory or another
-  if (!isBusy) return rmSync(directory, { recursive: true, force: true })
-  for (const name of namesIn(directory)) rmSync(`${directory}/${name}`, { recursive: true, force: true })
-  inPool((done) => rmdir(directory, done))
+/** Closes a descriptor, in the thread pool where it may be the last of a file without a name. */
+export function closeLightly(fd: number): void {
+  const { nlink, size } = fstatSync(fd)
+  if (nlink > 0 || size === 0 || (waiting >= waitingMax && size < largeBytes)) return closeSync(fd)
+  waiting += 1
+  void inPool(() => closed(fd)).then(() => (waiting -= 1))
 }
 
-/** As `unlinkLightly`, for the files in a directory, as far as they are large; what cannot be removed stays. */
-function unlinkLargeIn(directory: string): void {
-  for (const name of namesIn(directory)) {
-    const path = `${directory}/${name}`
-    const held = hold(path)
-    if (held === null) continue
-    try {
-      unlinkSync(path)
-    } catch {
-      // Whoever removes the directory comes across it too, and says what is wrong
-    }
-    closeLightly(held)
+/** With all it holds; links are not followed. Rejects with what the system says, but for ENOENT. */
+export async function removeTreeLightly(path: string): Promise<void> {
+  try {
+    if (!(await lstat(path)).isDirectory()) return await inPool(() => unlink(path))
+    for (const name of await readdir(path)) await removeTreeLightly(`${path}/${name}`)
+    await inPool(() => removeEmpty(path))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
   }
 }
 
-/** Closes a descriptor, in the thread pool where it may be the last of a large file without a name. */
-export function closeLightly(fd: number): void {
-  if (isLargeAndNameless(fd)) inPool((done) => close(fd, done))
-  else closeSync(fd)
-}
-
-/** One after the other: the other threads of the pool have syncs and reads to do that somebody waits for. */
-function inPool(work: (done: () => void) => void): void {
-  waiting.push(work)
-  if (!isBusy) goOn()
-}
-
-function goOn(): void {
-  const work = waiting.shift()
-  isBusy = work !== undefined
-  work?.(goOn)
-}
-
-/** A descriptor of a large file; null: of another one, or there is none to be had. */
-function hold(path: string): number | null {
-  let fd
+/** One that nobody holds gives its blocks back while the directory above is locked, in which partitions are made and checkpoints renamed. */
+async function removeEmpty(directory: string): Promise<void> {
+  const held = hold(directory)
   try {
-    fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+    await rmdir(directory)
+  } finally {
+    if (held !== null) await closed(held)
+  }
+}
+
+/** The other threads of the pool have syncs and reads to do that somebody waits for. */
+function inPool(work: () => Promise<void>): Promise<void> {
+  return oneAtATime.run(() => syncSlots.run(work))
+}
+
+/** Of a file that is gone: an error would tell of nothing that anybody needs. */
+function closed(fd: number): Promise<void> {
+  return new Promise((resolve) => close(fd, () => resolve()))
+}
+
+/** Null: nothing is there, or no descriptor is to be had. Windows renames onto nothing that is open. */
+function hold(path: string): number | null {
+  if (process.platform === 'win32') return null
+  try {
+    return openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   } catch {
     return null
-  }
-  const found = fstatSync(fd)
-  if (found.isFile() && found.size >= largeBytes) return fd
-  closeSync(fd)
-  return null
-}
-
-function isLargeAndNameless(fd: number): boolean {
-  const { nlink, size } = fstatSync(fd)
-  return nlink === 0 && size >= largeBytes
-}
-
-function namesIn(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory)
-  } catch {
-    return []
   }
 }

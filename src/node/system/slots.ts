@@ -21,7 +21,7 @@ export class Slots {
 }
 
 /**
- * For syncs that go through the thread pool. Node has four threads for files and for looking up the names of hosts: a slow disk with many logs to sync must leave one to the
- * others, or a broker that cannot dial a new controller is taken for dead.
+ * For syncs and removals that go through the thread pool. Node has four threads for files and for looking up the names of hosts: a slow disk with many logs to sync must leave one to the
+ * others, or a broker that cannot dial a new controller is taken for dead, and the controller beside it cannot sync its log.
  */
 export const syncSlots = new Slots(3)
