@@ -97,6 +97,12 @@ export class ControllerLedger implements HostedLedger<ControllerCommand, Metadat
     return out.size === 0 ? reply : null
   }
 
+  /** A broker sends its next heartbeat when it has this one's answer: that it is in service as before must not wait for a slow disk and records of other things. */
+  restsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
+    if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || reply.response.isFenced !== false) return null
+    return this.state.sessions.decidedTo(command.request.brokerId)
+  }
+
   private newBatch(): RecordBatch {
     if (this.state.topicRules.size > 0) this.state.topicRules.clear()
     return new RecordBatch(this.image.metadataVersion)

@@ -120,6 +120,12 @@ export class TestController {
     this.now = until
   }
 
+  /** As `pass`, while these brokers send their heartbeats. */
+  passHearing(ms: number, ...ids: readonly number[]): void {
+    for (const until = this.now + ms; this.now < until; this.pass(Math.min(until - this.now, this.settings.heartbeatIntervalMs)))
+      for (const id of ids) this.heartbeat(id)
+  }
+
   register(
     id: number,
     options: {

@@ -13,6 +13,8 @@ export interface HostedLedger<Command, Fact, Reply> extends Ledger<Command, Fact
    * these. Null: the command has to wait.
    */
   meanwhile?(now: Millis, command: Command, pending: readonly Fact[]): Reply | null
+  /** Exclusive: this answer is true whatever becomes of the records from here on. Null: it may rest on any that were replayed. */
+  restsOn?(command: Command, reply: Reply): Offset | null
 }
 
 /** The end of the log that the leader appends to. */
@@ -81,7 +83,7 @@ interface Answered<Command, Reply> extends Parked<Command, Reply> {
  *  2. On the active node the records of a decision are appended and at once replayed, before the next command is looked at. If the append fails
  *     nothing is replayed.
  *  3. An answer leaves once its decision's records are committed; one without records once all records replayed before it are, so nobody hears of
- *     state that may yet be lost.
+ *     state that may yet be lost. One that the ledger knows to rest on committed records alone (`restsOn`) leaves at once.
  *  4. While a long decision or batch is worked through, the ledger is that of its middle: commands wait, but for those that it can answer all the same (`meanwhile`), and
  *     nothing else is replayed. Who comes to lead, or resigns, works through the rest first.
  *  5. Who resigns with uncommitted records replayed throws the ledger away, and is given snapshot and log again from the beginning. Every answer
@@ -344,10 +346,12 @@ export class LedgerHost<Command, Fact, Reply> {
     this.release()
   }
 
-  /** Until all that is replayed is committed. */
+  /** Until all that it may rest on is committed. */
   private keep(now: Millis, parked: Parked<Command, Reply>, reply: Reply): void {
     const deadline = now + (this.options.commitTimeout?.afterMs ?? NEVER)
-    this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply })
+    const restsOn = this.current.restsOn?.(parked.command, reply) ?? Infinity
+    if (restsOn <= this.committedEnd) this.answered.unshift({ ...parked, after: restsOn, deadline, reply })
+    else this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply })
   }
 
   /** Leadership is gone, the driver will say so: nothing of this decision came to be. */

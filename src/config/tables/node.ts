@@ -16,7 +16,7 @@ export const nodeRows: readonly ConfigKey[] = [
     does: 'The rack of this broker: copies of a new partition are spread over racks, and clients are told of it.',
   }),
   int('broker.session.timeout.ms', 9000, 'medium', {
-    does: 'The controller fences a broker that it has not heard of for this long. A broker whose process is gone is fenced sooner.',
+    does: 'The controller fences a broker that it has not heard of for this long. A broker whose process is gone is fenced sooner; while no broker at all is heard, none is for up to 9 s.',
     ours: 1300,
     because:
       'A partition whose leader has stopped answering is led again before a client that waits 1.5 s for it gives up; a living broker sends six heartbeats in that time.',

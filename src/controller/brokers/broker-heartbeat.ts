@@ -31,6 +31,7 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   // Two changes of one partition must not be made from the same state: what failed first, the rest with the next heartbeat
   const to = out.size > 0 ? from : nextPhase(state, broker, from, request)
   if (to !== from) enter(state, broker, to, out)
+  if (out.size > 0) state.sessions.setDecidedTo(broker.id, state.nextOffset + out.size)
   if (to === 'controlled shutdown') noteShutdownOffset(state, broker, out)
   if (to === 'shut down') state.sessions.forget(broker.id)
   return {

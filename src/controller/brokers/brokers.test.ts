@@ -83,9 +83,7 @@ test('a silent broker is fenced when its session ends: out of every ISR, its lea
     [2, 3, 1],
     [3, 1, 2],
   ])
-  controller.pass(1900)
-  controller.heartbeat(2)
-  controller.heartbeat(3)
+  controller.passHearing(1900, 2, 3)
   assert.equal(shown(controller.partition('t', 0)), '1/0 [1,2,3] (1,2,3)')
   controller.pass(101)
   assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
@@ -101,9 +99,7 @@ test('a fenced broker is back when it has seen who leads in its place, whichever
     const controller = new TestController().up(1, 2, 3)
     controller.createTopic('t', [[1, 2, 3]])
     const before = controller.log.length - 1
-    controller.pass(1900)
-    controller.heartbeat(2)
-    controller.heartbeat(3)
+    controller.passHearing(1900, 2, 3)
     controller.pass(101)
     assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
     if (isAnother) {
@@ -225,30 +221,6 @@ test('a controlled shutdown goes on under the next controller', () => {
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, false)
   controller.heartbeat(2)
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, true)
-})
-
-test('a new controller gives everybody a whole session before it fences', () => {
-  const controller = new TestController().up(1, 2)
-  controller.now += 60_000
-  controller.host.resign()
-  controller.lead()
-  controller.pass(1999)
-  assert.equal(controller.image.brokers.byId(1)?.fenced, false)
-  controller.pass(1)
-  assert.equal(controller.image.brokers.byId(1)?.fenced, true)
-  assert.equal(controller.image.brokers.byId(2)?.fenced, true)
-})
-
-test('a controller that was asleep itself does not hold the silence against the brokers', () => {
-  const controller = new TestController().up(1)
-  controller.now += 5000
-  controller.host.wake(controller.now)
-  assert.equal(controller.image.brokers.byId(1)?.fenced, false)
-  controller.heartbeat(1)
-  controller.pass(1999)
-  assert.equal(controller.image.brokers.byId(1)?.fenced, false)
-  controller.pass(2)
-  assert.equal(controller.image.brokers.byId(1)?.fenced, true)
 })
 
 test('after an upgrade a broker says its log directories by registering again, in service and with its epoch', () => {

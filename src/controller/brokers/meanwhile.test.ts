@@ -11,7 +11,7 @@ function setUp() {
   controller.up(1, 2, 3)
   controller.register(4)
   const pending: MetadataRecord[] = [newRecord('topic', controller.image.metadataVersion, { name: 'new', topicId: controller.prng.uuid() })]
-  const beat = (brokerId: number, said: object = {}): ControllerReply | null => {
+  const heartbeat = (brokerId: number, said: object = {}): ControllerCommand => {
     const request = {
       brokerId,
       brokerEpoch: controller.epochs.get(brokerId) ?? -1,
@@ -24,9 +24,11 @@ function setUp() {
       context: { version: 2, listener: 'CONTROLLER' },
       request: { offlineLogDirs: [], cordonedLogDirs: null, ...request, ...said },
     }
-    return (controller.host.ledger as ControllerLedger).meanwhile(controller.now, command as unknown as ControllerCommand, pending)
+    return command as unknown as ControllerCommand
   }
-  return { controller, pending, beat }
+  const beat = (brokerId: number, said: object = {}): ControllerReply | null =>
+    (controller.host.ledger as ControllerLedger).meanwhile(controller.now, heartbeat(brokerId, said), pending)
+  return { controller, pending, beat, heartbeat }
 }
 
 test('the heartbeat of a broker in service is answered while a long decision is carried out', () => {
@@ -42,4 +44,16 @@ test('a heartbeat that changes something, or that the decision may touch, waits 
   assert.equal(beat(9), null)
   pending.push(newRecord('brokerRegistrationChange', controller.image.metadataVersion, { brokerId: 2, brokerEpoch: 1, fenced: 1 }))
   assert.equal(beat(1), null)
+})
+
+test('a heartbeat waits for the commit of what has changed for its own broker, and for no other', () => {
+  const { controller, heartbeat } = setUp()
+  const { host, now } = controller
+  const answered: number[] = []
+  host.submit(now, { api: 'fence', brokerId: 2, brokerEpoch: controller.epochs.get(2) ?? -1, why: 'gone' }, () => {})
+  host.submit(now, heartbeat(2, { currentMetadataOffset: 0 }), () => answered.push(2))
+  for (const id of [4, 4, 1]) host.submit(now, heartbeat(id), () => answered.push(id))
+  assert.deepEqual(answered, [1])
+  host.commitTo(controller.log.length)
+  assert.deepEqual(answered, [1, 2, 4, 4])
 })

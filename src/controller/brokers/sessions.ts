@@ -24,10 +24,15 @@ interface Session {
   shutdownOffset: Offset | null
   /** Where the records stand that took its leaderships from it when it was last fenced; where it was not, or not by this controller, at the latest. */
   fenceOffset: Offset
+  /** Exclusive: the end of the records that its heartbeats have led to at this controller. */
+  decidedTo: Offset
 }
 
 /** Heartbeats that may be missing before a new incarnation of the broker is believed rather than the silent old one. */
 const silentHeartbeatsMin = 3
+
+/** No session lasts longer for the silence of all: Kafka's default of `broker.session.timeout.ms`. */
+const sparedMsMax: Millis = 9_000
 
 /**
  * When each broker was last heard. Not in the log and not replayed: each active controller starts with a grace period for everybody, and forgets all
@@ -35,11 +40,18 @@ const silentHeartbeatsMin = 3
  */
 export class Sessions {
   private readonly times: SessionTimes
+  /** Who has not been heard for so long is silent. */
+  private readonly silenceMs: Millis
   private readonly sessions = new Map<NodeId, Session>()
   private readonly fastFences = new Map<NodeId, Millis[]>()
+  /** When any broker was last heard. */
+  private lastContact: Millis = -Infinity
+  /** When one was last heard after a silence of all. */
+  private silenceEndedAt: Millis = -Infinity
 
   constructor(times: SessionTimes) {
     this.times = times
+    this.silenceMs = Math.min(times.sessionTimeoutMs, silentHeartbeatsMin * times.heartbeatIntervalMs)
   }
 
   /**
@@ -49,8 +61,9 @@ export class Sessions {
   begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
     this.sessions.clear()
     this.fastFences.clear()
-    const { sessionTimeoutMs, heartbeatIntervalMs } = this.times
-    const countedMax = Math.max(0, sessionTimeoutMs - silentHeartbeatsMin * heartbeatIntervalMs)
+    this.lastContact = now
+    this.silenceEndedAt = -Infinity
+    const countedMax = this.times.sessionTimeoutMs - this.silenceMs
     for (const broker of brokers) {
       const silentMs = silent?.id === broker.id ? Math.min(silent.forMs, countedMax) : 0
       this.heard(now - silentMs, broker.id, broker.epoch, NO_OFFSET)
@@ -61,6 +74,8 @@ export class Sessions {
   }
 
   heard(now: Millis, broker: NodeId, epoch: Offset, metadataOffset: Offset): void {
+    if (now - this.lastContact >= this.silenceMs) this.silenceEndedAt = now
+    this.lastContact = Math.max(this.lastContact, now)
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch) {
       this.sessions.set(broker, {
@@ -70,6 +85,7 @@ export class Sessions {
         connectionLost: false,
         shutdownOffset: null,
         fenceOffset: epoch,
+        decidedTo: 0,
       })
     } else {
       session.lastContact = now
@@ -97,13 +113,20 @@ export class Sessions {
   isAlive(now: Millis, broker: NodeId, epoch: Offset): boolean {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch || session.connectionLost) return false
-    const silenceMs = Math.min(this.times.sessionTimeoutMs, silentHeartbeatsMin * this.times.heartbeatIntervalMs)
-    return now - session.lastContact < silenceMs
+    return now - session.lastContact < this.silenceMs
   }
 
+  /**
+   * If nothing is heard until then. While all brokers are silent (they share a disk or a host that stands still) nobody could take over from one that is fenced: sessions go on, and
+   * when the first is heard again the others have a few heartbeats' time.
+   */
   expiresAt(broker: NodeId, epoch: Offset): Millis {
     const session = this.sessions.get(broker)
-    return session === undefined || session.epoch !== epoch ? NEVER : session.lastContact + this.times.sessionTimeoutMs
+    if (session === undefined || session.epoch !== epoch) return NEVER
+    const { sessionTimeoutMs } = this.times
+    const due = Math.max(session.lastContact + sessionTimeoutMs, this.silenceEndedAt + this.silenceMs)
+    const latest = session.lastContact + Math.max(sessionTimeoutMs, sparedMsMax)
+    return due >= this.lastContact + this.silenceMs ? latest : Math.min(due, latest)
   }
 
   /** The controller itself was asleep: nobody could be heard, so nobody is to be blamed for that time. */
@@ -131,6 +154,15 @@ export class Sessions {
   setFenceOffset(broker: NodeId, offset: Offset): void {
     const session = this.sessions.get(broker)
     if (session !== undefined) session.fenceOffset = offset
+  }
+
+  decidedTo(broker: NodeId): Offset | null {
+    return this.sessions.get(broker)?.decidedTo ?? null
+  }
+
+  setDecidedTo(broker: NodeId, offset: Offset): void {
+    const session = this.sessions.get(broker)
+    if (session !== undefined) session.decidedTo = offset
   }
 
   /** Takes one of the fast fences that a broker may suffer in a while; false when they are used up. */
