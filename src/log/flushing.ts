@@ -4,8 +4,11 @@ import type { LogState } from './log-state.ts'
 import { partitionMetadataName } from './options.ts'
 import type { Segment } from './segments/segment.ts'
 
-/** `all`: up to the log end; `rolled`: up to the active segment; `close`: all, with the indexes of the active segment. */
-export type FlushScope = 'all' | 'rolled' | 'close'
+/**
+ * `all`: up to the log end; `records`: all, but new epochs alone are not written down (see `syncNamesNow`); `rolled`: up to the active segment; `close`: all, with the indexes
+ * of the active segment.
+ */
+export type FlushScope = 'all' | 'records' | 'rolled' | 'close'
 
 /** Before a flush that could open no file is tried again. */
 const filesPauseMs: Millis = 1_000
@@ -58,7 +61,7 @@ async function flushAlone(log: LogState, scope: FlushScope): Promise<void> {
       }
     }
     log.checkOpen()
-    await syncNames(log)
+    if (scope !== 'records' || log.namesUnsynced) await syncNames(log)
     log.checkUsable()
     log.durable = Math.max(log.durable, flushing.target)
   } catch (error) {

@@ -286,8 +286,8 @@ export class PartitionLog {
   }
 
   /** fdatasync of all that is not known to be durable, then advances the recovery point. A failure is final: see `failure`. */
-  flush(): Promise<void> {
-    return flush(this.state, 'all')
+  flush(scope: 'all' | 'records' = 'all'): Promise<void> {
+    return flush(this.state, scope)
   }
 
   /** As flush, only up to the active segment: what a roll leaves to do. */

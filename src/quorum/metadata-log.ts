@@ -124,7 +124,7 @@ export class MetadataLog {
     this.snapshots = snapshots.filter((snapshot) => snapshot.offset >= start.offset)
     this.end = disk.logEndOffset
     const epochs = await this.readAll(disk, start, latest?.offset ?? 0)
-    this.flush()
+    this.flushNow()
     return { start, endOffset: this.end, epochs, latestSnapshot: latest }
   }
 
@@ -179,8 +179,15 @@ export class MetadataLog {
     assert(this.disk === null || this.disk.logEndOffset === endOffset, 'a log is cut between batches')
   }
 
-  /** fdatasync, blocking. Throws DiskError, after which the log must not be trusted. */
-  flush(): void {
+  /** fdatasync; the log may grow, and be cut, meanwhile. Rejects with DiskError, after which the log must not be trusted. */
+  async flush(): Promise<void> {
+    if (this.disk === null) return
+    await this.disk.flush('records')
+    this.point?.advance(this.disk.flushedOffset)
+  }
+
+  /** The same, blocking. */
+  flushNow(): void {
     this.disk?.flushNow()
     this.point?.advance(this.end)
   }

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { type Epoch, NO_NODE, type Offset } from '../base/units.ts'
 import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
-import type { DurableState, LogLoss, RaftEffect } from '../raft/messages.ts'
+import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
 import { dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
 import { discardLog, isRot, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
@@ -16,6 +16,13 @@ export interface StoragePorts {
   readonly log: Log
 }
 
+export interface StorageEvents {
+  /** This write and all before it are durable. A later one may have been told of already. */
+  onPersisted(write: WriteId): void
+  /** A sync has failed: nothing may be trusted any more. */
+  onError(error: unknown): void
+}
+
 type WriteEffect = Extract<RaftEffect, { readonly write: number }>
 
 function onlyVoter(directory: string): string {
@@ -25,11 +32,15 @@ function onlyVoter(directory: string): string {
   )
 }
 
+const appends: ReadonlySet<WriteEffect['kind']> = new Set(['append', 'appendLeaderChange', 'appendFetched'])
 const segmentBytesDefault = 1024 * 1024 * 1024
 
 /**
  * The log and `quorum-state`. What the machine wants written is in the page cache when `write` returns; all that a turn wrote is made durable
- * together at its end, with one fdatasync, log first.
+ * together from its end on, with one fdatasync, log first.
+ *
+ *  1. Appends are synced in the thread pool, one sync at a time: a voter whose disk is busy goes on hearing and being heard.
+ *  2. A turn that has voted, changed the epoch or cut the log ends with a sync that blocks, and that covers what is under way: the machine has next to nothing to say before.
  */
 export class QuorumStorage {
   /** Null: an observer, in memory only. */
@@ -38,17 +49,19 @@ export class QuorumStorage {
   state: DurableState = { epoch: 0, leaderId: NO_NODE, voted: null }
   private readonly ports: StoragePorts
   private readonly options: RaftNodeOptions
-  private readonly flushAtEndOfTurn: () => void
+  private readonly events: StorageEvents
   private point: DurablePoint | null = null
   private lastWrite = 0
   private gathered = false
+  private hasOnlyAppended = true
+  private isFlushing = false
+  private stopped = false
   private unwrittenState: DurableState | null = null
 
-  /** `flushAtEndOfTurn` is called once at the end of a turn that has written; it is to call `flush`. */
-  constructor(ports: StoragePorts, options: RaftNodeOptions, flushAtEndOfTurn: () => void) {
+  constructor(ports: StoragePorts, options: RaftNodeOptions, events: StorageEvents) {
     this.ports = ports
     this.options = options
-    this.flushAtEndOfTurn = flushAtEndOfTurn
+    this.events = events
     this.directory = options.directory === null ? null : `${options.directory}/${metadataTopic}-0`
     this.log = MetadataLog.inMemory(ports)
   }
@@ -129,7 +142,9 @@ export class QuorumStorage {
         this.log.install(effect.snapshotId, () => this.writeState(this.unwrittenState ?? this.state))
         break
     }
-    this.gather(effect.write)
+    this.hasOnlyAppended &&= appends.has(effect.kind)
+    this.lastWrite = effect.write
+    this.gather()
   }
 
   private appendFetched(endOffset: Offset, answer: RaftAnswer | null): void {
@@ -151,22 +166,45 @@ export class QuorumStorage {
     return { baseOffset, epoch, timestamp: this.ports.clock.wall() }
   }
 
-  private gather(write: number): void {
-    this.lastWrite = write
+  private gather(): void {
     if (this.gathered) return
     this.gathered = true
     this.ports.clock.endOfTurn(() => {
       this.gathered = false
-      this.flushAtEndOfTurn()
+      if (this.stopped) return
+      if (this.directory === null || !this.hasOnlyAppended) this.flushNow()
+      else if (!this.isFlushing) void this.flush()
     })
   }
 
-  /** Makes all that was written durable, blocking; returns the number of the last write. Throws DiskError, after which nothing may be trusted. */
-  flush(): number {
+  private async flush(): Promise<void> {
     const write = this.lastWrite
-    this.log.flush()
-    if (this.unwrittenState !== null) this.writeState(this.unwrittenState)
-    return write
+    this.isFlushing = true
+    try {
+      await this.log.flush()
+    } catch (error) {
+      return this.stopped ? undefined : this.events.onError(error)
+    } finally {
+      this.isFlushing = false
+    }
+    if (this.lastWrite > write) this.gather()
+    this.events.onPersisted(write)
+  }
+
+  private flushNow(): void {
+    try {
+      this.log.flushNow()
+      if (this.unwrittenState !== null) this.writeState(this.unwrittenState)
+    } catch (error) {
+      return this.events.onError(error)
+    }
+    this.hasOnlyAppended = true
+    this.events.onPersisted(this.lastWrite)
+  }
+
+  /** No sync is begun any more, and one that fails for the log being closed is nobody's business. */
+  stop(): void {
+    this.stopped = true
   }
 
   private writeState(state: DurableState): void {

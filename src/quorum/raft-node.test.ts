@@ -190,3 +190,35 @@ test('a disk that fails is told of once, and the node says no more', async () =>
   await world.until(() => [...world.members.values()].some((it) => it !== leader && it.witness.leading >= 0), 3_000)
   assert.deepEqual(failures, ['EIO'])
 })
+
+test('slow disks cost no election, and a commit waits for those of a majority only', async () => {
+  const syncMs = 4_000
+  for (const slow of [[0], [1], [0, 1], [1, 2], [0, 1, 2]]) {
+    const world = new QuorumWorld(3, 1)
+    await startAll(world, [1, 2, 3])
+    const leader = await elected(world)
+    await world.clock.advance(1_000)
+    const told = world.lines.length
+    for (const afterLeader of slow) world.slowDown(((leader.id - 1 + afterLeader) % 3) + 1, () => syncMs)
+    append(world, 'a')
+    const took = await world.until(() => leader.witness.values.length === 1, syncMs + 50)
+    assert.ok(slow.length === 1 ? took < 50 : took >= syncMs, `${took} ms with ${slow.join()}`)
+    append(world, 'b')
+    await world.until(everyoneHas(world, 2), 3 * syncMs)
+    assert.deepEqual(world.lines.slice(told), [])
+  }
+})
+
+test('what is appended while a sync is under way waits for the next one', async () => {
+  const world = new QuorumWorld(1, 1)
+  await world.start(1)
+  const { witness } = await elected(world)
+  world.slowDown(1, () => 100)
+  append(world, 'a')
+  await world.clock.advance(50)
+  append(world, 'b')
+  await world.clock.advance(140)
+  assert.deepEqual(witness.values, ['a'])
+  await world.clock.advance(20)
+  assert.deepEqual(witness.values, ['a', 'b'])
+})

@@ -34,7 +34,7 @@ const noBytes = Buffer.alloc(0)
  * KRaft: `MetadataQuorum` over a Raft machine. Its request handlers are made by `raftHandlers(node)` in raft-handlers.ts.
  *
  * A turn: inputs go to the machine, its effects are carried out at once (appends into the page cache, requests to the peers), and at the end of
- * the turn one fdatasync makes all of it durable, which the machine is told. The listener is told last, when the machine is at rest.
+ * the turn one fdatasync begins for all of it, of whose end the machine is told. The listener is told last, when the machine is at rest.
  */
 export class RaftNode implements ControllerQuorum {
   readonly votes = true
@@ -62,7 +62,10 @@ export class RaftNode implements ControllerQuorum {
   constructor(ports: Ports, options: RaftNodeOptions) {
     this.ports = ports
     this.options = options
-    this.storage = new QuorumStorage(ports, options, () => this.flush())
+    this.storage = new QuorumStorage(ports, options, {
+      onPersisted: (write) => this.input({ kind: 'persisted', write }),
+      onError: (error) => this.onError(error),
+    })
     this.delivery = new QuorumDelivery(() => this.log, this.isVoter)
     this.answers = new RaftAnswers({
       leads: (epoch) => this.machine?.leaderEpoch() === epoch,
@@ -180,6 +183,7 @@ export class RaftNode implements ControllerQuorum {
   private close(): void {
     this.status = 'stopped'
     this.timer?.cancel()
+    this.storage.stop()
     this.peers.close()
     this.answers.settleAll(this.gone())
     this.onShutdown?.()
@@ -297,16 +301,6 @@ export class RaftNode implements ControllerQuorum {
       this.onError(error)
     }
     this.delivery.run()
-  }
-
-  private flush(): void {
-    if (this.isStopped()) return
-    try {
-      const write = this.storage.flush()
-      this.input({ kind: 'persisted', write })
-    } catch (error) {
-      this.onError(error)
-    }
   }
 
   private onError(error: unknown): void {

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { type Millis, NO_NODE, type Offset } from '../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type Offset } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
 import { heard, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
 import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages.ts'
@@ -15,8 +15,7 @@ export function onFollowerTimer(core: RaftCore, now: Millis, role: Follower): vo
 }
 
 export function followerWakeAt(core: RaftCore, role: Follower): Millis {
-  const mayFetch = role.fetching === null && core.writes.allDurable
-  return earliest(role.electionAt, ...(mayFetch ? [role.fetchAt] : []), ...(core.asksAround ? [observerGivesUpAt(core, role)] : []))
+  return earliest(role.electionAt, nextFetchAt(core, role), core.asksAround ? observerGivesUpAt(core, role) : NEVER)
 }
 
 /** Sooner than a voter, whom it would cost an election: an observer only asks around, and is told at once who leads then. */
@@ -24,20 +23,31 @@ function observerGivesUpAt(core: RaftCore, role: Follower): Millis {
   return role.lastHeardAt + core.timing.fetchMaxWaitMs + core.timing.fetchTimeoutMs / 4
 }
 
-/** A fetch from an offset claims that all below it is durable: it waits for the writes. */
+/**
+ * A fetch from an offset claims that all below it is durable: it waits for the writes. Where appends take their time the fetch before is repeated, as often as at rest: it claims
+ * nothing new, and leader and follower hear of each other. An election would only need more of the same disks.
+ */
+function nextFetchAt({ writes, log, timing }: RaftCore, role: Follower): Millis {
+  if (role.fetching !== null) return NEVER
+  if (writes.allDurable) return role.fetchAt
+  const awaitsAppends = writes.stateIsDurable && writes.persistedOffset >= log.startOffset && writes.persistedOffset < log.endOffset
+  return awaitsAppends ? role.fetchAt + timing.fetchMaxWaitMs : NEVER
+}
+
 export function maybeFetch(core: RaftCore, now: Millis, role: Follower): void {
-  if (role.fetching !== null || now < role.fetchAt || !core.writes.allDurable) return
+  if (now < nextFetchAt(core, role)) return
   role.fetching =
     role.download === null ? sendFetch(core, now, role.leaderId, core.timing.fetchMaxWaitMs) : sendFetchSnapshot(core, now, role)
 }
 
 function sendFetch(core: RaftCore, now: Millis, to: number, maxWaitMs: Millis): number {
+  const fetchOffset = core.writes.persistedOffset
   return core.send(now, to, {
     kind: 'fetch',
     epoch: core.epoch,
     replica: core.local,
-    fetchOffset: core.log.endOffset,
-    lastFetchedEpoch: core.log.lastEpoch,
+    fetchOffset,
+    lastFetchedEpoch: core.log.epochBefore(fetchOffset),
     highWatermark: core.highWatermark,
     maxWaitMs,
   })
@@ -52,6 +62,8 @@ function sendFetchSnapshot(core: RaftCore, now: Millis, role: Follower): number 
 export function onFetchResponse(core: RaftCore, now: Millis, call: Call, response: FetchResponse): void {
   const role = beginAnswer(core, now, call, response.error, response)
   if (role === null) return
+  const wasRepeated = call.request.kind === 'fetch' && call.request.fetchOffset < core.log.endOffset
+  if (wasRepeated) return maybeFetch(core, now, role)
   if (response.diverging !== null) return truncate(core, now, role, response)
   if (response.snapshotId !== null) return beginDownload(core, now, role, response)
   if (!append(core, call, response.batches)) role.fetchAt = now + core.timing.retryBackoffMs

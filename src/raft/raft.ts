@@ -63,7 +63,7 @@ import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
  *  1. Epoch and vote never go back, across restarts too: no word leaves that speaks of an epoch or vote which is not durable.
  *  2. One vote per epoch; a candidate's vote for itself counts once it is durable. So an epoch has one leader.
  *  3. A leader only appends, and counts itself for the high watermark only up to what is durable here.
- *  4. A follower fetches from the end of its log only when all of it is durable: the fetch offset is the acknowledgement.
+ *  4. A follower fetches from the end of what is durable, and takes records only when all is: the fetch offset is the acknowledgement.
  *  5. The high watermark passes only after a record of the leader's own epoch is on a majority; it never falls, nothing below it is cut.
  *  6. A pre-vote changes nothing at whoever is asked, and a follower that hears its leader refuses it.
  */

@@ -23,6 +23,9 @@ export class MemoryFile {
   private durableLength = 0
   private readonly durableSectors = new Map<number, Buffer>()
   private readonly marks = new Set<MarkedBytes>()
+  /** Syncs by number: one that ends after a later one takes nothing back. */
+  private syncsBegun = 0
+  private newestEnded = 0
 
   get size(): number {
     return this.length
@@ -65,6 +68,7 @@ export class MemoryFile {
   }
 
   sync(): void {
+    this.newestEnded = this.syncsBegun
     this.durableSectors.clear()
     this.durableLength = this.length
   }
@@ -72,9 +76,12 @@ export class MemoryFile {
   /** What is here now is durable when the returned function has been called; what is written until then need not be. */
   beginSync(): () => void {
     const length = this.length
+    const own = (this.syncsBegun += 1)
     const started = new Map<number, Buffer>()
     for (const sector of this.durableSectors.keys()) started.set(sector, this.sector(sector))
     return () => {
+      if (own <= this.newestEnded) return
+      this.newestEnded = own
       for (const [sector, content] of started) {
         if (!this.durableSectors.has(sector)) continue
         if (this.sector(sector).equals(content)) this.durableSectors.delete(sector)

@@ -10,7 +10,7 @@ const settleMs: Millis = 10_000
 const listMax = 10
 
 /**
- * Whole quorum nodes with their files, whose power goes: of one, of all, and at any change that is made to a disk. What was committed stays, and so do
+ * Whole quorum nodes with their files, on quick and slow disks, whose power goes: of one, of all, and at any change that is made to a disk. What was committed stays, and so do
  * epochs and votes (RAFT-1, RAFT-2, RAFT-6, RAFT-8, RAFT-9, S-7, S-8), for all of it was synced before anyone heard of it.
  * @throws with what was broken
  */
@@ -116,6 +116,8 @@ class QuorumLife {
     const { node } = await this.world.start(id)
     const before = this.epochs.get(id) ?? 0
     assert(node.epoch >= before, `RAFT-2, S-8: node ${id} comes back in epoch ${node.epoch} after ${before}`)
+    const slowestMs = this.prng.pick([0, 0, 5, 100, 1_000])
+    if (slowestMs > 0) this.world.slowDown(id, () => this.prng.between(1, slowestMs))
   }
 
   private look(): void {
@@ -147,12 +149,16 @@ class QuorumLife {
     for (const member of this.world.members.values()) member.disk.crashAfter(Infinity)
     for (let id = 1; id <= voters; id += 1) if (this.failed.has(id)) this.cut(id)
     for (const id of this.dead.keys()) await this.start(id)
+    // Those who have just started may elect another than who leads now, and what that one appends is lost with good right
+    await this.world.clock.advance(settleMs / 2)
     await this.world.until(() => this.world.leader() !== null, settleMs).catch(() => assert(false, 'RAFT-15: nobody leads'))
     this.append()
     const count = this.committed.length + 1
     const isSettled = (): boolean => [...this.world.members.values()].every(({ witness }) => witness.values.length >= count)
     await this.world.until(isSettled, settleMs).catch(() => this.lost())
     this.look()
+    const rot = this.world.lines.find((line) => line.includes('metadata-log-rotten'))
+    assert(rot === undefined, `S-5: a loss of power is taken for rot: ${rot}`)
   }
 
   private lost(): void {

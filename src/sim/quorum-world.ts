@@ -80,6 +80,7 @@ export class QuorumWorld {
   /** Starts a voter (its disk is kept from its earlier life) or, with an id above the voters', an observer. */
   async start(id: NodeId): Promise<Member> {
     const disk = this.members.get(id)?.disk ?? new MemoryDisk()
+    disk.settle = () => Promise.resolve()
     const member: Member = { id, disk, node: this.makeNode(id, disk), witness: new Witness(), server: null }
     this.members.set(id, member)
     if (this.isVoter(id)) {
@@ -133,6 +134,13 @@ export class QuorumWorld {
     else member.disk.kill()
     this.network.kill(host, firstPort + id)
     member.node.abandon()
+  }
+
+  /** Until it is started again, what its disk does beside the turn takes so long, and is not durable before. */
+  slowDown(id: NodeId, delayMs: () => Millis): void {
+    const member = this.member(id)
+    member.disk.syncsLate = true
+    member.disk.settle = () => new Promise((resolve) => void this.clock.after(delayMs(), () => member.server !== null && resolve()))
   }
 
   freeze(id: NodeId): void {

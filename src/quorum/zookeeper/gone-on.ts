@@ -11,7 +11,7 @@ import { voterOptions } from '../raft-node-options.ts'
  * old. That somebody was elected later says nothing: who hands over is elected too. Rejects as a start of the node does.
  */
 export async function hasGoneOn(ports: Ports, config: ServerConfig, identity: DirectoryIdentity, handedOverIn: Epoch): Promise<boolean> {
-  const storage = new QuorumStorage(ports, voterOptions(config, identity), () => {})
+  const storage = new QuorumStorage(ports, voterOptions(config, identity), { onPersisted: () => {}, onError: () => {} })
   const { endOffset, latestSnapshot } = await storage.open()
   try {
     if (latestSnapshot !== null && latestSnapshot.epoch > handedOverIn) return true

@@ -120,8 +120,8 @@ export const quorumMutants = [
     edits: [
       {
         file: follower,
-        find: 'if (role.fetching !== null || now < role.fetchAt || !core.writes.allDurable) return\n  role.fetching =',
-        replace: 'if (role.fetching !== null || now < role.fetchAt) return\n  role.fetching =',
+        find: 'const fetchOffset = core.writes.persistedOffset',
+        replace: 'const fetchOffset = core.log.endOffset',
       },
     ],
     hunters: [quorum(100)],
@@ -244,7 +244,7 @@ export const quorumMutants = [
     name: 'the metadata log is not synced before it is spoken of',
     history: 'KIP-595 asks for an fsync before a fetch acknowledges: what a majority had in its page caches was committed',
     rule: 'RAFT-8',
-    edits: [{ file: 'quorum/quorum-storage.ts', find: '    this.log.flush()\n', replace: '' }],
+    edits: [{ file: 'quorum/quorum-storage.ts', find: 'await this.log.flush()', replace: '' }],
     hunters: [nodes(200)],
   },
   {
