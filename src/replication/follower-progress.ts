@@ -63,6 +63,13 @@ export class FollowerProgress {
     return this.logEndOffset === leaderLogEndOffset || now < this.lastFetchTime + lagMs
   }
 
+  /** Who joins has the same benefit as at the beginning of an epoch: it needs only the high watermark for that, and would be put out again at once, over and over. */
+  isrCommitted(now: Millis, inIsr: boolean): void {
+    if (inIsr && !this.inIsr) this.caughtUpAt(now)
+    this.inIsr = inIsr
+    this.inMaximalIsr = inIsr
+  }
+
   /** It counts again from its next fetch on. */
   left(): void {
     this.logEndOffset = -1

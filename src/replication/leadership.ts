@@ -379,10 +379,7 @@ export class Leadership {
     const changed = isr.length !== this.isr.length || isr.some((id) => !this.isr.includes(id))
     this.proposal = null
     this.isr = isr
-    for (const follower of this.followers) {
-      follower.inIsr = isr.includes(follower.brokerId)
-      follower.inMaximalIsr = follower.inIsr
-    }
+    for (const follower of this.followers) follower.isrCommitted(now, isr.includes(follower.brokerId))
     if (changed) this.effects.push({ type: 'isrChanged', isr, partitionEpoch: this.partitionEpoch })
     this.proposeExpansion(now)
     this.advance(now)

@@ -212,6 +212,15 @@ test('a replica joins at the high watermark and the start of the epoch, if its b
   assert.deepEqual(bench.replica.maximalIsr, [1, 2, 3])
 })
 
+test('who joins at the high watermark has the whole lag to catch up in', () => {
+  const bench = new Bench({ isr: [1, 2] })
+  bench.step(5000, { type: 'appended', logEndOffset: 20 })
+  bench.fetch(5000, 3, 10)
+  bench.step(5010, { type: 'isrAnswered', proposal: 1, answer: accepted([1, 2, 3]) })
+  bench.fetch(5020, 2, 20)
+  assert.deepEqual([bench.replica.isr, bench.replica.wakeAt()], [[1, 2, 3], 5010 + lagMs])
+})
+
 test('a proposed member holds the high watermark back as soon as it is proposed', () => {
   const bench = new Bench({ isr: [1, 2], minInsyncReplicas: 1 })
   bench.fetch(1, 3, 10)
