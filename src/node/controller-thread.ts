@@ -5,6 +5,7 @@ import { type FromController, isToController, type ThreadStart } from './control
 import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
 import { makeController } from './parts.ts'
+import { collectNowAndThen } from './system/collecting.ts'
 import { systemPorts } from './system/ports.ts'
 
 /** Entry of the controller's thread: it has an event loop of its own, so that elections and heartbeats never wait behind data. */
@@ -19,6 +20,7 @@ const ports = systemPorts(log, start.config.socketListenBacklogSize)
 async function run(): Promise<void> {
   const controller = await makeController(ports, start)
   watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
+  collectNowAndThen(ports.clock)
   parent?.on('message', (message: unknown) => {
     if (!isToController(message)) return
     void controller.stop().then(() => say({ kind: 'stopped' }))

@@ -35,7 +35,8 @@ export class ControllerWorker implements NodePart {
       const worker = new Worker(new URL('./controller-thread.js', import.meta.url), {
         workerData: this.data,
         resourceLimits: heapLimits,
-        execArgv: [],
+        // See system/collecting.ts
+        execArgv: ['--disable-warning=ExperimentalWarning'],
       })
       this.worker = worker
       worker.on('message', (message: FromController) => this.onMessage(message))
