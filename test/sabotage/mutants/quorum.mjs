@@ -183,7 +183,7 @@ export const quorumMutants = [
         replace: '',
       },
     ],
-    hunters: [quorum(1000)],
+    hunters: [quorum(1000), { test: 'raft/raft.test.ts' }],
   },
   {
     name: 'a majority is half of the voters',

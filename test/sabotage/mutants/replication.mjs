@@ -197,7 +197,7 @@ export const replicationMutants = [
         replace: "if (after === 'wait for metadata') return this.withdraw(now, resendAt)",
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    hunters: [replication(500), replication(500, doubleFailovers), { test: 'replication/partition-replica.test.ts' }],
   },
   {
     name: 'a refusal speaks for earlier attempts too',
@@ -236,6 +236,7 @@ export const replicationMutants = [
     hunters: [
       replication(500),
       replication(500, { isLossy: true, crashes: 0.2, duplicates: 0.3, sessionSlots: 0, minIsr: 2, brokers: 3, produceEveryMs: 10 }),
+      { test: 'replication/partition-replica.test.ts' },
     ],
   },
   {
