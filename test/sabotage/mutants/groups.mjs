@@ -121,9 +121,9 @@ export const groupsMutants = [
     edits: [
       {
         file: host,
-        find: 'this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply })',
+        find: 'this.parked.delete(to)\n      this.keep(now, parked, reply)',
         replace:
-          'this.answered.push({ ...parked, after: decision.records.length > 0 ? this.appliedEnd : this.committedEnd, deadline, reply })',
+          'this.parked.delete(to); this.keep(now, parked, reply); if (decision.records.length === 0) this.answered.at(-1).after = this.committedEnd',
       },
     ],
     hunters: [groups(200)],
