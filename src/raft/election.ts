@@ -23,9 +23,10 @@ export function learn(core: RaftCore, now: Millis, epoch: Epoch, leaderId: NodeI
   const leader = canLead(core, leaderId) ? leaderId : NO_NODE
   if (epoch > core.epoch) {
     core.moveToEpoch(epoch, leader)
+    // Before the role is left: a leader answers the fetches that wait then, in the new epoch
+    core.persistState()
     if (leader === NO_NODE) core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)
     else follow(core, now)
-    core.persistState()
     core.announceLeader()
   } else if (leader !== NO_NODE && core.leaderId === NO_NODE) {
     core.learnLeader(leader)

@@ -230,6 +230,18 @@ test('a fetch waits for news: a record, or a high watermark that the replica doe
   assert.ok(empty?.kind === 'fetch' && empty.range === null && empty.error === 'NONE')
 })
 
+test('a leader that is deposed tells the fetches that wait of the new epoch only once that is durable', () => {
+  const bench = new Bench()
+  bench.elect()
+  bench.persist()
+  assert.equal(bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 })), null)
+  const waiting = bench.lastTicket
+  bench.ask(voteRequest({ epoch: 2, candidate: key(3) }))
+  assert.equal(bench.replyTo(waiting), null)
+  bench.persist()
+  assert.equal(bench.replyTo(waiting)?.epoch, 2)
+})
+
 test('a pre-vote changes nothing; who hears its leader refuses it, who was refused by its leader grants it', () => {
   const bench = new Bench()
   bench.follow(2, 1)
