@@ -134,6 +134,19 @@ test('a node that stops in order hands its partitions over before it goes, and p
   assert.deepEqual(texts(world, leader), ['a', 'b'])
 })
 
+test('a broker that stops while a topic is made takes up none of its partitions afterwards', async () => {
+  for (let afterMs = 0; afterMs < 20; afterMs += 1) {
+    const world = await cluster(5, 3, { 'controlled.shutdown.enable': 'false' })
+    const broker = world.node(1).life?.broker
+    assert.ok(broker !== undefined)
+    const topic = { name: 't', partitions: 3, replicationFactor: 3, configs: new Map<string, string>() }
+    const creating = world.client().createTopics([topic], limit)
+    const stopping = new Promise((resolve) => void world.clock.after(afterMs, () => resolve(broker.stop())))
+    await world.run(Promise.all([stopping, Promise.allSettled([creating])]))
+    assert.equal([...broker.partitions].length, 0, `told to stop after ${afterMs} ms`)
+  }
+})
+
 test("what is configured for a topic is in force after a start, whatever the node's start was", async () => {
   const world = await cluster(11)
   await createTopic(world, 't', 3, { 'cleanup.policy': 'compact', 'segment.ms': '4711', 'min.insync.replicas': '3' })

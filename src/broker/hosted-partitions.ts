@@ -54,6 +54,7 @@ export class HostedPartitions {
   private resyncing = false
   private openingNow: Promise<void> | null = null
   private started = false
+  private stopped = false
   private readonly failedDirectories = new Set<LogDirectory>()
   private readonly removals: Removals
 
@@ -251,7 +252,7 @@ export class HostedPartitions {
   /** Metadata may have moved on before and while the log opens: what counts is what it says afterwards. */
   private async openOne(topic: TopicImage, partition: number): Promise<void> {
     const before = this.wanted(topic.id, partition)
-    if (before === undefined || this.get(topic.id, partition) !== undefined) return
+    if (this.stopped || before === undefined || this.get(topic.id, partition) !== undefined) return
     this.removals.finishOne(partitionName(topic.name, partition))
     let log: PartitionLog
     let directory: LogDirectory | undefined
@@ -266,6 +267,7 @@ export class HostedPartitions {
       if (isOutOfSpace(error) && directory !== undefined) this.options.onNoRoom(directory)
       return
     }
+    if (this.stopped) return
     const state = this.wanted(topic.id, partition)
     if (state === undefined) {
       directory.remove(topic.name, partition)
@@ -385,6 +387,8 @@ export class HostedPartitions {
 
   /** All who wait are answered; the logs are left to their directories. */
   stop(): void {
+    // Metadata comes on for a while: a replica that was taken up again would write to a log that is being closed
+    this.stopped = true
     this.options.moves.stop()
     this.removals.finish()
     for (const hosted of [...this.all()]) hosted.unhost()
