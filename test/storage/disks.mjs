@@ -86,6 +86,8 @@ export class PowerDisks {
       this.detach(id)
       renameSync(`${this.imageOf(id)}.cut`, this.imageOf(id))
       this.attach(id)
+      // A machine that has lost its power has another boot id, under which this mark says nothing. Here the id stays, and the node would believe that only its process had died
+      rmSync(join(this.pathOf(id), 'data', '.odradek_running'), { force: true })
     }
   }
 

@@ -23,13 +23,13 @@ const modes = {
 
 /** A cluster on such disks. */
 export class PowerRig {
-  /** @param {keyof typeof modes} mode */
-  static async start(mode) {
+  /** @param {keyof typeof modes} mode @param {object} more properties */
+  static async start(mode, more) {
     const disks = new PowerDisks(temporaryFolder('power'))
     try {
       const cluster = await startCluster({
         kind: 'odradek',
-        properties: { ...modes[mode], 'controlled.shutdown.enable': 'true' },
+        properties: { ...modes[mode], ...more, 'controlled.shutdown.enable': 'true' },
         perNode: async (addresses) => addresses.map(({ id }) => ({ 'log.dirs': disks.mount(id) })),
       })
       return new PowerRig(cluster, disks)
@@ -107,7 +107,8 @@ export async function rounds(mode, ones, alls, seconds, tell = (/** @type {strin
 
 /** Of one cluster. */
 async function someRounds(mode, { ones, alls, seconds, results, tell }) {
-  const rig = await PowerRig.start(mode)
+  // Where all may have lost something nobody leads until an operator says so, and nothing could be counted
+  const rig = await PowerRig.start(mode, mode === 'default' && alls > 0 ? { 'unclean.leader.election.enable': 'true' } : {})
   try {
     for (let i = 0; i < ones; i += 1) {
       const id = 1 + (i % 3)
