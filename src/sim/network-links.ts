@@ -51,6 +51,11 @@ export class NetworkLinks {
     return link !== undefined && (link.state.cut || link.quietUntil > now)
   }
 
+  /** From when on all ways that were mended carry something again; `now` if they do already. */
+  passableAt(now: Millis): Millis {
+    return Math.max(now, ...[...this.links.values()].map((link) => link.quietUntil))
+  }
+
   /** Returns how long it takes after a way is mended until what waits on it goes on. */
   change(from: Place, to: Place, change: Partial<LinkState>, now: Millis): Millis {
     const key = keyOf(from, to)

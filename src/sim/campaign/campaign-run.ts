@@ -263,7 +263,8 @@ export class CampaignRun {
   private async quietPhase(): Promise<void> {
     const { world } = this
     await world.run(this.population.stop(), quietMsMax)
-    await this.passUntil(world.clock.mono() + 1_500)
+    // A follower that is cut off stays in sync for long, so all may look well before TCP has tried again
+    await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
     await world.run(drain(this.of, 'drain'), quietMsMax)
     // What faults leave behind may show late: who was cut off at the end is fenced, who was told to stop has stopped, when all looked well
     await this.untilNothingIsStuck(() => {

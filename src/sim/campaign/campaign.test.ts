@@ -10,6 +10,7 @@ const regressions = [
   { seed: 801530, what: 'a segment that had lost all its bytes was taken for a gap in its log' },
   { seed: 5059, what: 'a long answer for an epoch that is over kept a replica from being followed' },
   { seed: 820520, what: 'a node ended for what it could not take away from a full disk' },
+  { seed: 923000, what: 'replicas were compared before a follower could reach its leader again' },
 ]
 const seedsTwice = [1, 2, 4, 7]
 const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
