@@ -17,7 +17,7 @@ import { type AppendQueues, endAhead, type LongAppendOptions, writeAhead } from 
 import { leaderOffsets } from './leader-offsets.ts'
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
-  /** A fetch without an answer for so long beyond its maximal wait has failed (`replica.socket.timeout.ms`). */
+  /** A fetch without an answer for so long beyond its maximal wait has failed. Kafka has `replica.socket.timeout.ms` for it, which is without effect here. */
   readonly requestTimeoutMs: Millis
 }
 
