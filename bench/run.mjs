@@ -20,6 +20,7 @@ import { warmUp, works } from './works.mjs'
 /** @typedef {{ system: System, round: number, cases: readonly Case[] }} Leg what is done with one start of a cluster */
 
 const pageFile = join(root, 'docs', 'reference', 'benchmarks.md')
+const runsFolder = join(root, '.build', 'bench')
 const GiB = 2 ** 30
 const roomNeeded = { full: 24 * GiB, quick: 6 * GiB }
 /** Of a leg, beside its cases: start, warm-up, stop. */
@@ -51,7 +52,7 @@ function options(argv) {
       systems: { type: 'string', default: systems.join() },
       json: { type: 'string' },
       report: { type: 'string' },
-      out: { type: 'string', default: pageFile },
+      out: { type: 'string' },
       list: { type: 'boolean', default: false },
     },
     argv,
@@ -132,6 +133,7 @@ class Run {
     this.progress(`round ${round} of ${this.given.rounds}: ${system} starts and warms up`)
     const since = performance.now()
     const subject = await Subject.start(system)
+    if (this.given.quick) subject.restMs = 0
     try {
       await warmUp(subject, this.given.quick ? warmUpSeconds.quick : warmUpSeconds.full)
       this.passed(startSeconds[system], since)
@@ -192,8 +194,11 @@ class Run {
   }
 }
 
-/** @param {string} out @param {import('./results.mjs').Results} results */
-function writePage(out, results) {
+/** Where a page goes when nobody says: that of a quick run must not take the place of real figures. @param {{ quick: boolean }} results */
+export const pageFileOf = ({ quick }) => (quick ? join(runsFolder, 'quick.md') : pageFile)
+
+/** @param {import('./results.mjs').Results} results @param {string} [out] */
+function writePage(results, out = pageFileOf(results)) {
   const { page, svg } = report(results)
   mkdirSync(dirname(out), { recursive: true })
   writeFileSync(out, page)
@@ -204,6 +209,7 @@ function writePage(out, results) {
       .filter((line) => line.startsWith('|'))
       .join('\n')}\n\nThe page: ${out}`,
   )
+  if (results.quick) say('Both systems were cold, which costs Kafka far more. For figures to quote, run it without --quick.')
 }
 
 /** @param {boolean} quick */
@@ -219,7 +225,7 @@ async function checkRoom(quick) {
 export async function bench(argv) {
   const given = options(argv)
   if (given.report !== undefined) {
-    writePage(given.out, readResults(given.report))
+    writePage(readResults(given.report), given.out)
     return 0
   }
   const cases = chosen(given.only, given.quick)
@@ -232,7 +238,7 @@ export async function bench(argv) {
   if (asked.length === 0) return 1
   if (process.platform !== 'linux') throw new Error('the benchmark reads /proc for what the processes take: it needs Linux')
   await checkRoom(given.quick)
-  const file = given.json ?? join(root, '.build', 'bench', `${new Date().toISOString().slice(0, 19).replaceAll(':', '')}.json`)
+  const file = given.json ?? join(runsFolder, `${new Date().toISOString().slice(0, 19).replaceAll(':', '')}.json`)
   mkdirSync(dirname(file), { recursive: true })
   const loadBefore = load()
   if (loadBefore > 0.5) say(`warning: the load average is ${loadBefore}. Figures want a machine that does nothing else.`)
@@ -258,6 +264,6 @@ export async function bench(argv) {
   )
   const run = new Run({ ...given, fileSystem }, file, results, legs)
   for (const leg of legs) await run.leg(leg)
-  writePage(given.out, run.results)
+  writePage(run.results, given.out)
   return run.failures === 0 ? 0 : 1
 }

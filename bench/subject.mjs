@@ -26,6 +26,8 @@ export class Subject {
     this.cluster = cluster
     this.bootstrap = cluster.bootstrap
     this.count = 0
+    /** After a topic is removed, so that what comes next does not pay for its files. */
+    this.restMs = 1500
     /** A topic at rest, of which each broker leads a partition. @type {string | undefined} */
     this.witness = undefined
   }
@@ -81,7 +83,7 @@ export class Subject {
   /** @param {string} name */
   async remove(name) {
     await this.controllerCall('deleteTopics', 5, { topicNames: [name], timeoutMs: topicTimeoutMs })
-    await sleep(1500)
+    await sleep(this.restMs)
   }
 
   /** @param {string} topic @param {Record<string, string | number>} settings */

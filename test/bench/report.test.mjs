@@ -5,7 +5,7 @@ import { chosen } from '../../bench/cases.mjs'
 import { chart } from '../../bench/chart.mjs'
 import { figureText, report } from '../../bench/report.mjs'
 import { readResults } from '../../bench/results.mjs'
-import { expected, legsOf } from '../../bench/run.mjs'
+import { expected, legsOf, pageFileOf } from '../../bench/run.mjs'
 
 const recorded = readResults(fileURLToPath(new URL('samples/results.json', import.meta.url)))
 
@@ -122,6 +122,11 @@ test('the systems take turns in being first', () => {
     legs.map(({ round }) => round),
     [1, 1, 2, 2, 3, 3],
   )
+})
+
+test('a quick run leaves the published figures alone', () => {
+  assert.match(pageFileOf({ quick: false }), /docs.reference.benchmarks\.md$/)
+  assert.match(pageFileOf({ quick: true }), /\.build.bench.quick\.md$/)
 })
 
 test('a quick run is expected to take about two minutes, and a case that is named is run in it too', () => {
