@@ -58,6 +58,16 @@ test('a broker that still listens anywhere is not gone: that its connection is l
   assert.deepEqual(told, ['lost 1'])
 })
 
+test('a broker and its deputy take turns: each connection is watched once, and the end of the last that spoke counts', () => {
+  const { told, watch } = setUp()
+  const [own, deputy] = [connection(1), connection(2)]
+  for (const it of [own, deputy, own]) watch.onHeartbeat(1, it.context)
+  deputy.close()
+  assert.deepEqual([told, own.watchers()], [[], 1])
+  own.close()
+  assert.deepEqual(told, ['lost 1'])
+})
+
 test('a host that says nothing proves nothing', async () => {
   const { clock, network, told, watch, listen } = setUp()
   await listen()

@@ -36,6 +36,8 @@ export class BrokerWatch {
   private readonly describe: (id: NodeId) => WatchedBroker | undefined
   /** The connection that a broker's newest heartbeat came over. */
   private readonly connections = new Map<NodeId, number>()
+  /** Open connections whose end is listened for. A broker and its deputy take turns, each over its own. */
+  private readonly watched = new Set<number>()
   private active = false
 
   /** `describe`: a broker that is registered, fenced or not. */
@@ -65,9 +67,13 @@ export class BrokerWatch {
   }
 
   onHeartbeat(id: NodeId, connection: ConnectionContext): void {
-    if (this.connections.get(id) === connection.id) return
     this.connections.set(id, connection.id)
-    connection.onClose(() => this.onClosed(id, connection.id))
+    if (this.watched.has(connection.id)) return
+    this.watched.add(connection.id)
+    connection.onClose(() => {
+      this.watched.delete(connection.id)
+      for (const broker of this.connections.keys()) this.onClosed(broker, connection.id)
+    })
   }
 
   private onClosed(id: NodeId, connectionId: number): void {
