@@ -55,7 +55,7 @@ function runOrExit(what, command, args) {
  */
 function bundle() {
   const esbuild = join(root, 'node_modules', '.bin', 'esbuild')
-  const entries = ['cli/main.js', 'node/controller-thread.js'].map((name) => join(root, 'dist', name))
+  const entries = ['cli/main.js', 'node/controller-thread.js', 'node/deputy/deputy-thread.js'].map((name) => join(root, 'dist', name))
   const options = [
     '--bundle',
     '--splitting',

@@ -6,7 +6,7 @@ import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterImage } from '../metadata/image.ts'
-import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-observer.ts'
+import type { MetadataObserver } from '../quorum/metadata-observer.ts'
 import { raftObserver } from '../quorum/raft-observer.ts'
 import { FetchSessions } from '../replication/fetch-sessions.ts'
 import type { HandlerTable } from '../server/handlers.ts'
@@ -21,6 +21,7 @@ import { HostedPartitions } from './hosted-partitions.ts'
 import { IsrProposals } from './isr-proposals.ts'
 import { IsrStory } from './isr-story.ts'
 import { fetchingOptionsOf, LeaderFetching } from './fetching/leader-fetching.ts'
+import type { BrokerNodeOptions } from './broker-options.ts'
 import { brokerTable } from './broker-table.ts'
 import { BrokerLifecycle } from './membership/lifecycle.ts'
 import { aliveBroker, brokerView, lacksDirectories, registrationOf } from './membership/self.ts'
@@ -41,20 +42,6 @@ import { makeSlowWatch, type SlowWatch } from './slowness/slow-watch.ts'
 import { makeSpaceWatch, type SpaceWatch } from './space/space-watch.ts'
 import { Upkeep } from './upkeep.ts'
 import { WakeQueue } from './wake-queue.ts'
-
-export interface BrokerNodeOptions {
-  /** The broker cannot go on (its last log directory has failed): the process should end. */
-  readonly onFatal: (reason: string) => void
-  /** How this broker of its cluster follows the metadata; without it as an observer of the KRaft quorum of the configuration. */
-  readonly observe?: (cluster: ObservedCluster) => MetadataObserver
-  readonly longAppends?: LongAppendOptions
-  /** So many records of the metadata are decoded in one turn. */
-  readonly metadataPerTurn?: number
-  /** Files of partitions that are open at once. */
-  readonly openFilesMax?: number
-  /** What answers take together (`MemoryBudget`). */
-  readonly answerBytesMax?: number
-}
 
 /** Bytes of recent batches that all partitions together keep in memory, and one of them alone. */
 const tailBytesMax = 32 * 1024 * 1024
@@ -204,6 +191,7 @@ export class BrokerNode {
       metadataOffset: () => this.following.actedOnOffset,
       offlineLogDirs: () => this.directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       isUnderstated: () => lacksDirectories(this.view.image, config.nodeId),
+      onHeartbeat: () => this.options.deputy?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onRegistered: () => {
         for (const directory of this.directories) void directory.noteRunning(this.lifecycle.brokerEpoch)
         this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))

@@ -137,6 +137,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
   readonly logDirSpaceCheckIntervalMs: Millis
   /** 0: no directory counts as slow. */
   readonly logDirSlowSyncMs: Millis
+  readonly logDirStallMaxMs: Millis
   readonly metadataBallastBytes: number
   /** 0: logs are not scrubbed. */
   readonly logScrubBytesPerSecond: number

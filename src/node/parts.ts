@@ -28,9 +28,9 @@ export async function makeController(ports: Ports, start: ThreadStart): Promise<
 
 /** `onFatal`: the broker cannot go on. @throws DirectoryProblem */
 export async function makeBroker(ports: Ports, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
-  const { BrokerNode } = await import('../broker/broker-node.ts')
+  const [{ BrokerNode }, { DeputyWorker }] = await Promise.all([import('../broker/broker-node.ts'), import('./deputy/deputy-worker.ts')])
   const { zookeeper } = config
-  const options = { onFatal, ...openFilesMax() }
+  const options = { onFatal, deputy: new DeputyWorker(ports, config), ...openFilesMax() }
   if (zookeeper === null) return new BrokerNode(ports, config, options)
   const [{ observerFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
   return new BrokerNode(ports, config, { ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })

@@ -33,6 +33,8 @@ export interface LifecycleOptions {
   readonly isUnderstated: () => boolean
   /** The controller has given this broker an epoch: metadata is to be caught up with to there. */
   readonly onRegistered: () => void
+  /** A heartbeat is about to leave. */
+  readonly onHeartbeat?: () => void
 }
 
 /** The controller will not have this broker; its message says why and what to do. */
@@ -219,6 +221,7 @@ export class BrokerLifecycle {
   private async exchange(): Promise<void> {
     const { options } = this
     const sentAt = this.ports.clock.mono()
+    options.onHeartbeat?.()
     try {
       const response = await this.channel.request(
         apis.brokerHeartbeat,

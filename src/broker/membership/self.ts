@@ -3,7 +3,9 @@ import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
 import { supportedFeatures } from '../../metadata/supported-features.ts'
-import type { NodeId, Timestamp } from '../../base/units.ts'
+import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { writeRequest } from '../../protocol/frames.ts'
 import type { BrokerView } from '../../replication/partition-replica.ts'
 import type { AliveBroker } from '../../znodes/registration.ts'
 
@@ -23,6 +25,12 @@ export function registrationOf(config: ServerConfig) {
 export function aliveBroker(config: ServerConfig, timestamp: Timestamp): AliveBroker {
   const listeners = config.advertisedListeners.map(({ name, host, port, protocol }) => ({ name, host, port, securityProtocol: protocol }))
   return { listeners, rack: config.brokerRack, features: features(), timestamp }
+}
+
+/** A heartbeat that prolongs a session and asks for nothing. It claims no metadata, so it brings no broker back that is fenced. In memory of its own, to be sent to another thread. */
+export function signOfLife(brokerId: NodeId, brokerEpoch: number): Uint8Array {
+  const body = { brokerId, brokerEpoch, currentMetadataOffset: NO_OFFSET, wantFence: false, wantShutDown: false }
+  return new Uint8Array(Buffer.concat(writeRequest(apis.brokerHeartbeat, 0, 0, `broker-${brokerId}-deputy`, body)))
 }
 
 function features() {

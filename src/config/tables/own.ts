@@ -15,6 +15,12 @@ export const ownRows: readonly ConfigKey[] = [
       'A log directory whose syncs take this long, three trials in a row, counts as slow: what is led there is handed over, and where acks=all waits for disks ' +
       '(flush.messages) its replicas stay out of the in-sync sets, as long as min.insync.replicas others are in them. 0: never.',
   }),
+  long('odradek.log.dir.stall.max.ms', 5000, 'low', {
+    valid: atLeast(0),
+    does:
+      'For so long heartbeats go on for a broker that writes a megabyte a second or more and is held up in a call to its disk; its session runs out after that. ' +
+      '0: such a broker is fenced as soon as any that is silent.',
+  }),
   long('odradek.log.dir.space.check.interval.ms', 1000, 'low', {
     valid: between(10, 60_000),
     does: 'How often the free space of the log directories is looked at.',

@@ -1,4 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
+import { diskActivity } from './disk-activity.ts'
 
 /** What Node throws, as what the ports promise. */
 export function diskError(error: unknown, action: string, path: string): Error {
@@ -9,11 +10,15 @@ export function diskError(error: unknown, action: string, path: string): Error {
   return code === undefined || code.startsWith('ERR_') ? error : new DiskError(code, path, action)
 }
 
+/** Around each call that blocks. */
 export function wrapped<T>(action: string, path: string, run: () => T): T {
+  Atomics.add(diskActivity.calls, 0, 1)
   try {
     return run()
   } catch (error) {
     throw diskError(error, action, path)
+  } finally {
+    Atomics.sub(diskActivity.calls, 0, 1)
   }
 }
 

@@ -56,7 +56,7 @@ export class SystemDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    return existsSync(path)
+    return wrapped('stat', path, () => existsSync(path))
   }
 
   list(path: string): readonly string[] {

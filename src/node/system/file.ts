@@ -1,6 +1,7 @@
 import { fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync, read, readSync, writev, writevSync } from 'node:fs'
 import { constants } from 'node:fs'
 import { DiskError, type File } from '../../base/ports.ts'
+import { diskActivity } from './disk-activity.ts'
 import { diskError, wrapped } from './disk-errors.ts'
 import { closeLightly } from './letting-go.ts'
 import { syncSlots } from './slots.ts'
@@ -27,6 +28,7 @@ export class SystemFile implements File {
       let rest = buffers
       for (let at = position; rest.length > 0;) {
         const written = writevSync(this.open(), rest, at)
+        diskActivity.bytesWritten += written
         at += written
         rest = this.after(rest, written)
       }
@@ -89,7 +91,7 @@ export class SystemFile implements File {
   syncNow(): void {
     if (this.syncFailure !== null) throw this.syncFailure
     try {
-      fdatasyncSync(this.open())
+      wrapped('fdatasync', this.path, () => fdatasyncSync(this.open()))
     } catch (error) {
       throw this.distrust(error)
     }

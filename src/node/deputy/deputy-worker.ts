@@ -1,0 +1,71 @@
+import { Worker } from 'node:worker_threads'
+import type { Ports } from '../../base/ports.ts'
+import type { Brief, DeputyTimes } from '../../broker/membership/deputy.ts'
+import { signOfLife } from '../../broker/membership/self.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
+import { diskActivity } from '../system/disk-activity.ts'
+import { WriteLoad } from './write-load.ts'
+
+export interface DeputyStart extends DeputyTimes {
+  /** `diskActivity.calls` of the broker's thread. */
+  readonly diskCalls: Int32Array
+}
+
+/** Null: stand down. */
+export type ToDeputy = Brief | null
+
+/** The deputy in its thread, seen from the broker's. The thread begins with the first heavy load, sleeps while there is none, and ends with the process. */
+export class DeputyWorker {
+  private readonly ports: Pick<Ports, 'clock' | 'log'>
+  private readonly config: ServerConfig
+  private readonly load = new WriteLoad()
+  private worker: Worker | null = null
+  private isBriefed = false
+  private hasFailed = false
+
+  constructor(ports: Pick<Ports, 'clock' | 'log'>, config: ServerConfig) {
+    this.ports = ports
+    this.config = config
+  }
+
+  onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void {
+    const { nodeId, logDirStallMaxMs } = this.config
+    if (logDirStallMaxMs === 0 || this.hasFailed) return
+    if (this.load.isHeavy(this.ports.clock.mono(), diskActivity.bytesWritten) && controller !== null)
+      this.tell({ host: controller.host, port: controller.port, frame: signOfLife(nodeId, brokerEpoch) })
+    else if (this.isBriefed) this.tell(null)
+  }
+
+  private tell(message: ToDeputy): void {
+    this.isBriefed = message !== null
+    try {
+      this.worker ??= this.start()
+      this.worker.postMessage(message)
+    } catch (error) {
+      this.onFailed(error)
+    }
+  }
+
+  private start(): Worker {
+    const { brokerHeartbeatIntervalMs: intervalMs, logDirStallMaxMs: stallMsMax } = this.config
+    const worker = new Worker(new URL('./deputy-thread.js', import.meta.url), {
+      workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies DeputyStart,
+      resourceLimits: { maxYoungGenerationSizeMb: 1 },
+      // See system/collecting.ts
+      execArgv: ['--disable-warning=ExperimentalWarning'],
+    })
+    worker.on('error', (error) => this.onFailed(error)).unref()
+    return worker
+  }
+
+  /** The system may have no thread to give. A broker can do without this one. */
+  private onFailed(error: unknown): void {
+    this.hasFailed = true
+    this.ports.log.write(
+      'warn',
+      'deputy-failed',
+      `No thread sends heartbeats while this broker waits for its disk (${String(error)}): a busy disk may have it fenced. Check the limits on threads and memory, and restart it when convenient.`,
+    )
+  }
+}
