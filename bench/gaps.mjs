@@ -9,6 +9,8 @@ import { checked, fill, limits, million, producePlan, segments, withTopic } from
 /** @typedef {import('./work.mjs').Outcome} Outcome */
 
 const askEveryMs = 5
+/** In a quick run too: the cleaner looks for work once a second. */
+const cleaningSecondsMin = 3
 
 /** Times the answers while `work` goes on, and for as long as the case says. @param {Job} job @param {() => Promise<unknown>} work @returns {Promise<Outcome>} */
 async function timed({ subject, amount }, work) {
@@ -73,12 +75,13 @@ export async function gapsOfCreation(job) {
 export async function gapsOfCompaction(job) {
   const { subject, settings, scale } = job
   const held = { 'min.compaction.lag.ms': 3_600_000 }
-  const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0.01, 'segment.bytes': 16 * 1024 * 1024 }
+  const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0.01, 'segment.bytes': Math.round(16 * 2 ** 20 * scale) }
   const topic = await subject.topic(settings.partitions, undefined, { ...compacted, ...held })
   try {
     await fill(topic, { ...job, settings: { ...settings, keys: 1000 } }, settings.megabytes * million * scale)
     const before = bytesOf(subject, topic)
-    const outcome = await timed(job, () => subject.configure(topic, { 'min.compaction.lag.ms': 0 }))
+    const amount = Math.max(job.amount, cleaningSecondsMin)
+    const outcome = await timed({ ...job, amount }, () => subject.configure(topic, { 'min.compaction.lag.ms': 0 }))
     const left = bytesOf(subject, topic) / before
     if (left > 0.9) throw new Error('the cleaner has hardly done anything in this time')
     return { ...outcome, details: { ...outcome.details, left } }
