@@ -4,6 +4,9 @@ import type { Millis } from '../../base/units.ts'
 
 const pauseMs: Millis = 120_000
 
+/** For a thread that calls `collectNowAndThen`: Node's warning is nothing that an operator could act on. */
+export const collectingExecArgv = ['--disable-warning=ExperimentalWarning']
+
 /**
  * Has V8 collect this thread's old garbage every two minutes. By itself it waits until there are some 8 MiB more, which takes a controller that stands by hours: to
  * whoever watches the process that looks like a leak.

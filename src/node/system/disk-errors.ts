@@ -10,7 +10,7 @@ export function diskError(error: unknown, action: string, path: string): Error {
   return code === undefined || code.startsWith('ERR_') ? error : new DiskError(code, path, action)
 }
 
-/** Around each call that blocks. */
+/** For a call that blocks: it counts in `diskActivity` meanwhile. */
 export function wrapped<T>(action: string, path: string, run: () => T): T {
   Atomics.add(diskActivity.calls, 0, 1)
   try {

@@ -17,7 +17,7 @@ import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Disk, File } from '../../base/ports.ts'
 import { lockFile } from './directory-lock.ts'
-import { diskError, wrapped, wrappedAsync } from './disk-errors.ts'
+import { wrapped, wrappedAsync } from './disk-errors.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeLightly, unnameLightly } from './letting-go.ts'
 import { SendBuffers } from './send-buffers.ts'
@@ -203,11 +203,7 @@ export class SystemDisk implements Disk {
       this.early.delete(path)
       return early
     }
-    try {
-      return lockFile(path)
-    } catch (error) {
-      throw diskError(error, 'lock', path)
-    }
+    return wrapped('lock', path, () => lockFile(path))
   }
 }
 
