@@ -1,5 +1,6 @@
 import { closeSync, fsyncSync, openSync, readFileSync, readlinkSync, statSync, unlinkSync, utimes, writeSync } from 'node:fs'
 import { DiskError } from '../../base/ports.ts'
+import { wrapped } from './disk-errors.ts'
 
 /**
  * An exclusive lock for the life of a process. Node has no flock, so it is a file that names its holder: the process id, when that process
@@ -35,7 +36,7 @@ export function lockFile(path: string): { release(): void } {
       held = false
       clearInterval(timer)
       try {
-        remove(path)
+        wrapped('unlock', path, () => remove(path))
       } catch {
         // On a disk that has died it stays, and whoever comes next sees that its holder is gone: no reason not to stop in order
       }

@@ -131,7 +131,7 @@ export class SystemDisk implements Disk {
         await handle.close()
       }
       if ((this.replaced.get(path) ?? 0) > order) return this.remove(temporary)
-      renameLightly(temporary, path)
+      wrapped('replace', path, () => renameLightly(temporary, path))
     })
     await this.syncDirectory(dirname(path))
   }

@@ -1,5 +1,6 @@
 import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
+import { wrapped } from './disk-errors.ts'
 import { Slots, syncSlots } from './slots.ts'
 
 /**
@@ -45,7 +46,7 @@ export async function removeTreeLightly(path: string): Promise<void> {
 
 /** One that nobody holds gives its blocks back while the directory above is locked, in which partitions are made and checkpoints renamed. */
 async function removeEmpty(directory: string): Promise<void> {
-  const held = hold(directory)
+  const held = wrapped('remove', directory, () => hold(directory))
   try {
     await rmdir(directory)
   } finally {

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { diskActivity } from './disk-activity.ts'
+import { SystemDisk } from './disk.ts'
+
+async function useEverything(disk: SystemDisk, folder: string): Promise<void> {
+  const [path, other] = [join(folder, 'file'), join(folder, 'other')]
+  disk.makeDirectory(folder)
+  disk.lock(join(folder, '.lock')).release()
+  const file = disk.open(path, { create: true })
+  file.write(0, [Buffer.from('some')])
+  file.read(0, Buffer.alloc(4))
+  file.truncate(0)
+  file.syncNow()
+  file.close()
+  await disk.replaceSmall(path, 'later')
+  disk.replaceSmallSync(path, 'now')
+  disk.readSmall(path)
+  disk.sizeOf(path)
+  disk.rename(path, other)
+  disk.remove(other)
+  disk.list(folder)
+  disk.space(folder)
+  await disk.discardTree(folder)
+  disk.removeTree(folder)
+}
+
+test('another thread can see every call to a disk that blocks this one, also amid work that is done in the pool', async (t) => {
+  const folder = fs.mkdtempSync(join(tmpdir(), 'odradek-activity-'))
+  const [seen, unseen] = [new Set<string>(), new Set<string>()]
+  const blocking = Object.entries(fs).filter(([name]) => name.endsWith('Sync'))
+  t.after(() => {
+    Object.assign(fs, Object.fromEntries(blocking))
+    syncBuiltinESMExports()
+  })
+  for (const [name, call] of blocking) {
+    if (typeof call !== 'function') continue
+    Reflect.set(fs, name, (...given: unknown[]): unknown => {
+      const calls = Atomics.load(diskActivity.calls, 0) > 0 ? seen : unseen
+      calls.add(name)
+      return Reflect.apply(call, fs, given)
+    })
+  }
+  syncBuiltinESMExports()
+
+  await useEverything(new SystemDisk(), folder)
+  assert.deepEqual([...unseen], [])
+  assert.ok(seen.has('renameSync') && seen.has('writevSync'))
+  assert.equal(Atomics.load(diskActivity.calls, 0), 0)
+})
