@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { type Clock, DiskError } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
-import { type Epoch, type Millis, type NodeId, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
+import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../base/units.ts'
 import type { LogDirectory } from '../log/log-directory.ts'
 import type { LogConfig } from '../log/log-config.ts'
 import type { AppendOutcome, FollowerOutcome } from '../log/outcomes.ts'
@@ -68,7 +68,7 @@ export class HostedPartition implements Sleeper {
     this.topic = log.topic
     this.partition = log.partition
     this.topicId = topicId
-    this.name = partitionName(log.topic, log.partition)
+    this.name = log.name
     this.currentLog = log
     this.currentDirectory = directory
     this.replica = new PartitionReplica(options)

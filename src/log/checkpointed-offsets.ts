@@ -18,7 +18,3 @@ export function readOffsets(ports: LogPorts, path: string): Map<string, Checkpoi
 export function placed(log: PartitionLog, offset: Offset): CheckpointedOffset {
   return { topic: log.topic, partition: log.partition, offset }
 }
-
-export function placedIfKnown(log: PartitionLog, offset: Offset | null): readonly CheckpointedOffset[] {
-  return offset === null ? [] : [placed(log, offset)]
-}

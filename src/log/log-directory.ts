@@ -218,7 +218,7 @@ export class LogDirectory {
 
   /** The copy takes the place of the log, which is in `from` (`PartitionLog.succeed`). `from.removeReplaced` follows when it was flushed. Throws DiskError. */
   promoteFuture(current: PartitionLog, from: LogDirectory): PartitionLog {
-    const name = partitionName(current.topic, current.partition)
+    const { name } = current
     const future = this.moving.open.get(name)
     assert(future !== undefined && from.open.get(name) === current, 'a copy takes the place of a log')
     const log = future.succeed(current, `${this.path}/${name}`)
@@ -292,10 +292,7 @@ export class LogDirectory {
     return flushRolledOf(this.live(), this.isOpen)
   }
 
-  private readonly isOpen = (log: PartitionLog): boolean => {
-    const name = partitionName(log.topic, log.partition)
-    return this.open.get(name) === log || this.futures.get(name) === log
-  }
+  private readonly isOpen = (log: PartitionLog): boolean => this.open.get(log.name) === log || this.futures.get(log.name) === log
 
   private readonly isThere = (name: string): boolean => this.moving.has(name) || this.holds(name)
 
@@ -346,7 +343,7 @@ export class LogDirectory {
   }
 
   private keep(log: PartitionLog): void {
-    const name = partitionName(log.topic, log.partition)
+    const { name } = log
     assert(!this.open.has(name), `${name} was opened twice`)
     this.closed.delete(name)
     if (!this.abandoned) this.open.set(name, log)

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { type DiskError, isOutOfSpace } from '../base/ports.ts'
-import type { Epoch, Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
+import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import { appendAsFollower, appendAsLeader } from './appending/append.ts'
 import { formatPartitionMetadata } from './checkpoints.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
@@ -43,6 +43,8 @@ export type { LogPorts, LogShared, PartitionLogOptions } from './options.ts'
 export class PartitionLog {
   readonly topic: string
   readonly partition: number
+  /** `topic-partition` */
+  readonly name: string
   readonly directory: string
   private readonly state: LogState
   private id: Uuid | null
@@ -50,6 +52,7 @@ export class PartitionLog {
   private constructor(state: LogState, topicId: Uuid | null) {
     this.topic = state.options.topic
     this.partition = state.options.partition
+    this.name = partitionName(this.topic, this.partition)
     this.directory = state.options.directory
     this.state = state
     this.id = topicId
@@ -382,7 +385,7 @@ export class PartitionLog {
   describe(): Record<string, unknown> {
     const { state } = this
     return {
-      partition: `${this.topic}-${this.partition}`,
+      partition: this.name,
       start: state.start,
       end: state.end,
       flushed: state.durable,

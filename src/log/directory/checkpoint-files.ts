@@ -1,7 +1,7 @@
 import { isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
-import { placedIfKnown, readOffsets } from '../checkpointed-offsets.ts'
-import { byName, type CheckpointedOffset, formatOffsets } from '../checkpoints.ts'
+import { placed, readOffsets } from '../checkpointed-offsets.ts'
+import { type CheckpointedOffset, formatOffsets } from '../checkpoints.ts'
 import type { HighWatermarkOf } from './directory-options.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
@@ -97,8 +97,12 @@ export class DirectoryCheckpoints {
     const last = this.written.get(checkpoint)
     if (last !== undefined && saysTheSame(last, said) && this.ports.clock.mono() - last.at < rewriteAfterMs) return []
     this.written.delete(checkpoint)
-    const known = [...this.stored[checkpoint]].filter(([name]) => this.isThere(name))
-    this.stored[checkpoint] = new Map([...known, ...byName(logs.flatMap((log, at) => placedIfKnown(log, said.offsets[at] ?? null)))])
+    const stored = this.stored[checkpoint]
+    for (const name of stored.keys()) if (!this.isThere(name)) stored.delete(name)
+    logs.forEach((log, at) => {
+      const offset = said.offsets[at] ?? null
+      if (offset !== null && stored.get(log.name)?.offset !== offset) stored.set(log.name, placed(log, offset))
+    })
     return [{ checkpoint, said }]
   }
 

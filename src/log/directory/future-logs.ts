@@ -1,5 +1,4 @@
 import { assert } from '../../base/assert.ts'
-import { partitionName } from '../../base/units.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { setAsideOnDisk } from '../directory-names.ts'
@@ -33,7 +32,7 @@ export class FutureLogs {
   }
 
   add(log: PartitionLog): void {
-    const name = partitionName(log.topic, log.partition)
+    const { name } = log
     assert(!this.copies.has(name), `two copies of ${name} in one directory`)
     this.copies.set(name, log)
   }
@@ -70,7 +69,7 @@ export class FutureLogs {
   }
 
   addReplaced(log: PartitionLog): void {
-    this.replaced.set(partitionName(log.topic, log.partition), log)
+    this.replaced.set(log.name, log)
   }
 
   /** As `remove`, for a log that was replaced. Throws DiskError. */
