@@ -1,6 +1,6 @@
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Disk } from '../base/ports.ts'
-import { hold, letGo } from '../protocol/frame-memory.ts'
+import { hold, largeFrames, letGo } from '../protocol/frame-memory.ts'
 
 const blockBytesMax = 1024 * 1024
 const blockBytesMin = 4 * 1024
@@ -30,7 +30,10 @@ export type Sender = Pick<Disk, 'watchSent'>
 
 /** They are on their way to a connection, and are not written over before it has sent them. */
 export function sendAsTheyAre(places: readonly Place[]): void {
-  for (const { block } of places) if (block !== null) block.onItsWay += 1
+  for (const { records, block } of places) {
+    if (block === null) largeFrames.retain(records)
+    else block.onItsWay += 1
+  }
 }
 
 /**
@@ -72,8 +75,14 @@ export class TailMemory {
     return { records: block.memory.subarray(from, block.used), block }
   }
 
-  leave({ block }: Place): void {
-    if (block === null) return
+  /** No copy, however long it is. Where it lies in a large frame, no other is put together there before it has left, and all that was sent of it. */
+  borrow(records: Buffer): Place {
+    if (largeFrames.retain(records)) this.sender.watchSent(records, () => largeFrames.release(records))
+    return { records, block: null }
+  }
+
+  leave({ records, block }: Place): void {
+    if (block === null) return largeFrames.release(records)
     block.live -= 1
     if (block.live > 0) return
     if (block !== this.current) this.free(block)

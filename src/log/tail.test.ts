@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
+import { largeFrames } from '../protocol/frame-memory.ts'
 import { type Place, type Sender, sendAsTheyAre } from './tail-memory.ts'
 import { Tail, TailBudget } from './tail.ts'
 
@@ -104,4 +105,22 @@ test('what is on its way to somebody is not written over, and its memory is used
     }
   }
   assert.ok(connections.watched.size < 200, `${connections.watched.size} blocks`)
+})
+
+test('a large frame that has lent an append serves the next one when the tail has let go of it and all that was read has left', () => {
+  const connections = new Connections()
+  const tail = new Tail(new TailBudget({ tailBytesMax: 1 << 18, tailBytesPerLogMax: 1 << 18 }, connections))
+  const frame = largeFrames.take(17_000_000)
+  const isUsedAgain = (): boolean => largeFrames.take(17_000_000).buffer === frame.buffer
+  tail.lend(0, 0, frame.subarray(100))
+  largeFrames.release(frame)
+  assert.equal(isUsedAgain(), false)
+  const { appends } = tail.take(0, 1)
+  sendAsTheyAre(appends)
+  sendAsTheyAre(appends)
+  tail.dropBelow(1)
+  connections.sent(appends)
+  assert.equal(isUsedAgain(), false)
+  connections.sent(appends)
+  assert.equal(isUsedAgain(), true)
 })

@@ -66,7 +66,7 @@ function chunkBytes({ place }: Chunk): number {
 /** Appends one after the other, of which the first holds an offset or is the first after it. */
 export interface Taken {
   readonly appends: readonly Place[]
-  /** It is a single one, and what it lies in is never written again: it may be kept. All others are good in this turn only, until the next append to any log. */
+  /** It is a single one, and what it lies in is not written again until it was sent (`sendAsTheyAre`): it may be kept. All others are good in this turn only, until the next append to any log. */
   readonly isLent: boolean
 }
 
@@ -97,7 +97,7 @@ export class Tail {
 
   /** As `push`, of an append whose memory nobody writes any more, and which its owner holds until `dropBelow`: nothing is copied, however long it is. */
   lend(baseOffset: Offset, lastOffset: Offset, records: Buffer): void {
-    this.add(baseOffset, lastOffset, { records, block: null })
+    this.add(baseOffset, lastOffset, this.budget.memory.borrow(records))
   }
 
   private add(baseOffset: Offset, lastOffset: Offset, place: Place): void {

@@ -6,7 +6,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
-import { kept } from '../../protocol/frame-memory.ts'
+import { kept, largeFrames } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { FetchAction, LogPosition, ReplicaFetcherOptions } from '../../replication/replica-fetcher.ts'
 import { ReplicaFetcher } from '../../replication/replica-fetcher.ts'
@@ -178,6 +178,7 @@ export class FetchLoop {
     for (const action of actions) {
       const partition = this.around.hosted.get(action.topicId, action.partition)
       if (partition !== undefined) await this.queues.inTurn(partition, () => this.carryOutLong(partition, action))
+      if (action.type === 'append') largeFrames.release(action.records)
       await nextTurn(this.around.ports.clock)
     }
     this.pumpSoon()

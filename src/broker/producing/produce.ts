@@ -4,7 +4,7 @@ import { nextTurn } from '../../log/turns.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import { kept } from '../../protocol/frame-memory.ts'
+import { kept, largeFrames } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import {
   type BatchAccepted,
@@ -83,10 +83,12 @@ async function produceInTurns(
   long: LongAppendOptions,
 ): Promise<ResponseDraftOf<'produce'> | typeof noResponse> {
   const goOn = context.connection.holdRequests()
-  const work = new ProduceWork(around, withOwnRecords(request), context)
+  const own = withOwnRecords(request)
+  const work = new ProduceWork(around, own, context)
   try {
     await work.appendInTurns(queues, long.pieceBytes)
   } finally {
+    releaseRecords(own)
     goOn()
   }
   return work.answer()
@@ -109,6 +111,10 @@ function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: Req
 function withOwnRecords(request: RequestOf<'produce'>): RequestOf<'produce'> {
   const own = (data: PartitionRequest): PartitionRequest => ({ ...data, records: data.records === null ? null : kept(data.records) })
   return { ...request, topicData: request.topicData.map((topic) => ({ ...topic, partitionData: topic.partitionData.map(own) })) }
+}
+
+function releaseRecords({ topicData }: RequestOf<'produce'>): void {
+  for (const { partitionData } of topicData) for (const { records } of partitionData) if (records !== null) largeFrames.release(records)
 }
 
 function nameOf({ topicId, name }: TopicRequest, image: ClusterImage): string {
