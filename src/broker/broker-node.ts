@@ -247,6 +247,7 @@ export class BrokerNode {
       moves: this.moves,
       log: this.ports.log,
       onNoRoom: (directory) => this.space.refused(directory),
+      onManyOpenings: this.options.onManyOpenings,
     })
   }
 

@@ -1,7 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { DiskError, isOutOfSpace, type Log } from '../base/ports.ts'
-import { nextTurn } from '../log/turns.ts'
-import { type Millis, type NodeId, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
+import { type NodeId, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { LogDirectory } from '../log/log-directory.ts'
 import { CorruptLogError } from '../log/outcomes.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -14,6 +13,7 @@ import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replicatio
 import { HostedPartition, type PartitionSurroundings } from './hosted-partition.ts'
 import { tellNotOpened } from './log-loading.ts'
 import type { DirectoryAssignments } from './storage/directory-assignments.ts'
+import { type OnManyOpenings, Openings } from './storage/openings.ts'
 import { Removals } from './storage/removals.ts'
 import { removeUnhosted, removeWhatIsGone, settleCorrupt, settleFutures } from './storage/leftover-logs.ts'
 import type { Quarantine } from './storage/quarantine.ts'
@@ -37,11 +37,8 @@ export interface HostingOptions {
   readonly log: Log
   /** A partition could not be opened or made in the directory, for want of room: `openMissing` is to be called when there is some. */
   readonly onNoRoom: (directory: LogDirectory) => void
+  readonly onManyOpenings: OnManyOpenings | undefined
 }
-
-/** Opened in a row before others get their turn. */
-const openedInTurnMax = 32
-const openingMsMax: Millis = 5
 
 /**
  * The partitions that have a replica on this broker. Follows the metadata: what is hosted already is told of changes in the turn in which they
@@ -50,16 +47,16 @@ const openingMsMax: Millis = 5
 export class HostedPartitions {
   private readonly options: HostingOptions
   private readonly byTopic = new Map<Uuid, Map<number, HostedPartition>>()
-  private readonly opening: { readonly topic: TopicImage; readonly partition: number }[] = []
   private resyncing = false
-  private openingNow: Promise<void> | null = null
   private started = false
   private stopped = false
   private readonly failedDirectories = new Set<LogDirectory>()
+  private readonly openings: Openings
   private readonly removals: Removals
 
   constructor(options: HostingOptions) {
     this.options = options
+    this.openings = new Openings(options.around.clock, options.onManyOpenings)
     this.removals = new Removals(options.around.clock)
   }
 
@@ -94,8 +91,8 @@ export class HostedPartitions {
   }
 
   /** All partitions that metadata has assigned so far are open. */
-  async settled(): Promise<void> {
-    while (this.openingNow !== null) await this.openingNow
+  settled(): Promise<void> {
+    return this.openings.settled()
   }
 
   apply(changes: ClusterChanges): void {
@@ -157,8 +154,7 @@ export class HostedPartitions {
     } else if (hosted !== undefined) {
       this.assign(hosted, state)
     } else {
-      this.opening.push({ topic, partition: state.partition })
-      this.openingNow ??= this.openAll()
+      this.openings.add(() => this.openOne(topic, state.partition))
     }
   }
 
@@ -231,22 +227,6 @@ export class HostedPartitions {
     const actual = moves.placeOf(hosted).identity?.directoryId
     const told = actual === undefined ? null : placeToTell(state, brokerId, actual, directories)
     if (told !== null) assignments.tell({ topicId: hosted.topicId, partition: hosted.partition, directory: told })
-  }
-
-  /** A topic of a thousand partitions is opened in many turns: what others ask comes in between. */
-  private async openAll(): Promise<void> {
-    const { clock } = this.options.around
-    let since = clock.mono()
-    let opened = 0
-    for (let next = this.opening.shift(); next !== undefined; next = this.opening.shift()) {
-      await this.openOne(next.topic, next.partition)
-      opened += 1
-      if (opened < openedInTurnMax && clock.mono() - since < openingMsMax) continue
-      await nextTurn(this.options.around.clock)
-      since = clock.mono()
-      opened = 0
-    }
-    this.openingNow = null
   }
 
   /** Metadata may have moved on before and while the log opens: what counts is what it says afterwards. */

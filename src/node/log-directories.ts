@@ -1,14 +1,12 @@
 import { join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
+import { manyPartitions } from '../broker/storage/openings.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
 export const metaPropertiesName = 'meta.properties'
 const lockName = '.lock'
-
-/** From so many on, opening them decides how long a start in order takes. */
-const manyPartitions = 200
 
 /** All directories that a node keeps data in, each once, the metadata log's first. */
 export function directoriesOf(config: ServerConfig): readonly string[] {

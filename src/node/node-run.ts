@@ -13,8 +13,6 @@ import { type SystemPorts, systemPorts } from './system/ports.ts'
 
 /** An orderly stop that has not come to its end by then is broken off. */
 const stopMsMax: Millis = 20_000
-/** Who starts for longer has so much to do that it is worth compiling. */
-const unoptimizedMsMax: Millis = 3_000
 
 /** One node of a cluster in this process, with the roles that its configuration names. */
 export class NodeRun {
@@ -43,7 +41,7 @@ export class NodeRun {
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
     watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
-    const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing(unoptimizedMsMax) : null
+    const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing() : null
     // Side by side: the broker waits for the cluster's metadata in any case.
     const starting = [this.startController(identities), this.startBroker()]
     try {

@@ -25,8 +25,10 @@ async function callOften(turns: number): Promise<void> {
   }
 }
 
-test('what is called often is compiled to the best code only after V8 is let', async () => {
-  const optimize = holdOptimizing(60_000)
+test('what is called often is compiled to the best code only after all who hold V8 back have let it', async () => {
+  const [one, optimize] = [holdOptimizing(60_000), holdOptimizing(60_000)]
+  one()
+  one()
   await callOften(20)
   assert.equal(isCompiled(), false)
   optimize()

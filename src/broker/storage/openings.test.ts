@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ManualClock } from '../../sim/manual-clock.ts'
+import { manyPartitions, Openings } from './openings.ts'
+
+/** What happens, in its order, when topics of so many partitions come one after the other. */
+async function storyOf(...topics: readonly number[]): Promise<(number | string)[]> {
+  const clock = new ManualClock()
+  const story: (number | string)[] = []
+  const openings = new Openings(clock, () => {
+    story.push('many')
+    return () => story.push('done')
+  })
+  for (const count of topics) {
+    for (let partition = 0; partition < count; partition++) openings.add(() => Promise.resolve().then(() => void story.push(partition)))
+    clock.after(0, () => story.push('others'))
+    await clock.settle()
+    await openings.settled()
+  }
+  return story
+}
+
+test('partitions are opened in their order, and others have the thread in between', async () => {
+  const story = await storyOf(50)
+  assert.deepEqual(
+    story.filter((it) => it !== 'others'),
+    [...Array(50).keys()],
+  )
+  assert.ok(story.indexOf('others') < story.indexOf(49))
+})
+
+test('it is told once when many wait, and when the last of them is open; and again for the next many', async () => {
+  const last = 2 * manyPartitions - 1
+  const story = await storyOf(last + 1, 10, last + 1)
+  assert.deepEqual(
+    story.filter((it) => it === 'many' || it === 'done' || it === last),
+    ['many', last, 'done', 'many', last, 'done'],
+  )
+})

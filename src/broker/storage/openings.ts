@@ -1,0 +1,51 @@
+import type { Clock } from '../../base/ports.ts'
+import { Turns } from '../../log/turns.ts'
+
+/** From so many on, opening them is most of what a node does for a while. */
+export const manyPartitions = 200
+
+/** Opened in a row before others get their turn, however little time that has taken. */
+const perTurnMax = 32
+
+/** Is called when many wait to be opened; what it gives, when none is left. */
+export type OnManyOpenings = () => () => void
+
+/** Opens partitions one after the other, in the order in which they come. A topic of a thousand takes many turns: what others ask comes in between. */
+export class Openings {
+  private readonly clock: Clock
+  private readonly onMany: OnManyOpenings | undefined
+  private readonly waiting: (() => Promise<void>)[] = []
+  private underWay: Promise<void> | null = null
+  private onManyDone: (() => void) | undefined
+
+  constructor(clock: Clock, onMany: OnManyOpenings | undefined) {
+    this.clock = clock
+    this.onMany = onMany
+  }
+
+  add(open: () => Promise<void>): void {
+    this.waiting.push(open)
+    if (this.waiting.length >= manyPartitions) this.onManyDone ??= this.onMany?.()
+    this.underWay ??= this.openAll()
+  }
+
+  /** None is left. */
+  async settled(): Promise<void> {
+    while (this.underWay !== null) await this.underWay
+  }
+
+  private async openAll(): Promise<void> {
+    const turns = new Turns(this.clock)
+    let opened = 0
+    for (let open = this.waiting.shift(); open !== undefined; open = this.waiting.shift()) {
+      await open()
+      opened += 1
+      if (opened < perTurnMax && !turns.isOver) continue
+      await turns.next()
+      opened = 0
+    }
+    this.underWay = null
+    this.onManyDone?.()
+    this.onManyDone = undefined
+  }
+}
