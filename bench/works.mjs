@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { gapsOfColdReads, gapsOfCompaction, gapsOfCreation, gapsOfRequests } from './gaps.mjs'
 import { generate } from './generator/generator.mjs'
 import { consumerFigures, consumerPerf, endToEnd, endToEndFigures, payloads, producerFigures, producerPerf, runTool } from './java.mjs'
-import { dropFromMemory } from './machine.mjs'
+import { claimMemory, dropFromMemory } from './machine.mjs'
 import { Meter } from './meter.mjs'
 import { checked, fill, limits, million, producePlan, segments, withTopic } from './work.mjs'
 
@@ -235,6 +235,8 @@ async function rawPartitions(job) {
   const crowd = await manyPartitions(subject, settings.to)
   await touch(crowd, settings.to, job)
   await costPerRecord(crowd, { ...job, amount: 3 * job.amount })
+  // As it was for the one partition, which came first: what was claimed then is used up, or the host's again
+  if (job.scale === 1) await claimMemory()
   const all = await costPerRecord(crowd, job)
   return { value: all.microseconds / one.microseconds, details: { one, all } }
 }
