@@ -87,12 +87,7 @@ export class HostedPartitions {
     this.options.settings.forgetAll()
     removeWhatIsGone(this.options, (it) => this.isAssigned(it))
     this.takeUpAll()
-    await this.settled()
-  }
-
-  /** All partitions that metadata has assigned so far are open. */
-  settled(): Promise<void> {
-    return this.openings.settled()
+    await this.openings.hurry()
   }
 
   apply(changes: ClusterChanges): void {

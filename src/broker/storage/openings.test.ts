@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Clock } from '../../base/ports.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { manyPartitions, Openings } from './openings.ts'
 
@@ -15,7 +16,6 @@ async function storyOf(...topics: readonly number[]): Promise<(number | string)[
     for (let partition = 0; partition < count; partition++) openings.add(() => Promise.resolve().then(() => void story.push(partition)))
     clock.after(0, () => story.push('others'))
     await clock.settle()
-    await openings.settled()
   }
   return story
 }
@@ -36,4 +36,18 @@ test('it is told once when many wait, and when the last of them is open; and aga
     story.filter((it) => it === 'many' || it === 'done' || it === last),
     ['many', last, 'done', 'many', last, 'done'],
   )
+})
+
+test('a turn takes more of them when the broker hurries, and only then', async () => {
+  const clock = new ManualClock()
+  const time = { spent: 0, turns: 0 }
+  const after: Clock['after'] = (_delay, run) => ((time.turns += 1), clock.after(0, run))
+  const openings = new Openings({ mono: () => time.spent, wall: () => 0, after, endOfTurn: (run) => clock.endOfTurn(run) }, undefined)
+  const turnsOf = async (hurries: boolean): Promise<number> => {
+    time.turns = 0
+    for (let partition = 0; partition < 60; partition++) openings.add(() => Promise.resolve().then(() => void (time.spent += 0.5)))
+    await Promise.all([hurries && openings.hurry(), clock.settle()])
+    return time.turns
+  }
+  assert.deepEqual([await turnsOf(true), await turnsOf(false)], [10, 30])
 })

@@ -1,11 +1,14 @@
 import type { Clock } from '../../base/ports.ts'
-import { Turns } from '../../log/turns.ts'
+import type { Millis } from '../../base/units.ts'
+import { nextTurn, Turns } from '../../log/turns.ts'
 
 /** From so many on, opening them is most of what a node does for a while. */
 export const manyPartitions = 200
 
 /** Opened in a row before others get their turn, however little time that has taken. */
 const perTurnMax = 32
+/** Each turn of openings brings as much work again, for fetches take up what is new. With 3 ms it is over a fifth sooner, and twice as many others wait for more than 20 ms. */
+const gentleTurnMs: Millis = 1
 
 /** Is called when many wait to be opened; what it gives, when none is left. */
 export type OnManyOpenings = () => () => void
@@ -16,6 +19,7 @@ export class Openings {
   private readonly onMany: OnManyOpenings | undefined
   private readonly waiting: (() => Promise<void>)[] = []
   private underWay: Promise<void> | null = null
+  private isAwaited = false
   private onManyDone: (() => void) | undefined
 
   constructor(clock: Clock, onMany: OnManyOpenings | undefined) {
@@ -29,19 +33,22 @@ export class Openings {
     this.underWay ??= this.openAll()
   }
 
-  /** None is left. */
-  async settled(): Promise<void> {
+  /** For a broker that serves nobody yet: turns are longer until none is left, which is when this resolves. */
+  async hurry(): Promise<void> {
+    this.isAwaited = true
     while (this.underWay !== null) await this.underWay
+    this.isAwaited = false
   }
 
   private async openAll(): Promise<void> {
-    const turns = new Turns(this.clock)
+    let turns = new Turns(this.clock, gentleTurnMs)
     let opened = 0
     for (let open = this.waiting.shift(); open !== undefined; open = this.waiting.shift()) {
       await open()
       opened += 1
       if (opened < perTurnMax && !turns.isOver) continue
-      await turns.next()
+      await nextTurn(this.clock)
+      turns = new Turns(this.clock, this.isAwaited ? undefined : gentleTurnMs)
       opened = 0
     }
     this.underWay = null
