@@ -14,6 +14,7 @@ import { truncationOffset } from '../../replication/truncation.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import type { HostedPartitions } from '../hosted-partitions.ts'
 import { type AppendQueues, endAhead, type LongAppendOptions, writeAhead } from '../producing/long-appends.ts'
+import { FetchNotes } from './fetch-notes.ts'
 import { leaderOffsets } from './leader-offsets.ts'
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
@@ -45,7 +46,7 @@ export class FetchLoop {
   private repeatAt: Millis = -Infinity
   /** All are in sync, and know all that they have to be committed. */
   private areSettled = false
-  private readonly noted = new WeakMap<HostedPartition, { readonly text: string; readonly at: Millis }>()
+  private readonly notes: FetchNotes
   private peer: Peer | null = null
   private timer: Timer | null = null
   private pumping = false
@@ -59,6 +60,7 @@ export class FetchLoop {
     this.options = options
     this.long = around.longAppends
     this.queues = queues
+    this.notes = new FetchNotes(around.ports)
     this.fetcher = new ReplicaFetcher(options)
   }
 
@@ -228,7 +230,10 @@ export class FetchLoop {
         this.truncate(partition, action, action.offset)
         return
       case 'startAt':
-        this.note(partition, `the leader's log starts at ${action.offset}, ours ends at ${partition.log.logEndOffset}: begun anew there`)
+        this.notes.tell(
+          partition,
+          `the leader's log starts at ${action.offset}, ours ends at ${partition.log.logEndOffset}: begun anew there`,
+        )
         partition.truncateFullyAndStartAt(action.offset)
         this.positioned(partition, action.leaderEpoch)
         return
@@ -237,14 +242,14 @@ export class FetchLoop {
         return
       case 'refused':
         if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
-          this.note(partition, `broker ${this.leader} refuses a fetch: ${errorName(action.error)}`, { from: 'second' })
+          this.notes.tellIfItLasts(partition, `broker ${this.leader} refuses a fetch: ${errorName(action.error)}`)
     }
   }
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
     const outcome = partition.appendAsFollower(action.records, action.leaderEpoch)
     if (outcome.kind === 'refused') {
-      this.note(partition, `records of broker ${this.leader} are not appended: ${outcome.message}`)
+      this.notes.tell(partition, `records of broker ${this.leader} are not appended: ${outcome.message}`)
       this.fetcher.failed(this.around.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
       return
     }
@@ -267,7 +272,7 @@ export class FetchLoop {
     const { log, replica } = partition
     if (cut < log.logEndOffset) {
       const below = cut < replica.highWatermark ? `, below its high watermark ${replica.highWatermark}` : ''
-      this.note(
+      this.notes.tell(
         partition,
         `cut from ${log.logEndOffset} to ${cut} to agree with broker ${this.leader} in epoch ${action.leaderEpoch}${below}`,
       )
@@ -293,8 +298,8 @@ export class FetchLoop {
   /** The world failed, or the bytes were not what they claimed: the same is fetched again later. Anything else is a bug. */
   private onActionFailed(partition: HostedPartition, action: FetchAction, error: unknown): void {
     if (error instanceof DiskError) this.around.onDiskError(partition, error)
-    else if (error instanceof CorruptLogError) this.note(partition, `its own log does not check: ${error.message}`)
-    else if (error instanceof MalformedError) this.note(partition, `bytes from broker ${this.leader} are malformed: ${error.message}`)
+    else if (error instanceof CorruptLogError) this.notes.tell(partition, `its own log does not check: ${error.message}`)
+    else if (error instanceof MalformedError) this.notes.tell(partition, `bytes from broker ${this.leader} are malformed: ${error.message}`)
     else throw error
     this.fetcher.failed(this.around.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
   }
@@ -306,23 +311,7 @@ export class FetchLoop {
     if (action !== null) this.carryOut(action)
     this.pump()
   }
-
-  /**
-   * What goes on failing in the same way is told once in a while, not at every attempt. `from: 'second'`: the first time is no news, a leader may just not have heard yet
-   * that it leads.
-   */
-  private note(partition: HostedPartition, text: string, { from }: { readonly from: 'first' | 'second' } = { from: 'first' }): void {
-    const { clock, log } = this.around.ports
-    const now = clock.mono()
-    const before = this.noted.get(partition)
-    if (before !== undefined && before.text === text && now - before.at < sameNoteEveryMs) return
-    const isNews = from === 'first' || before?.text === text
-    this.noted.set(partition, { text, at: isNews ? now : -Infinity })
-    if (isNews) log.write('info', 'replica-fetch', `${partition.name}: ${text}`)
-  }
 }
-
-const sameNoteEveryMs: Millis = 10_000
 
 function recordBytesOf(actions: readonly FetchAction[]): number {
   return actions.reduce((bytes, action) => bytes + (action.type === 'append' ? action.records.length : 0), 0)
