@@ -38,16 +38,29 @@ test('it is told once when many wait, and when the last of them is open; and aga
   )
 })
 
-test('a turn takes more of them when the broker hurries, and only then', async () => {
+/** How many are opened in the second turn, if each takes half a millisecond, and others so long between two turns. */
+async function inSecondTurn({ othersMs = 0, hurries = false }): Promise<number | undefined> {
   const clock = new ManualClock()
-  const time = { spent: 0, turns: 0 }
-  const after: Clock['after'] = (_delay, run) => ((time.turns += 1), clock.after(0, run))
-  const openings = new Openings({ mono: () => time.spent, wall: () => 0, after, endOfTurn: (run) => clock.endOfTurn(run) }, undefined)
-  const turnsOf = async (hurries: boolean): Promise<number> => {
-    time.turns = 0
-    for (let partition = 0; partition < 60; partition++) openings.add(() => Promise.resolve().then(() => void (time.spent += 0.5)))
-    await Promise.all([hurries && openings.hurry(), clock.settle()])
-    return time.turns
+  const turns: number[] = []
+  let [now, opened] = [0, 0]
+  const after: Clock['after'] = (delay, run) => {
+    turns.push(opened)
+    opened = 0
+    now += othersMs
+    return clock.after(delay, run)
   }
-  assert.deepEqual([await turnsOf(true), await turnsOf(false)], [10, 30])
+  const openings = new Openings({ mono: () => now, wall: () => 0, after, endOfTurn: (run) => clock.endOfTurn(run) }, undefined)
+  const open = (): Promise<void> => {
+    now += 0.5
+    opened += 1
+    return Promise.resolve()
+  }
+  for (let partition = 0; partition < 60; partition++) openings.add(open)
+  await Promise.all([hurries && openings.hurry(), clock.settle()])
+  return turns[1]
+}
+
+test('a turn takes a millisecond; up to five where others take much more, and where the broker hurries', async () => {
+  const cases = [{}, { othersMs: 12 }, { othersMs: 100 }, { hurries: true }]
+  assert.deepEqual(await Promise.all(cases.map(inSecondTurn)), [2, 6, 10, 10])
 })

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { nextTurn, Turns } from '../../log/turns.ts'
+import { nextTurn } from '../../log/turns.ts'
 
 /** From so many on, opening them is most of what a node does for a while. */
 export const manyPartitions = 200
@@ -8,7 +8,10 @@ export const manyPartitions = 200
 /** Opened in a row before others get their turn, however little time that has taken. */
 const perTurnMax = 32
 /** Each turn of openings brings as much work again, for fetches take up what is new. With 3 ms it is over a fifth sooner, and twice as many others wait for more than 20 ms. */
-const gentleTurnMs: Millis = 1
+const turnMsMin: Millis = 1
+const turnMsMax: Millis = 5
+/** Of the time that others have had since the last turn: a busy broker comes to an end too. */
+const share = 1 / 4
 
 /** Is called when many wait to be opened; what it gives, when none is left. */
 export type OnManyOpenings = () => () => void
@@ -41,18 +44,25 @@ export class Openings {
   }
 
   private async openAll(): Promise<void> {
-    let turns = new Turns(this.clock, gentleTurnMs)
+    let endsAt = this.clock.mono() + turnMsMin
     let opened = 0
     for (let open = this.waiting.shift(); open !== undefined; open = this.waiting.shift()) {
       await open()
       opened += 1
-      if (opened < perTurnMax && !turns.isOver) continue
-      await nextTurn(this.clock)
-      turns = new Turns(this.clock, this.isAwaited ? undefined : gentleTurnMs)
+      if (opened < perTurnMax && this.clock.mono() < endsAt) continue
+      endsAt = await this.giveWay()
       opened = 0
     }
     this.underWay = null
     this.onManyDone?.()
     this.onManyDone = undefined
+  }
+
+  /** Tells when the turn that begins then is over. */
+  private async giveWay(): Promise<Millis> {
+    const left = this.clock.mono()
+    await nextTurn(this.clock)
+    const now = this.clock.mono()
+    return now + (this.isAwaited ? turnMsMax : Math.min(turnMsMax, Math.max(turnMsMin, (now - left) * share)))
   }
 }
