@@ -195,7 +195,7 @@ function conditions(results) {
     `- Odradek ${buildText(results)} on Node ${versions.node}; Apache Kafka ${versions.kafka} on Java ${versions.java}, heap ${kafkaHeap} for each broker.`,
     `- Three brokers that are controllers too, on one machine with what makes the load; replication factor ${replicas}, min.insync.replicas ${minInsync}, acks=all, all else as it comes.`,
     ...fileSystemText(results),
-    '- Before each case as much free memory as it may write is used once and given back: a virtual machine may have returned it to its host, and whoever writes',
+    '- Before each case (but where a broker’s answers to next to nothing are timed) as much free memory as it may write is used once and given back: a virtual machine may have returned it to its host, and whoever writes',
     '  there next pays several times what the writing costs.',
     `- ${rounds} ${rounds === 1 ? 'round' : 'rounds'}, the systems alternating within each; a cluster is started afresh for each round and warmed up. Medians, with least and most in brackets.`,
     `- "Java" and "consume" are Kafka's own tools (\`${jvm.slice(1, 3).join(' ')}\`), the first tenth of the records not counted. Its producer is given the records in a file`,
