@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { createHash, randomBytes } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 import type { Connection, Listener, Log } from '../../base/ports.ts'
 import { Peer } from '../../client/peer.ts'
@@ -30,6 +31,9 @@ async function pair(t: TestContext) {
 class End {
   readonly connection: Connection
   received = 0
+  readonly digest = createHash('md5')
+  /** Where it wants what comes. */
+  room: Buffer | null = null
   drains = 0
   private onEvent: () => void = () => {}
   closed: string | null | undefined
@@ -37,7 +41,11 @@ class End {
   constructor(connection: Connection) {
     this.connection = connection
     connection.start({
-      onData: (bytes) => this.note(() => (this.received += bytes.length)),
+      onData: (bytes) => {
+        this.digest.update(bytes)
+        this.note(() => (this.received += bytes.length))
+      },
+      roomForMore: () => this.room,
       onDrain: () => this.note(() => (this.drains += 1)),
       onClose: (code) => this.note(() => (this.closed = code)),
     })
@@ -196,19 +204,71 @@ async function fill(end: End): Promise<number> {
   return sent * piece.length
 }
 
+/** By how much `left` falls in a turn of the event loop at most, until it is 0. */
+async function mostInTurn(left: () => number): Promise<number> {
+  let most = 0
+  for (let before = left(); before > 0; before = left()) {
+    await new Promise((resolve) => setImmediate(resolve))
+    most = Math.max(most, before - left())
+  }
+  return most
+}
+
 test('who sends a lot gives way to the others after each mebibyte', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   const sent = await fill(near)
-  const pieces = Array.from({ length: 32 }, () => Buffer.alloc(1 << 20))
+  const pieces = Array.from({ length: 15 }, () => Buffer.alloc(1 << 20))
   near.connection.write(pieces)
   far.connection.resume()
-  const perTurn: number[] = []
-  for (let before = far.received; far.received < sent + (32 << 20); before = far.received) {
-    await new Promise((resolve) => setImmediate(resolve))
-    perTurn.push(far.received - before)
-  }
-  assert.ok(Math.max(...perTurn) <= 1 << 20, `${Math.max(...perTurn)} bytes in one turn`)
+  const most = await mostInTurn(() => sent + (15 << 20) - far.received)
+  assert.ok(most <= 1 << 20, `${most} bytes in one turn`)
+})
+
+test('who has room for many megabytes gets a quarter of one in a turn', async (t) => {
+  const { near, far } = await pair(t)
+  far.room = Buffer.alloc(8 << 20)
+  near.connection.write([Buffer.alloc(8 << 20)])
+  await far.until(() => far.received > 0)
+  const most = await mostInTurn(() => (8 << 20) - far.received)
+  assert.ok(most <= 1 << 18, `${most} bytes in one turn`)
+})
+
+test('a long write leaves a slice in each turn, and drain comes when all of it has', async (t) => {
+  const { near, far } = await pair(t)
+  const lent = buffers.take(300_000)
+  const bytes = 20_000_000 + lent.length
+  assert.equal(near.connection.write([Buffer.alloc(20_000_000), lent]), false)
+  assert.ok(near.connection.pendingBytes() >= bytes - (1 << 18))
+  const most = await mostInTurn(() => {
+    const pending = near.connection.pendingBytes()
+    if (pending > 0) assert.deepEqual([near.drains, buffers.isOut(lent)], [0, true])
+    return pending
+  })
+  // The rest of one that the kernel had no room for, and the next
+  assert.ok(most <= 2 << 18, `${most} bytes in one turn`)
+  await far.until(() => far.received === bytes)
+  await near.until(() => near.drains === 1)
+  assert.equal(buffers.isOut(lent), false)
+})
+
+test('what is written behind a long write comes behind it, and an orderly end behind both', async (t) => {
+  const { near, far } = await pair(t)
+  const writes = [[randomBytes(5), randomBytes(17_000_001), randomBytes(70_000)], [randomBytes(3)], [], [randomBytes(1 << 18)]]
+  for (const pieces of writes) near.connection.write(pieces)
+  near.connection.end()
+  near.connection.write([Buffer.from('too late')])
+  await far.until(() => far.closed !== undefined)
+  assert.equal(far.closed, null)
+  assert.equal(far.digest.digest('hex'), createHash('md5').update(Buffer.concat(writes.flat())).digest('hex'))
+})
+
+test('nothing of a long write is pending on a connection that broke', async (t) => {
+  const { near, far } = await pair(t)
+  near.connection.write([Buffer.alloc(50_000_000)])
+  far.connection.destroy()
+  await near.until(() => near.closed !== undefined)
+  assert.equal(near.connection.pendingBytes(), 0)
 })
 
 test('memory that was lent for sending comes back when the kernel has taken it, and not before', async (t) => {

@@ -126,20 +126,11 @@ class SystemConnection extends SocketConnection {
     this.receiving.start(this.socket, receiver)
   }
 
+  /** Memory of which a part could not be sent is left to the collector. */
   protected writeOut(buffers: readonly Buffer[]): void {
-    const { socket } = this
     const pieces = withSmallJoined(buffers)
     const lent = pieces.filter((piece) => this.buffers.isOut(piece))
-    const last = pieces.pop()
-    if (pieces.length > 0) socket.cork()
-    for (const piece of pieces) socket.write(piece)
-    if (last !== undefined && lent.length > 0) socket.write(last, (error) => this.sent(lent, error))
-    else if (last !== undefined) socket.write(last)
-    if (pieces.length > 0) socket.uncork()
-  }
-
-  /** Memory of which a part could not be sent is left to the collector. */
-  private sent(lent: readonly Buffer[], error: Error | null | undefined): void {
-    if (error === null || error === undefined) for (const buffer of lent) this.buffers.giveBack(buffer)
+    if (lent.length === 0) this.send(pieces)
+    else this.send(pieces, () => lent.forEach((piece) => this.buffers.giveBack(piece)))
   }
 }

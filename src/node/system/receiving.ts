@@ -9,6 +9,8 @@ const roomBytesMax = 3 * receiveBytes
 const turnBytes = 1024 * 1024
 /** Who was given less room than this for the beginning of something large has not had a share of the turn. */
 const shareBytesMin = 16 * 1024
+/** Who has room for more than this is in no hurry, and its memory may never have been touched: it gets `receiveBytes` in a turn. */
+const longRoomBytes = 4 * 1024 * 1024
 
 /**
  * Where the connections of a thread receive: all in the same buffer, one after the other, for each reads and is heard in one go. With a buffer of their
@@ -31,22 +33,27 @@ export class Receiving {
   optionsOf(socketOf: () => Socket | null): OnReadOpts {
     let place: Buffer = this.buffer
     let receiver: Receiver | undefined
+    let isLong = false
     return {
-      buffer: () => (place = receiver?.roomForMore?.()?.subarray(0, roomBytesMax) ?? this.buffer),
+      buffer: () => {
+        const room = receiver?.roomForMore?.() ?? null
+        isLong = room !== null && room.length > longRoomBytes
+        return (place = room?.subarray(0, isLong ? receiveBytes : roomBytesMax) ?? this.buffer)
+      },
       callback: (count) => {
         const socket = socketOf()
         if (socket === null) return true
         receiver ??= this.receivers.get(socket)
         receiver?.onData(place.subarray(0, count))
-        return count < place.length || this.mayGoOn(socket, count)
+        return count < place.length || this.mayGoOn(socket, count, isLong)
       },
     }
   }
 
-  private mayGoOn(socket: Socket, count: number): boolean {
+  private mayGoOn(socket: Socket, count: number, isLong: boolean): boolean {
     if (this.bytesInTurn === 0) setImmediate(this.onNextTurn)
     this.bytesInTurn += count
-    if (count < shareBytesMin || this.bytesInTurn + receiveBytes <= turnBytes) return true
+    if (!isLong && (count < shareBytesMin || this.bytesInTurn + receiveBytes <= turnBytes)) return true
     this.waiting.push(socket)
     return false
   }

@@ -83,7 +83,7 @@ class TlsConnection extends SocketConnection {
   }
 
   protected writeOut(buffers: readonly Buffer[]): void {
-    this.socket.write(Buffer.concat(buffers))
+    this.send([Buffer.concat(buffers)])
   }
 }
 
