@@ -188,13 +188,12 @@ export class FetchLoop {
 
   private async carryOutLong(partition: HostedPartition, action: FetchAction): Promise<void> {
     const { leaderEpoch } = action
-    const { pieceBytes } = this.long
     // Followed in another epoch by now, perhaps from the same leader, it is the business of another answer
     const isVoid = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
     if (action.type === 'append') {
       const { records } = action
-      const write = (): boolean => isVoid() || partition.writeAheadAsFollower(records, leaderEpoch, pieceBytes)
-      await writeAhead(this.around.ports.clock, records.length / pieceBytes, write)
+      const write = (bytes: number): boolean => isVoid() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
+      await writeAhead(this.around.ports.clock, records.length, this.long.pieceBytes, write)
     }
     if (!isVoid()) this.carryOut(action)
     endAhead(partition, this.around.onDiskError)

@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import { apis } from '../../protocol/apis.ts'
 import { batchOf, createTopic, produceOver, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { ManualClock } from '../../sim/manual-clock.ts'
+import { writeAhead } from './long-appends.ts'
 
 const longAppends = { fromBytes: 2_000, pieceBytes: 500 }
 const at = { topic: 't', partition: 0 }
@@ -50,4 +52,31 @@ test('nor is the part of it that is for another partition', async () => {
   const next = produceOver(peer, { topic: 't', partition: 1 }, batchOf('second'))
   await world.run(Promise.all([long, next]))
   assert.deepEqual(textsOf(world.recordsOf(1, 't', 1)), ['first', 'second'])
+})
+
+/** The bytes of each turn in which 3,200 are written ahead by pieces of 800, where a step takes `stepMs`. */
+async function turnsOf(stepMs: number): Promise<number[]> {
+  const clock = new ManualClock()
+  const turns = [0]
+  let now = 0
+  let left = 3_200
+  clock.mono = () => now
+  clock.after = (_delay, run) => {
+    turns.push(0)
+    queueMicrotask(run)
+    return { cancel: () => {} }
+  }
+  await writeAhead(clock, left, 800, (bytes) => {
+    now += stepMs
+    turns.push((turns.pop() ?? 0) + bytes)
+    left -= bytes
+    return left === 0
+  })
+  return turns
+}
+
+test('a turn writes a piece ahead, and less where that takes the system long', async () => {
+  assert.deepEqual(await turnsOf(0.1), Array(4).fill(800))
+  assert.deepEqual(await turnsOf(1), Array(16).fill(200))
+  assert.deepEqual(await turnsOf(50), Array(32).fill(100))
 })

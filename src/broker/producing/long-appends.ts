@@ -1,30 +1,42 @@
 import type { Clock } from '../../base/ports.ts'
 import { DiskError } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import { nextTurn } from '../../log/turns.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 
-/** From when on an append is long, and how much of it is written in a turn. */
+/** From when on an append is long, and how much of it is looked at or written in a turn, at most. */
 export interface LongAppendOptions {
   readonly fromBytes: number
   readonly pieceBytes: number
 }
 
-/** A mebibyte takes a millisecond, or three where the system has no memory at hand. What is not long has its turn to itself. */
+/** A mebibyte takes a millisecond. What is not long has its turn to itself. */
 export const longAppendDefaults: LongAppendOptions = { fromBytes: 16 * 1024 * 1024, pieceBytes: 1024 * 1024 }
 
+/** Where the system has no memory at hand a piece takes ten times as long: so it is written in steps, with a look at the clock after each. */
+const stepsPerPiece = 8
+const turnMs: Millis = 2
+const roundsMax = 3
+
 /**
- * Calls `writePiece` turn after turn until it says true. Whatever fails is left to the append, which comes upon it too. A log that others append to meanwhile
+ * Calls `write` turn after turn until it says true. Whatever fails is left to the append, which comes upon it too. A log that others append to meanwhile
  * makes it begin anew; it gives up in the end, and the append then takes the turn that it needs.
  */
-export async function writeAhead(clock: Clock, pieces: number, writePiece: () => boolean): Promise<void> {
+export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number, write: (stepBytes: number) => boolean): Promise<void> {
+  const stepBytes = Math.ceil(pieceBytes / stepsPerPiece)
   try {
-    for (let left = roundsMax * Math.ceil(pieces); left > 0 && !writePiece(); left -= 1) await nextTurn(clock)
+    for (let left = roundsMax * Math.ceil(bytes / stepBytes); left > 0;) {
+      const endsAt = clock.mono() + turnMs
+      for (let step = 0; step < stepsPerPiece && clock.mono() < endsAt; step += 1) {
+        if (write(stepBytes)) return
+        left -= 1
+      }
+      await nextTurn(clock)
+    }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
   }
 }
-
-const roundsMax = 3
 
 /** After the append, or in its place: takes away what was written ahead in vain. What fails then is no matter of this append, and still the disk's. */
 export function endAhead(partition: HostedPartition, onDiskError: (partition: HostedPartition, error: DiskError) => void): void {

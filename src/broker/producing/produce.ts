@@ -171,7 +171,7 @@ class ProduceWork {
 
   private async appendLong(name: string, admitted: Admitted, results: PartitionResult[], pieceBytes: number): Promise<void> {
     const { partition, records, now } = admitted
-    await writeAhead(this.around.clock, records.length / pieceBytes, () => partition.writeAheadAsLeader(records, now, pieceBytes))
+    await writeAhead(this.around.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
     this.note(results, partition.partition, (settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
     endAhead(partition, this.around.onDiskError)
   }
