@@ -3,7 +3,6 @@ import type { Log } from '../base/ports.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
 import type { NodePart } from './parts.ts'
-import { collectingExecArgv } from './system/collecting.ts'
 
 /** Megabytes. The controller's heap holds the cluster's metadata; a small young generation keeps an idle node small. */
 const heapLimits = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: 512 }
@@ -36,7 +35,7 @@ export class ControllerWorker implements NodePart {
       const worker = new Worker(new URL('./controller-thread.js', import.meta.url), {
         workerData: this.data,
         resourceLimits: heapLimits,
-        execArgv: collectingExecArgv,
+        execArgv: [],
       })
       this.worker = worker
       worker.on('message', (message: FromController) => this.onMessage(message))

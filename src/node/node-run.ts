@@ -3,11 +3,13 @@ import type { Millis } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { insisting } from '../log/ballast/ballasted-disk.ts'
+import { largeFrames } from '../protocol/frame-memory.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkDirectories, type Identities, isOfManyClosed, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import { makeBroker, type NodePart } from './parts.ts'
+import { collectNowAndThen } from './system/collecting.ts'
 import { holdOptimizing } from './system/optimizing.ts'
 import { type SystemPorts, systemPorts } from './system/ports.ts'
 
@@ -41,6 +43,7 @@ export class NodeRun {
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
     watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
+    collectNowAndThen(ports.clock, () => largeFrames.hasUncounted)
     const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing() : null
     // Side by side: the broker waits for the cluster's metadata in any case.
     const starting = [this.startController(identities), this.startBroker()]

@@ -31,3 +31,12 @@ test('memory of others is never given out', () => {
   frames.release(foreign)
   assert.ok(frames.take(bytes).buffer !== foreign.buffer)
 })
+
+test('V8 counts all blocks beyond the first few, so that those which nobody releases make it collect', () => {
+  const frames = new LargeFrames()
+  const blocks = Array.from({ length: 6 }, () => frames.take(100 * 1024 * 1024))
+  assert.deepEqual(
+    blocks.map(({ buffer }) => buffer instanceof ArrayBuffer),
+    [false, false, false, false, true, true],
+  )
+})

@@ -4,7 +4,6 @@ import type { Brief, DeputyTimes } from '../../broker/membership/deputy.ts'
 import { signOfLife } from '../../broker/membership/self.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
-import { collectingExecArgv } from '../system/collecting.ts'
 import { diskActivity } from '../system/disk-activity.ts'
 import { WriteLoad } from './write-load.ts'
 
@@ -53,7 +52,7 @@ export class DeputyWorker {
     const worker = new Worker(new URL('./deputy-thread.js', import.meta.url), {
       workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies DeputyStart,
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
-      execArgv: collectingExecArgv,
+      execArgv: [],
     })
     worker.on('error', (error) => this.onFailed(error)).unref()
     return worker

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LargeFrames } from '../../protocol/large-frames.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { collectNowAndThen } from './collecting.ts'
 
-test('a thread that makes next to no garbage gets rid of it all the same, again and again', async () => {
+test('a thread that makes next to no garbage gets rid of it all the same, again and again, and without a warning', async () => {
   const clock = new ManualClock()
   collectNowAndThen(clock)
+  const warnings: Error[] = []
+  process.removeAllListeners('warning').on('warning', (warning) => warnings.push(warning))
   let collected = 0
   // Only a full collection tells a registry
   const registry = new FinalizationRegistry(() => (collected += 1))
@@ -19,4 +22,24 @@ test('a thread that makes next to no garbage gets rid of it all the same, again 
     }
     assert.equal(collected, round)
   }
+  process.emitWarning('of somebody else')
+  await sleep(0)
+  assert.deepEqual(
+    warnings.map(({ message }) => message),
+    ['of somebody else'],
+  )
+})
+
+test('the block of a large frame goes back to the system, also where none was there at first', async () => {
+  const clock = new ManualClock()
+  const frames = new LargeFrames()
+  collectNowAndThen(clock, () => frames.hasUncounted)
+  await clock.advance(300_000)
+  frames.release(frames.take(20_000_000))
+  assert.equal(frames.hasUncounted, true)
+  for (let waits = 0; waits < 100 && frames.hasUncounted; waits += 1) {
+    await clock.advance(120_000)
+    await sleep(50)
+  }
+  assert.equal(frames.hasUncounted, false)
 })

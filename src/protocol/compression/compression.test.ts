@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { Prng } from '../../base/prng.ts'
 import { randomBytes } from '../../sim/wire/random-message.ts'
+import { LargeFrames } from '../large-frames.ts'
 import { MalformedError } from '../reader.ts'
 import { canCompressZstd, CodecUnavailableError, compress, decompress, DecompressedTooLargeError } from './compression.ts'
 import { xxh32, xxh64Low } from './xxhash.ts'
@@ -28,6 +29,16 @@ function inputs(): Buffer[] {
 for (const codec of codecs) {
   test(`${codec} gives back what was compressed`, () => {
     for (const input of inputs()) assert.deepEqual(decompress(codec, compress(codec, input), input.length), input)
+  })
+
+  test(`${codec} reads from the memory of a large frame`, () => {
+    const block = new LargeFrames().take(limit)
+    for (const input of inputs()) {
+      const packed = block.subarray(3, 3 + compress(codec, input).copy(block, 3))
+      assert.deepEqual(decompress(codec, packed, input.length), input)
+      const plain = block.subarray(3, 3 + input.copy(block, 3))
+      assert.deepEqual(decompress(codec, compress(codec, plain), input.length), input)
+    }
   })
 
   test(`${codec} does not give more than is allowed`, () => {
