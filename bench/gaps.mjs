@@ -39,7 +39,21 @@ export async function gapsOfRequests(job) {
   try {
     const content = { recordSize: settings.recordSize, batchBytes: settings.batchBytes }
     const plan = await producePlan(subject, topic, { ...content, connections: 1, window: 1, ratePerSecond: 1 }, amount)
-    return await timed(job, async () => checked(await generate({ ...plan, warmUpSeconds: 0 })))
+    // To make the batches takes seconds, which are not timed
+    /** @type {(begin: () => void) => void} */
+    let onPrepared = () => {}
+    /** @type {Promise<() => void>} */
+    const prepared = new Promise((resolve) => (onPrepared = resolve))
+    const load = generate({ ...plan, warmUpSeconds: 0 }, { onPrepared })
+    const begin = await Promise.race([prepared, load.then(() => prepared)])
+    const work = () => {
+      begin()
+      return load
+    }
+    // Where the timing fails, the generator must not wait for ever
+    const { value, details } = await timed(job, work).finally(begin)
+    // Others are easily answered in time by a broker that neglects these
+    return { value, details: { ...details, requests: checked(await load).latency } }
   } finally {
     await subject.remove(topic)
   }

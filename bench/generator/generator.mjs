@@ -26,19 +26,21 @@ const summaryOf = (json) => (json === undefined ? new Histogram() : Histogram.fr
 
 /**
  * @param {import('./plan.mjs').Plan} plan
- * @param {{ onMeasuring?: () => void, onMeasured?: () => void }} [moments] when the measured time begins and ends
+ * @param {{ onPrepared?: (begin: () => void) => void, onMeasuring?: () => void, onMeasured?: () => void }} [moments] when a producer has made its batches and waits
+ *   to be told to begin; when the measured time begins and ends
  * @returns {Promise<Load>}
  */
-export async function generate(plan, { onMeasuring = () => {}, onMeasured = () => {} } = {}) {
+export async function generate(plan, { onPrepared = (begin) => begin(), onMeasuring = () => {}, onMeasured = () => {} } = {}) {
   const child = spawnBound([process.execPath, worker], { stdio: ['pipe', 'pipe', 'inherit'] })
   const gone = new Promise((resolve) => child.once('close', resolve))
   /** @type {any} */
   let last = {}
   if (child.stdin === null || child.stdout === null) throw new Error('no pipes')
   child.stdin.on('error', () => {})
-  child.stdin.end(JSON.stringify(plan))
+  child.stdin.write(`${JSON.stringify(plan)}\n`)
   createInterface({ input: child.stdout }).on('line', (line) => {
     last = JSON.parse(line)
+    if (last.event === 'prepared') onPrepared(() => child.stdin?.end())
     if (last.event === 'measuring') onMeasuring()
     if (last.event === 'measured') onMeasured()
   })

@@ -1,7 +1,8 @@
-// The generator's process: a plan on stdin, lines of JSON on stdout: { event: 'measuring' } when the measured time begins, { event: 'measured' } when it
-// ends, { event: 'result', … } when the last answers are in, or { event: 'failed', why }.
+// The generator's process: a plan in one line on stdin, lines of JSON on stdout: { event: 'prepared' } when a producer's batches are made (it goes on when stdin
+// ends), { event: 'measuring' } when the measured time begins, { event: 'measured' } when it ends, { event: 'result', … } when the last answers are in, or
+// { event: 'failed', why }.
 import { performance } from 'node:perf_hooks'
-import { text } from 'node:stream/consumers'
+import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../test/rig/wire.mjs'
 import { open } from './connection.mjs'
@@ -28,6 +29,7 @@ function fail(error) {
 }
 
 let over = false
+const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 
 /** @param {number} port @param {{ socket: unknown, onFrame(frame: Buffer): void }} connection @param {number} receiveBytes */
 async function wire(port, connection, receiveBytes) {
@@ -67,6 +69,8 @@ async function producers(plan, tally) {
     )
     made.push({ port, mine })
   }
+  tell({ event: 'prepared' })
+  await input.next()
   const begin = now() + 100
   const connections = made.map(({ port, mine }, index) => {
     const pace = { firstDueAt: begin + (everyMs * index) / made.length, everyMs }
@@ -202,7 +206,7 @@ async function fetch(plan) {
 
 try {
   /** @type {import('./plan.mjs').Plan} */
-  const plan = JSON.parse(await text(process.stdin))
+  const plan = JSON.parse((await input.next()).value)
   const result = await (plan.kind === 'produce' ? produce(plan) : plan.kind === 'fetch' ? fetch(plan) : ping(plan))
   over = true
   tell({ event: 'result', ...result })

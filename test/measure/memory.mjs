@@ -1,7 +1,7 @@
 // Whether a cluster grows: resident memory and open files of three nodes while 5,000 records of 1 KiB are written a second, and read as they come.
-//   node test/measure/memory.mjs [--minutes 60] [--dir FOLDER] [--collect]      FOLDER keeps some 500 MB for each node
+//   node test/measure/memory.mjs [--minutes 60] [--warm-up 40] [--dir FOLDER] [--collect]      FOLDER keeps some 500 MB for each node
 // The nodes are left alone, so this is what an operator sees. Every five minutes a line with the medians of these minutes: what is resident, and how much of that is
-// anonymous (the rest is the program's file, which the system takes and gives as it likes). The first ten minutes are the warm-up.
+// anonymous (the rest is the program's file, which the system takes and gives as it likes). The warm-up is long: V8 goes on compiling what is done once in some seconds.
 // Where that grows, --collect tells garbage from a leak: all threads collect theirs every minute, and what is left is told in its place.
 import { readdirSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -15,7 +15,6 @@ import { startCluster } from '../rig/cluster.mjs'
 import { heapLeft, makeMeasurable } from './heap.mjs'
 
 const spanMinutes = 5
-const warmUpSpans = 2
 const requestsPerSecond = 500
 const content = { batchBytes: 10_600, recordSize: 1024, codec: 'none' }
 const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
@@ -58,10 +57,12 @@ const listed = (nodes) =>
 
 const values = optionsOf({
   minutes: { type: 'string', default: '60' },
+  'warm-up': { type: 'string', default: '40' },
   dir: { type: 'string' },
   collect: { type: 'boolean', default: false },
 })
 const { figuresOf, everyMs } = values.collect ? { figuresOf: afterCollection, everyMs: 60_000 } : { figuresOf: fromOutside, everyMs: 5_000 }
+const warmUpSpans = Math.ceil(Number(values['warm-up']) / spanMinutes)
 const spans = Math.ceil(Number(values.minutes) / spanMinutes) + warmUpSpans
 /** The load goes on for a little longer than is looked at. */
 const seconds = spans * spanMinutes * 60 + 20
