@@ -164,7 +164,7 @@ class Run {
 
   /** A case that fails is told and noted; the others go on. @param {Subject} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
   async measure(subject, it, round) {
-    // Not where gaps are timed: in the seconds after it a process that only asks was late by 20 to 30 ms (p99)
+    // Not where gaps are timed: while a virtual machine returns that memory to its host, a process that only asks is late by 20 to 30 ms (p99)
     if (!this.given.quick && !it.tool.startsWith('gaps')) await claimMemory()
     // A restart is meant to have elections; of a cluster that does not answer the case itself will tell
     const epochs = async () => (it.tool === 'start-up' ? null : subject.epochs().catch(() => null))
