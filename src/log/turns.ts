@@ -2,7 +2,7 @@ import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
 /** So long may one piece of work keep the thread that nobody waits for. */
-const turnMs: Millis = 3
+const turnMsDefault: Millis = 3
 
 /** Settles when all others that are ready have had the thread. */
 export function nextTurn(clock: Clock): Promise<void> {
@@ -10,15 +10,17 @@ export function nextTurn(clock: Clock): Promise<void> {
 }
 
 /**
- * Takes long work apart: `if (turns.isOver) await turns.next()` between two steps of it lets others have the thread when this work has had it for 3 ms, and costs
+ * Takes long work apart: `if (turns.isOver) await turns.next()` between two steps of it lets others have the thread when this work has had it for `turnMs`, and costs
  * next to nothing when it is short.
  */
 export class Turns {
   private readonly clock: Clock
+  private readonly turnMs: Millis
   private endsAt: Millis
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, turnMs = turnMsDefault) {
     this.clock = clock
+    this.turnMs = turnMs
     this.endsAt = clock.mono() + turnMs
   }
 
@@ -28,6 +30,6 @@ export class Turns {
 
   async next(): Promise<void> {
     await nextTurn(this.clock)
-    this.endsAt = this.clock.mono() + turnMs
+    this.endsAt = this.clock.mono() + this.turnMs
   }
 }

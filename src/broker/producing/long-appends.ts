@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { nextTurn } from '../../log/turns.ts'
+import { Turns } from '../../log/turns.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 
 /** From when on an append is long, and how much of it is looked at or written in a turn, at most. */
@@ -24,14 +24,13 @@ const roundsMax = 3
  */
 export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number, write: (stepBytes: number) => boolean): Promise<void> {
   const stepBytes = Math.ceil(pieceBytes / stepsPerPiece)
+  const turns = new Turns(clock, turnMs)
   try {
-    for (let left = roundsMax * Math.ceil(bytes / stepBytes); left > 0;) {
-      const endsAt = clock.mono() + turnMs
-      for (let step = 0; step < stepsPerPiece && clock.mono() < endsAt; step += 1) {
+    for (let left = roundsMax * Math.ceil(bytes / stepBytes); left > 0; await turns.next()) {
+      for (let step = 0; step < stepsPerPiece && !turns.isOver; step += 1) {
         if (write(stepBytes)) return
         left -= 1
       }
-      await nextTurn(clock)
     }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
