@@ -6,7 +6,7 @@ const pauseMs: Millis = 120_000
 
 /**
  * Has V8 collect this thread's old garbage every two minutes. By itself it waits until there are some 8 MiB more, which takes a controller that stands by hours: to
- * whoever watches the process that looks like a leak. `isWorthIt` is for a busy thread: there V8 follows each such collection with more of its own, and
+ * whoever watches the process that looks like a leak. `isWorthIt` is for a busy thread: there V8 follows such collections with more of its own, and
  * what is resident swings by 15 MiB.
  *
  * A measurement is the way to a collection in small steps that needs no flag. Node calls it experimental; where it is gone or fails, garbage only stays for longer.
