@@ -60,7 +60,7 @@ test('a tail gives back what was appended, whatever came and went beside it, and
         found.map((it) => it.records.length),
         expected,
       )
-      assert.ok(found.every((it, index) => it.records.every((byte) => byte === ((from + index) & 0xff))))
+      assert.ok(found.every((it, index) => it.records.equals(Buffer.alloc(it.records.length, (from + index) & 0xff))))
       assert.equal(
         other.bytesFrom(from),
         expected.reduce((sum, bytes) => sum + bytes, 0),
