@@ -75,7 +75,7 @@ export function timesIn(profile, { fromMicros, untilMicros }) {
 /** @param {string} folder where the profiles are written when the nodes end */
 function startProfiled(folder) {
   return startCluster({
-    kind: 'odradek',
+    kind: 'modules',
     properties,
     prepare: (node) => (node.flags = ['--cpu-prof', `--cpu-prof-dir=${join(folder, `node-${node.id}`)}`]),
   })

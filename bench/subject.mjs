@@ -34,10 +34,7 @@ export class Subject {
 
   /** @param {System} system @param {string} [dir] where its data lie */
   static async start(system, dir) {
-    return new Subject(
-      system,
-      await startCluster({ kind: system === 'odradek' ? 'shipped' : system, properties, ...(dir === undefined ? {} : { dir }) }),
-    )
+    return new Subject(system, await startCluster({ kind: system, properties, ...(dir === undefined ? {} : { dir }) }))
   }
 
   get pids() {

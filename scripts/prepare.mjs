@@ -50,7 +50,7 @@ function runOrExit(what, command, args) {
 }
 
 /**
- * The same program in a few files: a node that loads 250 modules one by one spends a third of its start on that. Tests and Node's stack traces
+ * The same program in a few files: a node that loads 250 modules one by one spends a third of its start on that. Unit tests and profiles
  * go by the modules themselves; where the bundler does not run, so does everything.
  */
 function bundle() {

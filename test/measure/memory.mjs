@@ -68,7 +68,7 @@ const spans = Math.ceil(Number(values.minutes) / spanMinutes) + warmUpSpans
 const seconds = spans * spanMinutes * 60 + 20
 const properties = { 'log.retention.check.interval.ms': 10_000, 'log.segment.delete.delay.ms': 1_000 }
 const cluster = await startCluster({
-  kind: 'shipped',
+  kind: 'odradek',
   properties,
   ...(values.collect ? { prepare: makeMeasurable } : {}),
   ...(values.dir === undefined ? {} : { dir: values.dir }),

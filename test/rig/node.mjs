@@ -13,9 +13,10 @@ const stopTimeoutMs = 20_000
 
 /** How each kind of cluster is run: the arguments after the program name. */
 export const programs = {
-  odradek: odradek('cli'),
-  // As it is installed: the same in fewer files, which start faster
-  shipped: odradek('app'),
+  // As it is installed, in few files, wherever the bundler has run
+  odradek: odradek(existsSync(join(dist, 'app')) ? 'app' : 'cli'),
+  // The same with a module for each source file, whose names profiles and stack traces tell
+  modules: odradek('cli'),
   kafka: {
     server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', 'log4j2-server.yaml'), 'kafka.Kafka', file],
     format: (file) => [...java('128m', 'log4j2.yaml'), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
@@ -33,13 +34,18 @@ function odradek(folder) {
   }
 }
 
+/** Whatever is measured has Kafka as its own scripts start it. In a test it lives for seconds: Java's best compiler would take a third of that, and never pay. */
+const javaTuning =
+  process.env.NODE_TEST_CONTEXT === undefined
+    ? ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
+    : ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
+
 function java(heap, logging) {
-  const collector = ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
   return [
     'java',
     `-Xmx${heap}`,
     `-Xms${heap}`,
-    ...collector,
+    ...javaTuning,
     `-Dlog4j2.configurationFile=${log4j(logging)}`,
     '-cp',
     join(jarsFolder(), '*'),
