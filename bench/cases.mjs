@@ -262,10 +262,10 @@ const gaps = (name, during, tool, settings, seconds) =>
 
 /** @type {readonly Case[]} */
 const standing = [
-  gaps('requests', 'a request of 100 MB each second', 'gaps-requests', { recordSize: 1024, batchBytes: 100_000_000 }, 20),
-  gaps('cold', 'the reading of 1 GB from disk', 'gaps-cold', { partitions: 6, recordSize: 1024, megabytes: 1000 }, 30),
-  gaps('creation', 'the making of 1,000 partitions', 'gaps-creation', { partitions: 1000 }, 20),
-  gaps('compaction', 'compaction', 'gaps-compaction', { partitions: 6, recordSize: 1024, megabytes: 1000 }, 20),
+  gaps('requests', 'a request of 100 MB each second', 'gaps-requests', { recordSize: 1024, batchBytes: 100_000_000 }, 40),
+  gaps('cold', 'the reading of 1 GB from disk', 'gaps-cold', { partitions: 6, recordSize: 1024, megabytes: 1000 }, 50),
+  gaps('creation', 'the making of 1,000 partitions', 'gaps-creation', { partitions: 1000 }, 40),
+  gaps('compaction', 'compaction', 'gaps-compaction', { partitions: 6, recordSize: 1024, megabytes: 1000 }, 40),
 ]
 
 /** @type {readonly Case[]} */

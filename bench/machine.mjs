@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { arch, cpus, freemem, loadavg, release, totalmem, type } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { kafkaVersion, onPath, root } from '../test/rig/peers.mjs'
 
 /** @typedef {{ processor: string, processors: number, memoryGiB: number, system: string }} Machine */
@@ -73,6 +74,15 @@ export async function claimMemory() {
   const claim = () => spawn(process.execPath, ['-e', touchPages, String(Math.floor(bytes))], { stdio: 'ignore' })
   await Promise.all(Array.from({ length: processes }, () => once(claim(), 'exit')))
 }
+
+/** A virtual machine was seen to take 16 s to return what `claimMemory` had used. */
+const settleSeconds = 20
+
+/**
+ * Waits until the memory that was given back last is returned to the host, where a virtual machine does that. Meanwhile any process stands still for 35 ms now and then
+ * when another one writes, which would be taken for a broker's gap.
+ */
+export const settle = () => sleep(settleSeconds * 1000)
 
 /** Writes files to the disk and takes what of them is in memory out of it. @param {readonly string[]} files @throws where the system cannot */
 export function dropFromMemory(files) {

@@ -7,7 +7,7 @@ import { root, without } from '../test/rig/peers.mjs'
 import { passedOn } from './bare.mjs'
 import { amountOf, chosen } from './cases.mjs'
 import { floorOf } from './floor.mjs'
-import { claimMemory, fileSystemOf, load, machine, room, versions } from './machine.mjs'
+import { claimMemory, fileSystemOf, load, machine, room, settle, versions } from './machine.mjs'
 import { Strangers } from './meter.mjs'
 import { report } from './report.mjs'
 import { isMeasured, readResults, resume, strangersMax, withMeasured, writeResults } from './results.mjs'
@@ -164,8 +164,7 @@ class Run {
 
   /** A case that fails is told and noted; the others go on. @param {Subject} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
   async measure(subject, it, round) {
-    // Not where gaps are timed: while a virtual machine returns that memory to its host, a process that only asks is late by 20 to 30 ms (p99)
-    if (!this.given.quick && !it.tool.startsWith('gaps')) await claimMemory()
+    if (!this.given.quick) await (it.tool.startsWith('gaps') ? settle() : claimMemory())
     // A restart is meant to have elections; of a cluster that does not answer the case itself will tell
     const epochs = async () => (it.tool === 'start-up' ? null : subject.epochs().catch(() => null))
     const before = await epochs()
