@@ -13,21 +13,25 @@ const askEveryMs = 5
 const cleaningSecondsMin = 3
 
 /** Times the answers while `work` goes on, and for as long as the case says. @param {Job} job @param {() => Promise<unknown>} work @returns {Promise<Outcome>} */
-async function timed({ subject, amount }, work) {
+async function timed({ subject, amount, watch }, work) {
   const ports = subject.cluster.nodes.map(({ port }) => port)
   /** @type {Promise<unknown>} */
   let working = Promise.resolve()
+  /** @type {Promise<() => Promise<void>> | undefined} */
+  let watching
   const { latency, lateness } = checked(
     await generate(
       { kind: 'ping', ports, everyMs: askEveryMs, seconds: amount },
       {
         onMeasuring: () => {
-          working = work()
+          watching = watch?.()
+          working = Promise.resolve(watching).then(work)
           working.catch(() => {}) // its failure is looked at below
         },
       },
     ),
   )
+  await watching?.then((end) => end())
   await working
   return { value: latency.p99, details: { latency, lateness } }
 }

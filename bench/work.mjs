@@ -7,7 +7,15 @@ import { generate } from './generator/generator.mjs'
 /** @typedef {import('./generator/plan.mjs').ProducePlan} ProducePlan */
 /** @typedef {import('./generator/generator.mjs').Load} Load */
 /** @typedef {{ value: number, details: Record<string, unknown> }} Outcome */
-/** @typedef {{ subject: Subject, settings: Record<string, any>, unit: string, amount: number, scale: number }} Job `amount`: records, or seconds; `scale` of what is prepared */
+/**
+ * @typedef {object} Job
+ * @property {Subject} subject
+ * @property {Record<string, any>} settings
+ * @property {string} unit
+ * @property {number} amount records, or seconds
+ * @property {number} scale of what is prepared
+ * @property {() => Promise<() => Promise<void>>} [watch] where gaps are timed: is called when that begins, and what it gives, when it is over
+ */
 
 export const million = 1e6
 const warmUpSeconds = 2

@@ -1,14 +1,10 @@
 // What a node that runs uses after a collection of its garbage.
-import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
-import { until } from '../rig/cluster.mjs'
+import { askThreads, loadIntoThreads } from './threads.mjs'
 
 /** @typedef {import('../rig/node.mjs').Node} Node */
 
 /** To be called before the node starts. @param {Node} node */
-export function makeMeasurable(node) {
-  node.environment = { NODE_OPTIONS: `--import=${fileURLToPath(new URL('heap-on-signal.mjs', import.meta.url))}` }
-}
+export const makeMeasurable = (node) => loadIntoThreads(node, 'heap-on-signal.mjs')
 
 /**
  * Collects the node's garbage, in all of its threads; the bytes that are left: objects in V8's heaps, buffers outside of them, of which up to 32 MiB are kept for what is
@@ -16,11 +12,7 @@ export function makeMeasurable(node) {
  * @param {Node} node @returns {Promise<{ objects: number, buffers: number, heap: number }>}
  */
 export async function heapLeft(node) {
-  const before = readFileSync(node.logFile, 'utf8').length
-  node.kill('SIGUSR2')
-  const said = await until(
-    'the node says what it uses',
-    () => /HEAP (\d+) (\d+) (\d+)/.exec(readFileSync(node.logFile, 'utf8').slice(before)) ?? undefined,
-  )
-  return { objects: Number(said[1]), buffers: Number(said[2]), heap: Number(said[3]) }
+  const threads = await askThreads(node)
+  const sum = (/** @type {string} */ what) => threads.reduce((all, it) => all + it[what], 0)
+  return { objects: sum('objects'), buffers: sum('buffers'), heap: sum('heap') }
 }
