@@ -214,9 +214,9 @@ function agreementOf(ensemble, isGiven, voters) {
  * @param {boolean} [options.start] false: only formatted, `node.spawn()` is the caller's
  */
 export async function startCluster({ nodes: count = 3, dir, properties = {}, perNode, prepare, start = true, kind = underTest } = {}) {
-  const needsEnsemble = kind === 'odradek' && agreesThrough === 'zookeeper' && !('zookeeper.connect' in properties)
+  const needsEnsemble = kind !== 'kafka' && agreesThrough === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
-  if (kind === 'odradek' && !existsSync(join(dist, 'cli', 'main.js'))) {
+  if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled: npm run build')
   }
   const folder = dir ?? temporaryFolder('cluster')
