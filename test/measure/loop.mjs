@@ -1,6 +1,6 @@
 // The gaps of the event loops of three nodes while they have large things to do (the benchmark's cases `gaps-…`), seen from within by Node's `monitorEventLoopDelay`.
 //   node test/measure/loop.mjs [--rounds 3] [--only creation]      (cases in whose name that stands; TMPDIR says where the data are, and only a disk has cold reads)
-// Each case has a new cluster in each round, and a line: the gaps of the thread that has the worst, and beside them the benchmark's own figure. That one is higher: a gap
+// Each case has a new cluster in each round, and a line: the gaps of the thread that has the worst, and beside them the benchmark's own figure. That one is stricter: a gap
 // counts once here however long it is, there it counts for every question that falls into it, and so does the time for which whoever asks has no processor.
 import { tmpdir } from 'node:os'
 import { chosen } from '../../bench/cases.mjs'
