@@ -106,6 +106,17 @@ test('nothing is read past the end of the part that is given', () => {
   }
 })
 
+test('ids that differ in any one bit are told apart, whichever was read before', () => {
+  for (const first of [Buffer.alloc(16), Buffer.from('00112233445566778899aabbccddeeff', 'hex')]) {
+    for (let bit = 0; bit < 128; bit += 1) {
+      const other = Buffer.from(first.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)))
+      const ids = [first, other, other, first]
+      const reader = new Reader(Buffer.concat(ids))
+      for (const id of ids) assert.equal(reader.uuid(), id.toString('base64url'))
+    }
+  }
+})
+
 test('a string of more than an int16 says is refused in flexible versions too', () => {
   const bytes = Buffer.concat([written((it) => it.unsignedVarint(40_001)), Buffer.alloc(40_000)])
   assert.throws(() => new Reader(bytes).string(true), MalformedError)

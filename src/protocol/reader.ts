@@ -1,5 +1,6 @@
 import { int32At, int64At } from '../base/big-endian.ts'
-import { NO_UUID, type Uuid } from '../base/units.ts'
+import type { Uuid } from '../base/units.ts'
+import { uuidAt } from './uuid-text.ts'
 import { stringBytesMax } from './writer.ts'
 
 /**
@@ -92,11 +93,7 @@ export class Reader {
   }
 
   uuid(): Uuid {
-    const from = this.take(16)
-    for (let i = from; i < from + 16; i += 4) {
-      if (int32At(this.bytes, i) !== 0) return this.bytes.toString('base64url', from, from + 16)
-    }
-    return NO_UUID
+    return uuidAt(this.bytes, this.take(16))
   }
 
   /** Unsigned LEB128 of at most 32 bits, as Kafka's ByteUtils.readUnsignedVarint. */

@@ -1,0 +1,27 @@
+import { int32At } from '../base/big-endian.ts'
+import { NO_UUID, type Uuid } from '../base/units.ts'
+
+/** A power of two. */
+const slots = 1024
+/** Of each slot: the four words of the id that was read last, and its text. */
+const words = new Int32Array(slots * 4)
+const texts = Array.from({ length: slots }, (): Uuid => NO_UUID)
+
+/**
+ * The text of the 16 bytes at `at`, which are there. The same few ids of topics and directories stand in every request and record: one that was read
+ * before is the same string again, which is neither made nor hashed anew.
+ */
+export function uuidAt(bytes: Buffer, at: number): Uuid {
+  const a = int32At(bytes, at)
+  const b = int32At(bytes, at + 4)
+  const c = int32At(bytes, at + 8)
+  const d = int32At(bytes, at + 12)
+  const slot = d & (slots - 1)
+  const from = slot * 4
+  if (words[from] === a && words[from + 1] === b && words[from + 2] === c && words[from + 3] === d) return texts[slot] as Uuid
+  words[from] = a
+  words[from + 1] = b
+  words[from + 2] = c
+  words[from + 3] = d
+  return (texts[slot] = bytes.toString('base64url', at, at + 16))
+}
