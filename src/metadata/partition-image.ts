@@ -44,24 +44,39 @@ export function isReservedDirectory(id: Uuid): boolean {
 
 type Ids = readonly (number | string)[]
 
+/** The list that ends here, and the longer ones by their next id. */
+interface Branch {
+  ids: Ids | null
+  longer: Map<number | string, Branch> | null
+}
+
+const newBranch = (): Branch => ({ ids: null, longer: null })
+
 /**
  * The same few lists of replicas stand in thousands of partitions: one copy of each is kept. The table is emptied when it has grown beyond
  * `internedListsMax`; what was shared stays shared.
  */
 const internedListsMax = 10_000
-const interned = new Map<string, Ids>()
+let interned = newBranch()
+let internedLists = 0
 /** Four of a partition's seven lists, nearly always. */
 const nobody: Ids = []
 
 export function intern<T extends Ids>(ids: T): T {
   if (ids.length === 0) return nobody as T
-  const key = ids.join(',')
-  const known = interned.get(key)
-  // Numbers and directory ids cannot make the same key: an id is 22 characters long.
-  if (known !== undefined) return known as T
-  if (interned.size >= internedListsMax) interned.clear()
-  interned.set(key, ids)
-  return ids
+  if (internedLists >= internedListsMax) {
+    interned = newBranch()
+    internedLists = 0
+  }
+  let branch = interned
+  for (let at = 0; at < ids.length; at += 1) {
+    const id = ids[at] as number | string
+    let next = (branch.longer ??= new Map<number | string, Branch>()).get(id)
+    if (next === undefined) branch.longer.set(id, (next = newBranch()))
+    branch = next
+  }
+  if (branch.ids === null) internedLists += 1
+  return (branch.ids ??= ids) as T
 }
 
 /** `topicId` is the record's: the caller's own copy of the string, so that a topic's partitions share one. */
