@@ -47,6 +47,14 @@ export interface LedgerHostOptions<Command, Fact, Reply> {
    * else in between. What comes meanwhile waits. Without it all is done at once.
    */
   readonly recordsPerTurn?: number
+  /** The same for a standby, where that is to differ. */
+  readonly standby?: StandbyPace
+}
+
+/** Nobody waits for a standby, while those that act on the same records want the processors: it rests between its parts, unless the next batch is there already. */
+export interface StandbyPace {
+  readonly recordsPerTurn: number
+  readonly restMs: Millis
 }
 
 /** An answer whose records are not committed in time: whoever asked is told so, and does not know whether they will be. */
@@ -104,6 +112,9 @@ export class LedgerHost<Command, Fact, Reply> {
   /** Answers that wait for the log, in the order of `after`. */
   private answered: Answered<Command, Reply>[] = []
   private readonly recordsPerTurn: number
+  private readonly standby: StandbyPace
+  /** Of a standby. */
+  private restsUntil: Millis = 0
   private readonly long = new LongWork()
   /** Records of the long decision that is being carried out. */
   private pending: readonly Fact[] = []
@@ -112,6 +123,7 @@ export class LedgerHost<Command, Fact, Reply> {
     this.options = options
     this.current = options.make()
     this.recordsPerTurn = options.recordsPerTurn ?? Infinity
+    this.standby = options.standby ?? { recordsPerTurn: this.recordsPerTurn, restMs: 0 }
   }
 
   /** The ledger as it is now; another object after a snapshot or a resignation. */
@@ -143,14 +155,14 @@ export class LedgerHost<Command, Fact, Reply> {
     return this.parked.size + this.answered.length
   }
 
-  private *replayInParts(facts: Iterable<Fact>): Generator<void, void> {
-    let left = this.recordsPerTurn
+  private *replayInParts(facts: Iterable<Fact>, perTurn: number): Generator<void, void> {
+    let left = perTurn
     for (const fact of facts) {
       this.current.replay(fact)
       left -= 1
       if (left > 0) continue
       yield
-      left = this.recordsPerTurn
+      left = perTurn
     }
   }
 
@@ -163,7 +175,7 @@ export class LedgerHost<Command, Fact, Reply> {
     // What the active node is working through it has written itself
     if (!this.long.isUnderWay && lastOffset >= this.appliedEnd) {
       assert(baseOffset >= this.appliedEnd, `committed from ${baseOffset} to ${lastOffset}, replayed up to ${this.appliedEnd}`)
-      if (lastOffset - baseOffset >= this.recordsPerTurn) return this.long.start(this.follow(lastOffset, facts()))
+      if (lastOffset - baseOffset >= this.standby.recordsPerTurn) return this.long.start(this.follow(lastOffset, facts()))
       this.replayCommitted(facts())
       this.appliedEnd = lastOffset + 1
     }
@@ -178,7 +190,7 @@ export class LedgerHost<Command, Fact, Reply> {
   }
 
   private *follow(lastOffset: Offset, facts: Iterable<Fact>): Generator<void, void> {
-    yield* this.replayInParts(facts)
+    yield* this.replayInParts(facts, this.standby.recordsPerTurn)
     this.appliedEnd = lastOffset + 1
     this.commitTo(this.appliedEnd)
   }
@@ -268,13 +280,14 @@ export class LedgerHost<Command, Fact, Reply> {
 
   /** When the ledger has something due, or an answer is given up. */
   wakeAt(): Millis {
-    if (this.long.isUnderWay) return 0
+    if (this.long.isUnderWay) return this.log === null && !this.long.isAwaited ? this.restsUntil : 0
     return this.log === null ? NEVER : Math.min(this.current.wakeAt(), this.answered[0]?.deadline ?? NEVER)
   }
 
   /** Lets the ledger do what is due: one decision after the other, each from the state that the one before left. */
   wake(now: Millis): void {
     this.giveUp(now)
+    this.restsUntil = now + this.standby.restMs
     if (this.long.isUnderWay) return this.long.goOn()
     for (let count = 0; count < wakesPerTurnMax; count += 1) {
       const log = this.log
@@ -322,7 +335,7 @@ export class LedgerHost<Command, Fact, Reply> {
     const last = this.log === log ? log.append(records) : null
     if (last !== null) {
       yield
-      yield* this.replayInParts(records)
+      yield* this.replayInParts(records, this.recordsPerTurn)
       this.replayedTo(last, records.length)
     }
     this.pending = []

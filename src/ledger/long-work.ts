@@ -8,6 +8,11 @@ export class LongWork {
     return this.parts !== null
   }
 
+  /** Something waits until it is done. */
+  get isAwaited(): boolean {
+    return this.behind.length > 0
+  }
+
   /** Does the first part. */
   start(parts: Iterator<unknown>): void {
     this.parts = parts

@@ -34,7 +34,7 @@ export interface ControllerNodeOptions {
   readonly rules: ConfigRules
   /** What the controllers agree through; without it the KRaft quorum of the configuration. */
   readonly quorum?: ControllerQuorum
-  /** Decisions of more records are carried out in several turns; 1,000 when left out. */
+  /** Decisions of more records are carried out in several turns, and batches of more replayed so; 1,000 and 100 when left out. */
   readonly recordsPerTurn?: number
 }
 
@@ -44,6 +44,9 @@ const stopGraceMs = 1_000
  * changes in a cluster of middling size is to be decided at once.
  */
 const recordsPerTurnDefault = 1_000
+/** A part takes up to 5 ms the first time: a fifth of a processor. */
+const standbyRecordsPerTurn = 100
+const standbyRestMs = 20
 
 /**
  * One controller: a voter of the quorum, the controller ledger over its log, and a listener. Every controller folds the committed log; the one
@@ -93,6 +96,7 @@ export class ControllerNode {
       make: () => new ControllerLedger(settings, rules, ports.entropy),
       refuse: notController,
       recordsPerTurn: options.recordsPerTurn ?? recordsPerTurnDefault,
+      standby: { recordsPerTurn: options.recordsPerTurn ?? standbyRecordsPerTurn, restMs: standbyRestMs },
     })
     this.watch = new BrokerWatch(ports, (id) => this.watchedBroker(id), {
       onGone: (broker, silentForMs) => this.fence(broker, silentForMs),
@@ -272,8 +276,11 @@ export class ControllerNode {
     this.timer = this.ports.clock.after(Math.max(0, at - this.ports.clock.mono()), () => {
       this.timer = null
       this.timerAt = NEVER
+      const wasWhole = this.host.isWhole
       this.host.wake(this.ports.clock.mono())
       this.armTimer()
+      // No snapshot could be made when these records were committed
+      if (!wasWhole && this.host.isWhole) this.snapshots.onCommitted()
     })
   }
 

@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterImage } from '../metadata/image.ts'
+import { createTopic } from '../sim/cluster-requests.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
-
-const metadataDirectory = '/metadata/1/__cluster_metadata-0'
 
 async function withTopic(properties: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
   const world = new ClusterWorld(3, 1, { 'metadata.log.dir': '/metadata/%id', ...properties })
@@ -17,10 +16,10 @@ async function withTopic(properties: Readonly<Record<string, string>> = {}): Pro
   return world
 }
 
-function snapshotsOf(world: ClusterWorld): readonly string[] {
+function snapshotsOf(world: ClusterWorld, node = 1): readonly string[] {
   return world
-    .node(1)
-    .disk.list(metadataDirectory)
+    .node(node)
+    .disk.list(`/metadata/${node}/__cluster_metadata-0`)
     .filter((name) => name.endsWith('.checkpoint'))
 }
 
@@ -67,4 +66,14 @@ test('nothing is written of a state that is on its way from one offset to anothe
   folded.isWhole = false
   await snapshots.stop()
   assert.deepEqual(written, [7])
+})
+
+test('records that took a controller several turns are in a snapshot when it is through with them, though no more come', async () => {
+  const properties = { 'metadata.log.dir': '/metadata/%id', 'metadata.log.max.record.bytes.between.snapshots': '10000' }
+  const world = new ClusterWorld(3, 1, properties)
+  await world.startAll()
+  await world.clock.advance(3_000) // controllers register
+  const standbys = [1, 2, 3].filter((node) => node !== world.activeController())
+  await createTopic(world, 't', 1, {}, 150)
+  await world.until(() => standbys.every((node) => snapshotsOf(world, node).length > 0), 1_000)
 })
