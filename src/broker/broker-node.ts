@@ -134,7 +134,7 @@ export class BrokerNode {
     })
     this.groups = this.makeGroups()
     const { view, hosted, fetching, groups, lifecycle, gate } = this
-    this.following = new MetadataFollowing(ports.clock, { view, hosted, fetching, groups, lifecycle, gate }, options.metadataPerTurn)
+    this.following = new MetadataFollowing(ports.clock, { view, hosted, fetching, groups, lifecycle, gate }, options)
     this.space = makeSpaceWatch(ports, config, this.partsOfWatches())
     this.slowness = makeSlowWatch(ports, config, this.partsOfWatches())
     this.scrubber = new Scrubber(ports, this.hosted, {
@@ -247,7 +247,7 @@ export class BrokerNode {
       moves: this.moves,
       log: this.ports.log,
       onNoRoom: (directory) => this.space.refused(directory),
-      onManyOpenings: this.options.onManyOpenings,
+      onBurst: this.options.onBurst,
     })
   }
 

@@ -1,7 +1,7 @@
+import type { OnBurst } from '../base/burst.ts'
 import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-observer.ts'
 import type { QuorumEndpoint } from '../quorum/metadata-quorum.ts'
 import type { LongAppendOptions } from './producing/long-appends.ts'
-import type { OnManyOpenings } from './storage/openings.ts'
 
 /** What a broker is given by whoever runs it, beside its ports and its configuration. */
 export interface BrokerNodeOptions {
@@ -11,7 +11,7 @@ export interface BrokerNodeOptions {
   readonly observe?: (cluster: ObservedCluster) => MetadataObserver
   /** Is told of each heartbeat, to stand in for the next (`membership/deputy.ts`). */
   readonly deputy?: { onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void }
-  readonly onManyOpenings?: OnManyOpenings
+  readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   /** So many records of the metadata are decoded in one turn. */
   readonly metadataPerTurn?: number

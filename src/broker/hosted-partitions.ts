@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import type { OnBurst } from '../base/burst.ts'
 import { DiskError, isOutOfSpace, type Log } from '../base/ports.ts'
 import { type NodeId, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { LogDirectory } from '../log/log-directory.ts'
@@ -13,7 +14,7 @@ import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replicatio
 import { HostedPartition, type PartitionSurroundings } from './hosted-partition.ts'
 import { tellNotOpened } from './log-loading.ts'
 import type { DirectoryAssignments } from './storage/directory-assignments.ts'
-import { type OnManyOpenings, Openings } from './storage/openings.ts'
+import { Openings } from './storage/openings.ts'
 import { Removals } from './storage/removals.ts'
 import { removeUnhosted, removeWhatIsGone, settleCorrupt, settleFutures } from './storage/leftover-logs.ts'
 import type { Quarantine } from './storage/quarantine.ts'
@@ -37,7 +38,7 @@ export interface HostingOptions {
   readonly log: Log
   /** A partition could not be opened or made in the directory, for want of room: `openMissing` is to be called when there is some. */
   readonly onNoRoom: (directory: LogDirectory) => void
-  readonly onManyOpenings: OnManyOpenings | undefined
+  readonly onBurst: OnBurst | undefined
 }
 
 /**
@@ -56,7 +57,7 @@ export class HostedPartitions {
 
   constructor(options: HostingOptions) {
     this.options = options
-    this.openings = new Openings(options.around.clock, options.onManyOpenings)
+    this.openings = new Openings(options.around.clock, options.onBurst)
     this.removals = new Removals(options.around.clock)
   }
 
@@ -77,6 +78,11 @@ export class HostedPartitions {
     let count = 0
     for (const ofTopic of this.byTopic.values()) count += ofTopic.size
     return count
+  }
+
+  /** Many more are about to be hosted, a few in each turn. */
+  get isOpening(): boolean {
+    return this.openings.hasBacklog
   }
 
   /** Takes up the whole image: to be called once, when the metadata has been caught up with. Resolves when all that is assigned is open. */

@@ -7,7 +7,7 @@ import type { LeaderFetching } from './fetching/leader-fetching.ts'
 import type { Gate } from './gate.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
 import type { BrokerLifecycle } from './membership/lifecycle.ts'
-import { MetadataIntake } from './metadata-intake.ts'
+import { type IntakeOptions, MetadataIntake } from './metadata-intake.ts'
 import type { MetadataView } from './metadata-view.ts'
 
 export interface MetadataFollowers {
@@ -26,10 +26,9 @@ export class MetadataFollowing {
   private readonly intake: MetadataIntake
   private hosting: 'not yet' | 'starting' | 'started' = 'not yet'
 
-  /** `perTurn`: so many records are decoded in one turn. */
-  constructor(clock: Clock, parts: MetadataFollowers, perTurn?: number) {
+  constructor(clock: Clock, parts: MetadataFollowers, options: IntakeOptions) {
     this.parts = parts
-    this.intake = new MetadataIntake(clock, (batch, records) => this.apply(batch.lastOffset, records), perTurn)
+    this.intake = new MetadataIntake(clock, (batch, records) => this.apply(batch.lastOffset, records), options)
   }
 
   /** Up to where this broker acts as the metadata says; -1 until it has taken up its partitions. */

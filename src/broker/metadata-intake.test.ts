@@ -16,8 +16,14 @@ function batch(baseOffset: Offset, count: number): CommittedBatch {
 function intakeOf(recordsPerTurn: number) {
   const clock = new ManualClock()
   const applied: (readonly [Offset, number])[] = []
-  const intake = new MetadataIntake(clock, ({ baseOffset }, records) => applied.push([baseOffset, records.length]), recordsPerTurn)
-  return { clock, applied, intake }
+  const bursts: string[] = []
+  const onBurst = () => {
+    bursts.push(`begins after ${applied.length}`)
+    return () => void bursts.push(`ends after ${applied.length}`)
+  }
+  const options = { metadataPerTurn: recordsPerTurn, onBurst }
+  const intake = new MetadataIntake(clock, ({ baseOffset }, records) => applied.push([baseOffset, records.length]), options)
+  return { clock, applied, bursts, intake }
 }
 
 test('short batches are taken in at once', () => {
@@ -43,6 +49,17 @@ test('a long one comes whole and after some turns, and what follows waits for it
   assert.equal(clock.events, 3)
   intake.take(batch(36, 1))
   assert.deepEqual(applied.at(-1), [36, 1])
+})
+
+test('a burst lasts from when a long batch comes until all that waits is applied, or given up', async () => {
+  const { clock, bursts, intake } = intakeOf(10)
+  intake.take(batch(0, 3))
+  intake.take(batch(3, 35))
+  intake.take(batch(38, 35))
+  await clock.settle()
+  intake.take(batch(73, 35))
+  intake.clear()
+  assert.deepEqual(bursts, ['begins after 1', 'ends after 3', 'begins after 3', 'ends after 3'])
 })
 
 test('what waits when a snapshot comes is in it', async () => {

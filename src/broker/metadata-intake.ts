@@ -1,3 +1,4 @@
+import type { OnBurst } from '../base/burst.ts'
 import type { Clock, Timer } from '../base/ports.ts'
 import { Turns } from '../log/turns.ts'
 import { decodeRecord } from '../metadata/record-frame.ts'
@@ -6,6 +7,13 @@ import type { CommittedBatch } from '../quorum/metadata-quorum.ts'
 
 /** So many are decoded in one turn at most, if that does not take too long: in a process that has just started each takes ten times as long as later. */
 const recordsPerTurnDefault = 200
+
+export interface IntakeOptions {
+  /** So many records are decoded in one turn at most. */
+  readonly metadataPerTurn?: number
+  /** Of a batch with more, from when it comes until all that waits is applied. */
+  readonly onBurst?: OnBurst
+}
 
 /** A batch, as far as it is decoded. */
 interface Waiting {
@@ -25,16 +33,20 @@ export class MetadataIntake {
   private readonly clock: Clock
   private readonly apply: Apply
   private readonly recordsPerTurn: number
+  private readonly onBurst: OnBurst | undefined
+  private endBurst: (() => void) | undefined
   private waiting: Waiting[] = []
   private timer: Timer | null = null
 
-  constructor(clock: Clock, apply: Apply, recordsPerTurn = recordsPerTurnDefault) {
+  constructor(clock: Clock, apply: Apply, { metadataPerTurn = recordsPerTurnDefault, onBurst }: IntakeOptions) {
     this.clock = clock
     this.apply = apply
-    this.recordsPerTurn = recordsPerTurn
+    this.recordsPerTurn = metadataPerTurn
+    this.onBurst = onBurst
   }
 
   take(batch: CommittedBatch): void {
+    if (batch.lastOffset - batch.baseOffset >= this.recordsPerTurn) this.endBurst ??= this.onBurst?.()
     this.waiting.push({ batch, values: batch.values[Symbol.iterator](), records: [] })
     if (this.timer === null) this.goOn()
   }
@@ -44,6 +56,12 @@ export class MetadataIntake {
     this.waiting = []
     this.timer?.cancel()
     this.timer = null
+    this.onNothingWaits()
+  }
+
+  private onNothingWaits(): void {
+    this.endBurst?.()
+    this.endBurst = undefined
   }
 
   private goOn(): void {
@@ -62,5 +80,6 @@ export class MetadataIntake {
       this.waiting.shift()
       this.apply(batch, records)
     }
+    this.onNothingWaits()
   }
 }

@@ -31,7 +31,7 @@ export async function makeController(ports: Ports, start: ThreadStart): Promise<
 export async function makeBroker(ports: Ports, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
   const [{ BrokerNode }, { DeputyWorker }] = await Promise.all([import('../broker/broker-node.ts'), import('./deputy/deputy-worker.ts')])
   const { zookeeper } = config
-  const options = { onFatal, deputy: new DeputyWorker(ports, config), onManyOpenings: holdOptimizing, ...openFilesMax() }
+  const options = { onFatal, deputy: new DeputyWorker(ports, config), onBurst: holdOptimizing, ...openFilesMax() }
   if (zookeeper === null) return new BrokerNode(ports, config, options)
   const [{ observerFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
   return new BrokerNode(ports, config, { ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })

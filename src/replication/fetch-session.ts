@@ -46,6 +46,11 @@ export class SessionPartition {
     this.partitionMaxBytes = request.partitionMaxBytes
   }
 
+  /** In the epoch that it asks in. */
+  get wasToldNothing(): boolean {
+    return this.toldHighWatermark < 0
+  }
+
   touched(kind: TouchKind): void {
     const { session } = this
     if (session.isFollower && session.id !== noSessionId && kind === 'highWatermark') return session.untold.note(this, session.lastUsed)

@@ -54,6 +54,18 @@ function inSession(...partitions: readonly number[]): ReplicaFetcher {
   return fetcher
 }
 
+test('partitions that are followed from later on are named together then, and hold up no other', () => {
+  const fetcher = inSession(0)
+  fetcher.follow(at(1), 40)
+  fetcher.follow(at(2), 40)
+  assert.deepEqual(named(sent(fetcher, 1)), [])
+  assert.equal(fetcher.wakeAt(), 40)
+  assert.deepEqual(named(sent(fetcher, 40)), [
+    [1, 10],
+    [2, 10],
+  ])
+})
+
 test('the first request names all partitions and who asks; those after it only what changed', () => {
   const fetcher = newFetcher(0, 1)
   const first = sent(fetcher)

@@ -75,7 +75,7 @@ export type FetchAction =
  *
  * A partition is  ready --append, truncate, …--> busy --positioned--> ready
  *                 busy --settling--> settling --positioned--> ready
- *                 ready --an error that passes--> delayed --the time is over--> ready
+ *                 ready --an error that passes, follow() from later on--> delayed --the time is over--> ready
  *                 ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
  *
  * Usually one request is under way. A second one may follow while the leader sits on the first (there is nothing to send), to bring
@@ -108,15 +108,16 @@ export class ReplicaFetcher {
     return this.count
   }
 
-  /** Begins to fetch a partition, or goes on with it in a new epoch or from a position that changed otherwise. */
-  follow(partition: PartitionToFetch): void {
+  /** Begins to fetch a partition, or goes on with it in a new epoch or from a position that changed otherwise; not before `from`, if that is given. */
+  follow(partition: PartitionToFetch, from?: Millis): void {
     this.unfollow(partition.topicId, partition.partition)
     const added = new FetchedPartition(partition)
     let ofTopic = this.topics.get(partition.topicId)
     if (ofTopic === undefined) this.topics.set(partition.topicId, (ofTopic = new Map()))
     ofTopic.set(partition.partition, added)
     this.count += 1
-    this.session.change(added)
+    if (from === undefined) this.session.change(added)
+    else this.delayUntil(from, added)
   }
 
   unfollow(topicId: Uuid, partition: number): void {
@@ -322,9 +323,13 @@ export class ReplicaFetcher {
   }
 
   private delay(now: Millis, partition: FetchedPartition): void {
+    this.delayUntil(now + this.options.retryBackoffMs, partition)
+  }
+
+  private delayUntil(time: Millis, partition: FetchedPartition): void {
     this.leaveState(partition)
     partition.state = 'delayed'
-    partition.readyAt = now + this.options.retryBackoffMs
+    partition.readyAt = time
     this.delayed.add(partition)
     this.session.forget(partition)
   }

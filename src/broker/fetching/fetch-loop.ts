@@ -33,6 +33,9 @@ export interface FetchLoopSurroundings {
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
+/** While many partitions are opened, those of so long go to their leader in one request: one for each turn would cost as much as to open them. */
+const gatherMs: Millis = 40
+
 /** Drives the `ReplicaFetcher` of one leader: sends its requests, carries out its actions on the logs. */
 export class FetchLoop {
   private readonly leader: NodeId
@@ -70,7 +73,9 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
-    this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) })
+    const { hosted, ports } = this.around
+    const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / gatherMs) * gatherMs : undefined
+    this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
     if (!partition.isSettled) this.positioned(partition, epoch)
     this.pumpSoon()
   }

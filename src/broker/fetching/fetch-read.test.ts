@@ -128,3 +128,30 @@ test('an unknown topic id and a partition that is not there are told apart', asy
   assert.equal((await fetch(world, 'AAAAAAAAAAAAAAAAAAAACQ', { fetchOffset: 0 })).errorCode, ErrorCode.UNKNOWN_TOPIC_ID)
   assert.equal((await fetch(world, topicId, { fetchOffset: 0 }, 7)).errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 })
+
+test('a follower that adds a partition to its session is answered at once, and only that once', async () => {
+  const world = new ClusterWorld(2, 10)
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 2, {}, 4)
+  const [one, other] = [0, 1, 2, 3].filter((partition) => world.leaderOf('t', partition) === 1)
+  assert.ok(one !== undefined && other !== undefined)
+  const replicaState = { replicaId: 2, replicaEpoch: -1 }
+  const timed = async (sessionId: number, sessionEpoch: number, partition: number) => {
+    const topics = [{ topicId, partitions: [{ partition, currentLeaderEpoch: 0, partitionMaxBytes: 1000, fetchOffset: 0 }] }]
+    const since = world.clock.mono()
+    const answer = await ask(world, 1, apis.fetch, {
+      replicaState,
+      maxWaitMs: 500,
+      minBytes: 1,
+      maxBytes: 1000,
+      sessionId,
+      sessionEpoch,
+      topics,
+    })
+    const told = answer.responses.flatMap((it) => it.partitions).map((it) => [it.partitionIndex, it.errorCode])
+    return { sessionId: answer.sessionId, told, waited: world.clock.mono() - since >= 500 }
+  }
+  const { sessionId } = await timed(0, 0, one)
+  assert.deepEqual(await timed(sessionId, 1, other), { sessionId, told: [[other, ErrorCode.NONE]], waited: false })
+  assert.deepEqual(await timed(sessionId, 2, other), { sessionId, told: [], waited: true })
+})

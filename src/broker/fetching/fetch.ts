@@ -122,15 +122,17 @@ class FetchWork implements FetchWaiter, Sleeper {
 
   /**
    * Full requests of followers are answered at once: they name every partition and are not worth reading twice. Not without a session, for the next one would be as full, and
-   * come at once.
+   * come at once. So is one that adds partitions to a follower's session: until they are told of they are read again for each request that takes its place.
    */
   private isEnough(results: readonly Found[]): boolean {
     const now = this.around.clock.mono()
     if (this.superseded || this.abandoned || this.session.size === 0 || now >= this.deadline) return true
     if (isFollower(this.fetcher) && this.session.opensSession(now)) return true
     let sum = 0
-    for (const { data, bytes } of results) {
+    const isInFollowersSession = isFollower(this.fetcher) && this.session.kind === 'incremental'
+    for (const { partition, data, bytes } of results) {
       if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return true
+      if (isInFollowersSession && partition.wasToldNothing) return true
       sum += bytes
     }
     return sum > 0 && sum >= this.minBytes

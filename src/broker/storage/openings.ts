@@ -1,3 +1,4 @@
+import type { OnBurst } from '../../base/burst.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { nextTurn } from '../../log/turns.ts'
@@ -13,26 +14,28 @@ const turnMsMax: Millis = 5
 /** Of the time that others have had since the last turn: a busy broker comes to an end too. */
 const share = 1 / 4
 
-/** Is called when many wait to be opened; what it gives, when none is left. */
-export type OnManyOpenings = () => () => void
-
 /** Opens partitions one after the other, in the order in which they come. A topic of a thousand takes many turns: what others ask comes in between. */
 export class Openings {
   private readonly clock: Clock
-  private readonly onMany: OnManyOpenings | undefined
+  private readonly onBurst: OnBurst | undefined
   private readonly waiting: (() => Promise<void>)[] = []
   private underWay: Promise<void> | null = null
   private isAwaited = false
-  private onManyDone: (() => void) | undefined
+  private endBurst: (() => void) | undefined
 
-  constructor(clock: Clock, onMany: OnManyOpenings | undefined) {
+  constructor(clock: Clock, onBurst: OnBurst | undefined) {
     this.clock = clock
-    this.onMany = onMany
+    this.onBurst = onBurst
+  }
+
+  /** More wait than any turn takes. */
+  get hasBacklog(): boolean {
+    return this.waiting.length > perTurnMax
   }
 
   add(open: () => Promise<void>): void {
     this.waiting.push(open)
-    if (this.waiting.length >= manyPartitions) this.onManyDone ??= this.onMany?.()
+    if (this.waiting.length >= manyPartitions) this.endBurst ??= this.onBurst?.()
     this.underWay ??= this.openAll()
   }
 
@@ -54,8 +57,8 @@ export class Openings {
       opened = 0
     }
     this.underWay = null
-    this.onManyDone?.()
-    this.onManyDone = undefined
+    this.endBurst?.()
+    this.endBurst = undefined
   }
 
   /** Tells when the turn that begins then is over. */
