@@ -327,15 +327,20 @@ test('a standby replays a long batch in several turns, in order with what follow
   assert.deepEqual([sum(), host.appliedOffset, host.committedOffset], [21, 6, 6])
 })
 
-test('a standby rests between the parts of a long batch, but not while the next one waits', () => {
+test('a standby rests once before it goes on with a long batch, but not while the next one waits', () => {
   const standby = { recordsPerTurn: 2, restMs: 20 }
   const host = new LedgerHost<Command, number, Reply>({ make: () => new Sum(), refuse: () => 'refused', recordsPerTurn: 100, standby })
-  host.onCommitted(0, 6, () => [1, 1, 1, 1, 1, 1, 1])
-  host.wake(100)
-  assert.deepEqual([(host.ledger as Sum).sum, host.wakeAt()], [4, 120])
-  host.onCommitted(7, 7, () => [1])
-  while (host.wakeAt() === 0) host.wake(101)
-  assert.deepEqual([(host.ledger as Sum).sum, host.appliedOffset, host.wakeAt()], [8, 8, NEVER])
+  const after = (now: number): readonly number[] => {
+    while (host.wakeAt() <= now) host.wake(now)
+    return [(host.ledger as Sum).sum, host.wakeAt()]
+  }
+  host.onCommitted(0, 4, () => [1, 1, 1, 1, 1])
+  assert.deepEqual(after(100), [2, 120])
+  assert.deepEqual(after(120), [5, NEVER])
+  host.onCommitted(5, 9, () => [1, 1, 1, 1, 1])
+  assert.deepEqual(after(200), [7, 220])
+  host.onCommitted(10, 10, () => [1])
+  assert.deepEqual(after(201), [11, NEVER])
 })
 
 test('a snapshot takes the place of what a standby was working through', () => {

@@ -51,7 +51,7 @@ export interface LedgerHostOptions<Command, Fact, Reply> {
   readonly standby?: StandbyPace
 }
 
-/** Nobody waits for a standby, while those that act on the same records want the processors: it rests between its parts, unless the next batch is there already. */
+/** Nobody waits for a standby, while those that act on the same records want the processors: it rests once, after its first part, unless the next batch is there already. */
 export interface StandbyPace {
   readonly recordsPerTurn: number
   readonly restMs: Millis
@@ -113,8 +113,8 @@ export class LedgerHost<Command, Fact, Reply> {
   private answered: Answered<Command, Reply>[] = []
   private readonly recordsPerTurn: number
   private readonly standby: StandbyPace
-  /** Of a standby. */
-  private restsUntil: Millis = 0
+  /** Of a standby with a long batch; null until it is first woken for it. */
+  private restsUntil: Millis | null = null
   private readonly long = new LongWork()
   /** Records of the long decision that is being carried out. */
   private pending: readonly Fact[] = []
@@ -190,6 +190,7 @@ export class LedgerHost<Command, Fact, Reply> {
   }
 
   private *follow(lastOffset: Offset, facts: Iterable<Fact>): Generator<void, void> {
+    this.restsUntil = null
     yield* this.replayInParts(facts, this.standby.recordsPerTurn)
     this.appliedEnd = lastOffset + 1
     this.commitTo(this.appliedEnd)
@@ -280,15 +281,18 @@ export class LedgerHost<Command, Fact, Reply> {
 
   /** When the ledger has something due, or an answer is given up. */
   wakeAt(): Millis {
-    if (this.long.isUnderWay) return this.log === null && !this.long.isAwaited ? this.restsUntil : 0
+    if (this.long.isUnderWay) return this.log === null && !this.long.isAwaited ? (this.restsUntil ?? 0) : 0
     return this.log === null ? NEVER : Math.min(this.current.wakeAt(), this.answered[0]?.deadline ?? NEVER)
   }
 
   /** Lets the ledger do what is due: one decision after the other, each from the state that the one before left. */
   wake(now: Millis): void {
     this.giveUp(now)
-    this.restsUntil = now + this.standby.restMs
-    if (this.long.isUnderWay) return this.long.goOn()
+    if (this.long.isUnderWay) {
+      this.restsUntil ??= now + this.standby.restMs
+      if (now >= this.wakeAt()) this.long.goOn()
+      return
+    }
     for (let count = 0; count < wakesPerTurnMax; count += 1) {
       const log = this.log
       if (log === null || now < this.current.wakeAt()) return

@@ -44,9 +44,10 @@ const stopGraceMs = 1_000
  * changes in a cluster of middling size is to be decided at once.
  */
 const recordsPerTurnDefault = 1_000
-/** A part takes up to 5 ms the first time: a fifth of a processor. */
+/** So many take some 6 ms the first time. */
 const standbyRecordsPerTurn = 100
-const standbyRestMs = 20
+/** By then brokers have taken in a thousand. */
+const standbyRestMs = 300
 
 /**
  * One controller: a voter of the quorum, the controller ledger over its log, and a listener. Every controller folds the committed log; the one
