@@ -225,6 +225,11 @@ export class LedgerHost<Command, Fact, Reply> {
     this.committedEnd = endOffset
   }
 
+  /** What is left of a long decision or batch, and all that waits behind it, in this turn. */
+  workThrough(): void {
+    this.long.finish()
+  }
+
   /** This node leads, and all that was committed before has been replayed. */
   lead(log: LedgerLog<Fact>): void {
     assert(this.log === null, 'led already')

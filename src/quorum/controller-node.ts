@@ -182,6 +182,8 @@ export class ControllerNode {
   }
 
   private async stopInOrder(): Promise<void> {
+    // The last batch is often a long one: that in which this node's broker has handed its partitions over
+    this.host.workThrough()
     // While all goes on: a disk may take its time
     await this.snapshots.stop()
     this.stopped = true

@@ -77,3 +77,18 @@ test('records that took a controller several turns are in a snapshot when it is 
   await createTopic(world, 't', 1, {}, 150)
   await world.until(() => standbys.every((node) => snapshotsOf(world, node).length > 0), 1_000)
 })
+
+test('a controller that is stopped in the middle of a long batch leaves a snapshot with all of it', async () => {
+  const world = new ClusterWorld(3, 1, { 'metadata.log.dir': '/metadata/%id' })
+  await world.startAll()
+  await world.clock.advance(3_000) // controllers register
+  const standby = world.activeController() === 1 ? 2 : 1
+  const controller = world.node(standby).life?.controller
+  assert.ok(controller !== undefined)
+  const client = world.client()
+  const created = client.createTopics([{ name: 't', partitions: 150, replicationFactor: 1 }], { timeoutMs: 20_000 })
+  await world.until(() => !controller.isWhole, 1_000)
+  await world.run(Promise.all([controller.stop(), created]))
+  client.close()
+  assert.ok(Number(snapshotsOf(world, standby)[0]?.slice(0, 20)) > 150)
+})
