@@ -81,6 +81,8 @@ describe('TLS to the ensemble', { skip }, () => {
     let refuse = () => {}
     const refused = new Promise((resolve) => (refuse = resolve))
     const write = (/** @type {string} */ _level, /** @type {string} */ _event, /** @type {string} */ text) => {
+      // The first handshake of a Java that has just started may take longer than a client waits, which then tries again
+      if (text.includes('ETIMEDOUT')) return
       lines.push(text)
       refuse(false)
     }
