@@ -1,12 +1,12 @@
 // The partition of __consumer_offsets that Apache Kafka wrote is put in place of ours, and ours in place of Kafka's: whoever coordinates from it
 // then tells the same of every group. And Kafka's dump-log reads ours. Needs Kafka's jars and Java.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
-import { jarsFolder, log4j, without } from '../rig/peers.mjs'
+import { dumpLogSegments } from '../rig/java.mjs'
+import { without } from '../rig/peers.mjs'
 import { ClassicMember, ConsumerMember, coordinatorOf, readOffsets } from '../rig/raw-groups.mjs'
 
 const topic = 'work'
@@ -161,18 +161,7 @@ describe('the groups of Kafka and ours are the same on disk', { skip: without('j
       await live(cluster)
       await kill(cluster)
       const log = join(filesOf(cluster), '00000000000000000000.log')
-      const jvm = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`]
-      const command = [
-        ...jvm,
-        '-cp',
-        join(jarsFolder(), '*'),
-        'org.apache.kafka.tools.DumpLogSegments',
-        '--offsets-decoder',
-        '--deep-iteration',
-        '--files',
-        log,
-      ]
-      const { status, stdout, stderr } = spawnSync('java', command, { encoding: 'utf8', maxBuffer: 1 << 28 })
+      const { status, stdout, stderr } = dumpLogSegments('--offsets-decoder', '--deep-iteration', '--files', log)
       assert.equal(status, 0, stderr)
       const lines = stdout.split('\n').filter((line) => line.startsWith('|'))
       assert.ok(lines.length > 20, stdout)

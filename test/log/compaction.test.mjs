@@ -2,7 +2,6 @@
 // log (every codec, idempotent producers, transactions that commit and abort), put into a Kafka broker's log directory, and cleaned there by Kafka's LogCleaner,
 // once as it is and again after each of some produced batches, so that tombstones and markers outlive their horizon; the same on our side. Needs Kafka's jars and Java.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { join } from 'node:path'
@@ -11,7 +10,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { batchHeader, buildBatch, dist, ErrorCode } from '../rig/build.mjs'
 import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
-import { jarsFolder, log4j, without } from '../rig/peers.mjs'
+import { dumpLogSegments } from '../rig/java.mjs'
+import { without } from '../rig/peers.mjs'
 import { removeFolder } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 
@@ -167,10 +167,8 @@ function contentOf(folder) {
 
 /** @param {string} folder */
 function dumpLog(folder) {
-  const jvm = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`]
   const run = (/** @type {string[]} */ ...args) => {
-    const command = [...jvm, '-cp', join(jarsFolder(), '*'), 'org.apache.kafka.tools.DumpLogSegments', ...args]
-    const { status, stdout, stderr } = spawnSync('java', command, { encoding: 'utf8', maxBuffer: 256 * 1024 * 1024 })
+    const { status, stdout, stderr } = dumpLogSegments(...args)
     assert.equal(status, 0, stderr)
     const complaints = (stdout + stderr).match(/exception|corrupt|mismatch|out of order|isvalid: false|Found timestamp|not found|failed/gi)
     assert.deepEqual(complaints, null, (stdout + stderr).slice(0, 3000))

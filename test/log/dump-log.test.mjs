@@ -1,13 +1,13 @@
 // The files of a partition as we write them, read by Kafka's own DumpLogSegments: segments, both indexes, producer snapshots; after a roll, a
 // truncation, a clean close, and as a killed process leaves them. Needs Kafka's jars and Java.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { jarsFolder, log4j, root, without } from '../rig/peers.mjs'
+import { dumpLogSegments } from '../rig/java.mjs'
+import { root, without } from '../rig/peers.mjs'
 
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 /** @param {string} module */
@@ -15,9 +15,7 @@ const ours = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
 
 /** @param {...string} args */
 function dumpLog(...args) {
-  const jvm = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`]
-  const command = [...jvm, '-cp', join(jarsFolder(), '*'), 'org.apache.kafka.tools.DumpLogSegments', ...args]
-  const { status, stdout, stderr } = spawnSync('java', command, { encoding: 'utf8', maxBuffer: 256 * 1024 * 1024 })
+  const { status, stdout, stderr } = dumpLogSegments(...args)
   assert.equal(status, 0, stderr)
   return stdout + stderr
 }

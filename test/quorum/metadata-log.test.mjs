@@ -1,13 +1,13 @@
 // The metadata log, its indexes and its snapshots as a controller of ours writes them, read by Kafka's own DumpLogSegments with the decoder of
 // metadata records. Needs Kafka's jars and Java.
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { jarsFolder, log4j, root, without } from '../rig/peers.mjs'
+import { dumpLogSegments } from '../rig/java.mjs'
+import { root, without } from '../rig/peers.mjs'
 
 const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
@@ -30,9 +30,7 @@ async function records() {
 
 /** @param {...string} args */
 function dumpLog(...args) {
-  const jvm = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`]
-  const command = [...jvm, '-cp', join(jarsFolder(), '*'), 'org.apache.kafka.tools.DumpLogSegments', ...args]
-  const { status, stdout, stderr } = spawnSync('java', command, { encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 })
+  const { status, stdout, stderr } = dumpLogSegments(...args)
   return { status, out: stdout, err: stderr }
 }
 

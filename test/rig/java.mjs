@@ -1,7 +1,9 @@
 // A Java process (test/java) that runs Kafka's own clients and tools, step by step.
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { spawnBound } from './processes.mjs'
-import { javaClassPath, log4j } from './peers.mjs'
+import { jarsFolder, javaClassPath, log4j } from './peers.mjs'
 
 /** Short names of Kafka's tools, as the scripts of its distribution have them. */
 const tools = {
@@ -28,8 +30,8 @@ const tools = {
 
 const jvm = ['java', '-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.awt.headless=true']
 
-function commandLine() {
-  return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', javaClassPath()]
+function commandLine(classPath = javaClassPath()) {
+  return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath]
 }
 
 /** The arguments that run a program of test/java. @param {string} name of its class */
@@ -47,6 +49,12 @@ export async function toolProcess(name, ...args) {
   child.stderr?.on('data', (chunk) => (texts[1] += String(chunk)))
   const status = await new Promise((resolve) => child.once('close', (code) => resolve(code ?? -1)))
   return { status, out: texts[0] ?? '', err: texts[1] ?? '' }
+}
+
+/** Runs Kafka's DumpLogSegments to its end; it needs Kafka's jars and nothing of test/java. @param {...string} args */
+export function dumpLogSegments(...args) {
+  const [java, ...options] = commandLine(join(jarsFolder(), '*'))
+  return spawnSync(java, [...options, tools['dump-log'], ...args], { encoding: 'utf8', maxBuffer: 1 << 29 })
 }
 
 /**

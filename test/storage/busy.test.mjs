@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { buildBatch } from '../rig/build.mjs'
-import { Java } from '../rig/java.mjs'
-import { jarsFolder, log4j, onPath, without } from '../rig/peers.mjs'
+import { dumpLogSegments, Java } from '../rig/java.mjs'
+import { onPath, without } from '../rig/peers.mjs'
 import { connect } from '../rig/wire.mjs'
 import { Story, storyProperties } from './story.mjs'
 
@@ -16,9 +16,7 @@ const complaints = /exception|corrupt|mismatch|out of order|isvalid: false|Found
 
 /** @param {...string} args */
 function dumpLog(...args) {
-  const jvm = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`]
-  const command = [...jvm, '-cp', join(jarsFolder(), '*'), 'org.apache.kafka.tools.DumpLogSegments', ...args]
-  const { status, stdout, stderr } = spawnSync('java', command, { encoding: 'utf8', maxBuffer: 1 << 29 })
+  const { status, stdout, stderr } = dumpLogSegments(...args)
   assert.equal(status, 0, stderr)
   // what clients wrote is not ours to judge
   const text = stdout.replace(/ payload: .*$/gm, '')
