@@ -122,7 +122,7 @@ class FetchWork implements FetchWaiter, Sleeper {
 
   /**
    * Full requests of followers are answered at once: they name every partition and are not worth reading twice. Not without a session, for the next one would be as full, and
-   * come at once. So is one that adds partitions to a follower's session: until they are told of they are read again for each request that takes its place.
+   * come at once. A request that adds partitions to a follower's session does not wait either: until they are told of, each request that supersedes it reads them again.
    */
   private isEnough(results: readonly Found[]): boolean {
     const now = this.around.clock.mono()
