@@ -7,13 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { portsOf } from './bare.mjs'
+import { nextWord } from './bare/trio.mjs'
 
 /**
  * Milliseconds of processor time. `newPage`: for a MB into a part of a file that is not in memory yet, `knownPage`: the same where it is. `message`: for a message and
- * its answer between two bare processes of Node, both ends together, 30 times a second. `passedOn`: MB/s of three such processes that write what comes and pass it on
- * to each other; not in a quick run, as it takes half a minute.
- * @typedef {{ newPage: number, knownPage: number, message: number, passedOn?: readonly import('./bare.mjs').Passed[] }} Floor
+ * its answer between two bare processes of Node, both ends together, 30 times a second.
+ * @typedef {{ newPage: number, knownPage: number, message: number }} Floor
  */
 
 const pieceBytes = 128 * 1024
@@ -49,7 +48,7 @@ function writing() {
 async function messages(seconds) {
   const other = fork(fileURLToPath(import.meta.url), ['answer'])
   try {
-    const port = await portsOf(other)
+    const port = await nextWord(other)
     const socket = connect({ port: Number(port), host: '127.0.0.1', noDelay: true })
     let answers = 0
     socket.on('data', () => (answers += 1))
@@ -68,10 +67,8 @@ async function messages(seconds) {
 
 /** @param {import('node:child_process').ChildProcess} child @returns {Promise<number>} */
 function cpuOf(child) {
-  return new Promise((resolve) => {
-    child.once('message', (ms) => resolve(Number(ms)))
-    child.send('cpu')
-  })
+  child.send('cpu')
+  return nextWord(child)
 }
 
 /** @param {number} seconds @returns {Promise<Floor>} */

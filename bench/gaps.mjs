@@ -14,7 +14,7 @@ const cleaningSecondsMin = 3
 
 /** Times the answers while `work` goes on, and for as long as the case says. @param {Job} job @param {() => Promise<unknown>} work @returns {Promise<Outcome>} */
 async function timed({ subject, amount, watch }, work) {
-  const ports = subject.cluster.nodes.map(({ port }) => port)
+  const { ports } = subject
   /** @type {Promise<unknown>} */
   let working = Promise.resolve()
   /** @type {Promise<() => Promise<void>> | undefined} */

@@ -8,7 +8,7 @@ import { kafkaHeap, minInsync, replicas } from './subject.mjs'
 /** @typedef {import('./results.mjs').Results} Results */
 /** @typedef {import('./results.mjs').Summary} Summary */
 /** @typedef {import('./cases.mjs').Case} Case */
-/** @typedef {{ case: Case, ours: Summary | null, kafkas: Summary | null }} Row */
+/** @typedef {{ case: Case, ours: Summary | null, kafkas: Summary | null, bare: Summary | null }} Row */
 
 const chartName = 'benchmarks.svg'
 
@@ -57,7 +57,10 @@ export function rowsOf(results) {
   const measured = new Set(results.measured.map(({ name }) => name))
   return cases
     .filter(({ name }) => measured.has(name))
-    .map((it) => ({ case: it, ours: summaryOf(results, it.name, 'odradek'), kafkas: summaryOf(results, it.name, 'kafka') }))
+    .map((it) => {
+      const of = (/** @type {import('./subject.mjs').System} */ system) => summaryOf(results, it.name, system)
+      return { case: it, ours: of('odradek'), kafkas: of('kafka'), bare: of('bare') }
+    })
 }
 
 /** @param {Row} row */
@@ -75,6 +78,29 @@ function losses(rows) {
   return [
     behind.length === 0 ? 'Kafka is ahead in none of these.' : `Kafka is ahead in: ${behind.join('; ')}.`,
     missed.length === 0 ? 'No goal is missed.' : `Goals that are missed: ${missed.join('; ')}.`,
+  ]
+}
+
+/** Beside each goal that is missed, what the machine allows at all. @param {readonly Row[]} rows */
+function limits(rows) {
+  const body = rows.flatMap((row) => {
+    const { bar, title, unit } = row.case
+    if (bar === null || row.bare === null || verdict(row) !== '**no**') return []
+    const goal = bar.value * (bar.of === 'ratio' ? (row.kafkas?.median ?? Number.NaN) : 1)
+    const cells = [title, unit, summaryText(row.ours), figureText(goal), summaryText(row.bare), verdict({ ...row, ours: row.bare })]
+    return [`| ${cells.join(' | ')} |`]
+  })
+  if (body.length === 0) return []
+  return [
+    '## What the machine allows',
+    '',
+    'The goals that are missed, and the same work in the same run with three Node processes that are no brokers: they write what comes to files and pass it on to each other, look at no',
+    'record, check nothing, elect nobody, and answer fetches from memory. What they miss is beyond a broker in Node here. [What stands between](../concepts/speed.md#goals-that-are-missed-and-what-stands-in-the-way).',
+    '',
+    '| Missed | Unit | Odradek | The goal comes to | Bare processes | They meet it |',
+    '|---|---|---|---|---|---|',
+    ...body,
+    '',
   ]
 }
 
@@ -139,17 +165,10 @@ function beside(results, rows) {
 /** @param {import('./floor.mjs').Floor | undefined} floor */
 function floorText(floor) {
   if (floor === undefined) return []
-  const { newPage, knownPage, message, passedOn = [] } = floor
-  const each = (/** @type {readonly (string | number)[]} */ of) => new Intl.ListFormat('en').format(of.map(String))
+  const { newPage, knownPage, message } = floor
   return [
     `- The floor, in processor time: ${figureText(newPage)} ms to write a MB to a file (${figureText(knownPage)} ms where its pages are in memory already), and each MB is written three times;`,
     `  ${figureText(message)} ms for a message and its answer between two bare Node processes that do nothing else, 30 times a second.`,
-    ...(passedOn.length === 0
-      ? []
-      : [
-          `- The ceiling: three bare Node processes that write what comes to a file and pass it on to the two others, which write it too, with no broker in them, take`,
-          `  ${each(passedOn.map(({ mbPerSecond }) => figureText(mbPerSecond)))} MB/s with batches of ${each(passedOn.map(({ batchBytes }) => batchBytes / 1000))} KB.`,
-        ]),
   ]
 }
 
@@ -228,6 +247,7 @@ export function report(results) {
     '',
     ...losses(rows).flatMap((text) => [text, '']),
     ...electionsText(results),
+    ...limits(rows),
     ...conditions(results),
     ...beside(results, rows),
   ]

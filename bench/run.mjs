@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { optionsOf } from '../scripts/options.mjs'
 import { root, without } from '../test/rig/peers.mjs'
-import { passedOn } from './bare.mjs'
+import { canDo, startBare } from './bare/bare.mjs'
 import { amountOf, chosen } from './cases.mjs'
 import { floorOf } from './floor.mjs'
 import { claimMemory, fileSystemOf, load, machine, room, settle, versions } from './machine.mjs'
@@ -15,6 +15,7 @@ import { Subject } from './subject.mjs'
 import { warmUp, works } from './works.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
+/** @typedef {import('./subject.mjs').Measurable} Measurable */
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./results.mjs').Measured} Measured */
 /** @typedef {{ system: System, round: number, cases: readonly Case[] }} Leg what is done with one start of a cluster */
@@ -24,13 +25,13 @@ const runsFolder = join(root, '.build', 'bench')
 const GiB = 2 ** 30
 const roomNeeded = { full: 24 * GiB, quick: 6 * GiB }
 /** Of a leg, beside its cases: start, warm-up, stop. */
-const startSeconds = { odradek: 10, kafka: 35 }
+const startSeconds = { odradek: 10, kafka: 35, bare: 6 }
 const warmUpSeconds = { full: 5, quick: 1 }
 /** A quick case takes about so much of the time of a whole one, and at least a few seconds. */
 const quickSeconds = 5
 const floorSeconds = { full: 8, quick: 2 }
 /** @type {readonly System[]} */
-const systems = ['odradek', 'kafka']
+const systems = ['odradek', 'kafka', 'bare']
 
 const say = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
 
@@ -49,7 +50,7 @@ function options(argv) {
       only: { type: 'string', default: '' },
       rounds: { type: 'string' },
       again: { type: 'string', default: '0' },
-      systems: { type: 'string', default: systems.join() },
+      systems: { type: 'string' },
       json: { type: 'string' },
       report: { type: 'string' },
       out: { type: 'string' },
@@ -60,8 +61,9 @@ function options(argv) {
   const words = (/** @type {string} */ text) => text.split(',').filter((word) => word !== '')
   const rounds = wholeNumber('--rounds', values.rounds ?? (values.quick ? 1 : 3), 1)
   const again = wholeNumber('--again', values.again, 0)
-  const asked = systems.filter((system) => words(values.systems).includes(system))
-  if (asked.length === 0 || asked.length < words(values.systems).length) throw new Error(`--systems wants ${systems.join(' or ')}, or both`)
+  const named = words(values.systems ?? (values.quick ? 'odradek,kafka' : systems.join()))
+  const asked = systems.filter((system) => named.includes(system))
+  if (asked.length === 0 || asked.length < named.length) throw new Error(`--systems wants one or more of ${systems.join(', ')}`)
   return { ...values, rounds, again, only: words(values.only), systems: asked }
 }
 
@@ -79,11 +81,15 @@ function runnable(wanted, fileSystem) {
   })
 }
 
-/** The first system of a round is the second of the next. @param {readonly Case[]} cases @param {readonly System[]} asked @param {number} rounds @returns {Leg[]} */
+/**
+ * The first system of a round is the last of the next. Bare processes are started for each case that they can do.
+ * @param {readonly Case[]} cases @param {readonly System[]} asked @param {number} rounds @returns {Leg[]}
+ */
 export function legsOf(cases, asked, rounds) {
   return Array.from({ length: rounds }, (_, index) => index + 1).flatMap((round) => {
     const order = round % 2 === 1 ? asked : asked.toReversed()
-    return order.map((system) => ({ system, round, cases }))
+    const alone = cases.filter(canDo).map((it) => [it])
+    return order.flatMap((system) => (system === 'bare' ? alone : [cases]).map((some) => ({ system, round, cases: some })))
   })
 }
 
@@ -100,6 +106,13 @@ export function expected(legs, quick) {
 
 /** @param {number} seconds */
 const span = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : `${Math.round(seconds / 60)} min`)
+
+/** @param {Leg} leg @returns {Promise<Measurable>} */
+function start({ system, cases: [first] }) {
+  if (system !== 'bare') return Subject.start(system)
+  if (first === undefined) throw new Error('bare processes are started for a case')
+  return startBare(first)
+}
 
 class Run {
   /** @param {ReturnType<typeof options> & { fileSystem: string }} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Leg[]} legs */
@@ -132,7 +145,7 @@ class Run {
   async leg({ system, round, cases }) {
     this.progress(`round ${round} of ${this.given.rounds}: ${system} starts and warms up`)
     const since = performance.now()
-    const subject = await Subject.start(system)
+    const subject = await start({ system, round, cases })
     if (this.given.quick) subject.restMs = 0
     try {
       await warmUp(subject, this.given.quick ? warmUpSeconds.quick : warmUpSeconds.full)
@@ -143,7 +156,7 @@ class Run {
     }
   }
 
-  /** Where something else was at work too, it is measured again if that was asked for, and the quietest counts. @param {Subject} subject @param {Case} it @param {number} round */
+  /** Where something else was at work too, it is measured again if that was asked for, and the quietest counts. @param {Measurable} subject @param {Case} it @param {number} round */
   async one(subject, it, round) {
     this.progress(`${subject.system}: ${it.title}`)
     const since = performance.now()
@@ -162,7 +175,7 @@ class Run {
       say(`    warning: something else used ${measured.strangers.toFixed(2)} processors beside what counts`)
   }
 
-  /** A case that fails is told and noted; the others go on. @param {Subject} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
+  /** A case that fails is told and noted; the others go on. @param {Measurable} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
   async measure(subject, it, round) {
     if (!this.given.quick) await (it.tool.startsWith('gaps') ? settle() : claimMemory())
     // A restart is meant to have elections; of a cluster that does not answer the case itself will tell
@@ -250,9 +263,7 @@ export async function bench(argv) {
     loadBefore,
     machine: machine(),
     versions: versions(),
-    floor: given.quick
-      ? await floorOf(floorSeconds.quick)
-      : { ...(await floorOf(floorSeconds.full)), passedOn: await passedOn(floorSeconds.full) },
+    floor: await floorOf(given.quick ? floorSeconds.quick : floorSeconds.full),
   }
   const results = resume(file, fresh)
   const fileSystem = fileSystemOf(tmpdir())

@@ -1,10 +1,12 @@
 // A cluster that is measured, ours or Kafka's: the same three brokers, the same settings, and what the work needs of it.
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster } from '../test/rig/cluster.mjs'
 import { until } from '../test/rig/processes.mjs'
 import { ask } from '../test/rig/wire.mjs'
 
-/** @typedef {'odradek' | 'kafka'} System */
+/** @typedef {'odradek' | 'kafka' | 'bare'} System `bare`: processes that do the least of the same work (`bare/`) */
+/** @typedef {Omit<Subject, 'cluster' | 'count' | 'witness' | 'isServed' | 'controllerCall' | 'epochs'> & { epochs(): Promise<number | null> }} Measurable what the works need */
 /** @typedef {import('./generator/plan.mjs').Led} Led */
 
 /** For both the same; a topic that is removed gives its room back at once, and what is to be compacted is found soon. */
@@ -32,13 +34,23 @@ export class Subject {
     this.witness = undefined
   }
 
-  /** @param {System} system @param {string} [dir] where its data lie */
+  /** @param {Exclude<System, 'bare'>} system @param {string} [dir] where its data lie */
   static async start(system, dir) {
     return new Subject(system, await startCluster({ kind: system, properties, ...(dir === undefined ? {} : { dir }) }))
   }
 
   get pids() {
     return this.cluster.nodes.filter(({ isUp }) => isUp).map(({ pid }) => pid)
+  }
+
+  /** At which the brokers answer. */
+  get ports() {
+    return this.cluster.nodes.map(({ port }) => port)
+  }
+
+  /** In which they have their partitions. */
+  get folders() {
+    return this.cluster.nodes.map(({ id }) => join(this.cluster.folder, `data-${id}`))
   }
 
   /** A new topic, all of whose replicas are in sync. @param {number} partitions @param {string} [name] @param {Record<string, string | number>} [settings] */

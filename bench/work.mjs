@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { generate } from './generator/generator.mjs'
 
-/** @typedef {import('./subject.mjs').Subject} Subject */
+/** @typedef {import('./subject.mjs').Measurable} Subject */
 /** @typedef {import('./generator/plan.mjs').ProducePlan} ProducePlan */
 /** @typedef {import('./generator/generator.mjs').Load} Load */
 /** @typedef {{ value: number, details: Record<string, unknown> }} Outcome */
@@ -65,10 +65,9 @@ export async function fill(topic, { subject, settings }, bytes) {
   if (made.bytes < bytes) throw new Error(`only ${Math.round(made.bytes / million)} MB were written in ${plan.seconds} s`)
 }
 
-/** The segments of a topic, on all nodes. @param {Subject} subject @param {string} topic */
+/** The segments of a topic, on all nodes. @param {Pick<Subject, 'folders'>} subject @param {string} topic */
 export function segments(subject, topic) {
-  return subject.cluster.nodes.flatMap(({ id }) => {
-    const folder = join(subject.cluster.folder, `data-${id}`)
+  return subject.folders.flatMap((folder) => {
     const partitions = readdirSync(folder).filter((name) => name.startsWith(`${topic}-`))
     return partitions.flatMap((name) =>
       readdirSync(join(folder, name))

@@ -284,6 +284,7 @@ export async function warmUp(subject, seconds) {
   await withTopic(subject, partitionsOfJava, async (topic) => {
     const settings = { batchBytes: 16_000, recordSize: 1024 }
     checked(await generate({ ...(await producePlan(subject, topic, settings, seconds)), warmUpSeconds: 0 }))
+    if (subject.system === 'bare') return // what is written to those is not to be read
     const led = await subject.led(topic)
     await generate({ kind: 'fetch', topic, led, connections: 3, from: 'beginning', limits, warmUpSeconds: 0, seconds })
   })

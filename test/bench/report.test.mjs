@@ -86,15 +86,15 @@ test('the floor of the machine stands with the conditions, where it was measured
   assert.ok(!report(recorded).page.includes('The floor'))
 })
 
-test('the ceiling of the machine stands beside its floor, batch size by batch size', () => {
-  const passedOn = [
-    { batchBytes: 16_000, mbPerSecond: 150.4 },
-    { batchBytes: 900_000, mbPerSecond: 185 },
-  ]
-  const floor = { newPage: 1, knownPage: 1, message: 1 }
-  const { page } = report({ ...recorded, floor: { ...floor, passedOn } })
-  assert.match(page, /The ceiling: three bare Node processes [^]*150 and 185 MB\/s with batches of 16 and 900 KB/)
-  assert.ok(!report({ ...recorded, floor }).page.includes('The ceiling'))
+test('beside a goal that is missed stands what it comes to, and whether bare processes meet it', () => {
+  const bare = (/** @type {string} */ name, /** @type {number} */ value) => ({ ...recorded.measured[0], name, system: 'bare', value })
+  const measured = [...recorded.measured, bare('java-1k', 1), bare('idle', 2), bare('raw-16k', 500)]
+  const [, limits = ''] = report({ ...recorded, measured }).page.split(/## What the machine allows|## How it was measured/)
+  const kafkas = Number.parseFloat(cells(report(recorded).page, '1 KiB, Java defaults')?.[3] ?? '')
+  assert.deepEqual(cells(limits, '1 KiB, Java defaults')?.slice(3), [figureText(2 * kafkas), '1', '**no**'])
+  assert.deepEqual(cells(limits, 'idle with 1,000 partitions')?.slice(3), ['3', '2', 'yes'])
+  assert.equal(cells(limits, '16 KB batches of 1 KiB'), undefined)
+  assert.doesNotMatch(report(recorded).page, /What the machine allows/)
 })
 
 test('it is said where the data lay, and which cases had them elsewhere', () => {
@@ -121,6 +121,14 @@ test('the systems take turns in being first', () => {
   assert.deepEqual(
     legs.map(({ round }) => round),
     [1, 1, 2, 2, 3, 3],
+  )
+})
+
+test('bare processes are started for each case by itself, and not for what they cannot do', () => {
+  const legs = legsOf(chosen(['raw-16k', 'raw-fetch', 'idle'], false), ['bare'], 1)
+  assert.deepEqual(
+    legs.map(({ cases }) => cases.map(({ name }) => name)),
+    [['raw-16k'], ['idle']],
   )
 })
 

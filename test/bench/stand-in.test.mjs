@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { preparedBatch } from '../../bench/generator/frames.mjs'
-import { Copies } from '../../bench/copies.mjs'
-import { StandIn } from '../../bench/stand-in.mjs'
+import { Copies } from '../../bench/bare/copies.mjs'
+import { StandIn } from '../../bench/bare/stand-in.mjs'
 import { recordsOf } from '../rig/build.mjs'
 import { freePorts, until } from '../rig/processes.mjs'
 import { connect } from '../rig/wire.mjs'
@@ -11,23 +11,42 @@ import { connect } from '../rig/wire.mjs'
 const topicId = '5JdJTgiiSaKXuLrcUmLP4A'
 const brokerSays = Buffer.from([0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0])
 
-/** @param {import('node:test').TestContext} t @param {Copies} [copies] */
-async function standInOf(t, copies) {
+/** Counts what it is given. */
+class Files {
+  written = 0
+
+  /** @param {Buffer} bytes */
+  write(bytes) {
+    this.written += bytes.length
+  }
+}
+
+/** With two others that take its copies. @param {import('node:test').TestContext} t @param {boolean} replays */
+async function standInOf(t, replays) {
+  const files = [new Files(), new Files(), new Files()]
+  const [copies, ...others] = files.map((it) => new Copies(it))
+  assert.ok(copies !== undefined)
+  const copiesPort = await copies.listen()
+  await Promise.all(others.map((it) => it.takeFrom(copiesPort)))
+  await until('both ask for copies', () => copies.others.length === others.length)
   const [brokerPort = 0, port = 0] = await freePorts(2)
   const broker = createServer((socket) => socket.on('data', () => socket.write(brokerSays)))
   await new Promise((resolve) => broker.listen(brokerPort, '127.0.0.1', () => resolve(undefined)))
-  const server = await new StandIn(brokerPort, copies).listen(port)
+  const server = await new StandIn(brokerPort, copies, replays).listen(port)
   const wire = await connect(port)
   t.after(() => {
     wire.close()
     broker.close()
     server.close()
   })
-  return wire
+  return { wire, files }
 }
 
-test('a stand-in acknowledges what is produced, gives it to whoever fetches from any offset, and leaves all else to the broker', async (t) => {
-  const wire = await standInOf(t)
+test('a stand-in acknowledges what is produced, gives that of the last topic to whoever fetches from any offset, and leaves all else to the broker', async (t) => {
+  const { wire } = await standInOf(t, true)
+  const earlier = preparedBatch({ batchBytes: 5000, recordSize: 100, codec: 'none' })
+  const ofAnother = [{ name: 'another', partitionData: [{ index: 0, records: earlier }] }]
+  await wire.call('produce', 9, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData: ofAnother })
   const batch = preparedBatch({ batchBytes: 5000, recordSize: 1000, codec: 'none' })
   const topicData = [{ topicId, partitionData: [{ index: 3, records: batch }] }]
   const produced = await wire.call('produce', 13, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData })
@@ -45,19 +64,29 @@ test('a stand-in acknowledges what is produced, gives it to whoever fetches from
   assert.equal((await wire.call('apiVersions', 0, {})).errorCode, 0)
 })
 
-test('a stand-in that makes copies acknowledges when the two others have what was produced', async (t) => {
-  const own = new Copies()
-  const others = [new Copies(), new Copies()]
-  const port = await own.listen()
-  for (const other of others) other.takeFrom(port)
-  const wire = await standInOf(t, own)
-  await until('both ask for copies', () => own.others.length === others.length)
+test('a stand-in acknowledges when the two others have what was produced', async (t) => {
+  const { wire, files } = await standInOf(t, true)
   const batch = preparedBatch({ batchBytes: 700_000, recordSize: 1000, codec: 'none' })
   const topicData = [{ topicId, partitionData: [{ index: 3, records: batch }] }]
   await wire.call('produce', 13, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData })
-  assert.ok(own.written > batch.length)
-  assert.deepEqual(
-    others.map(({ written }) => written),
-    [own.written, own.written],
-  )
+  const [own = 0, ...others] = files.map(({ written }) => written)
+  assert.ok(own > batch.length)
+  assert.deepEqual(others, [own, own])
+})
+
+test('a stand-in that does not replay gives each batch once, and then nothing', async (t) => {
+  const { wire } = await standInOf(t, false)
+  /** @param {number} fetchOffset */
+  const offsetsFrom = async (fetchOffset) => {
+    const topics = [{ topicId, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 100_000 }] }]
+    const fetched = await wire.call('fetch', 17, { maxWaitMs: 10, minBytes: 1, topics, forgottenTopicsData: [] })
+    return recordsOf(fetched.responses[0].partitions[0].records).map(({ offset }) => Number(offset))
+  }
+  const records = preparedBatch({ batchBytes: 2500, recordSize: 1000, codec: 'none' })
+  const topicData = [{ topicId, partitionData: [{ index: 0, records }] }]
+  for (const first of [0, 2]) {
+    await wire.call('produce', 13, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData })
+    assert.deepEqual(await offsetsFrom(first), [first, first + 1])
+    assert.deepEqual(await offsetsFrom(first + 2), [])
+  }
 })

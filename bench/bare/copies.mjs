@@ -1,13 +1,13 @@
 // The least that three replicas have to do: each writes what comes to a file and passes it on to the two others, which write it, too, and say so.
-import { openSync, writeSync } from 'node:fs'
+import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { dist } from '../test/rig/build.mjs'
-import { temporaryFolder } from '../test/rig/processes.mjs'
-import { FrameReader } from './generator/connection.mjs'
+import { resolve } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { FrameReader } from '../generator/connection.mjs'
 
-const { Receiving } = await import(pathToFileURL(join(dist, 'node', 'system', 'receiving.js')).href)
+// Not by the rig, which loads half of a broker: a start of these processes is timed
+const dist = process.env.ODRADEK_DIST ?? fileURLToPath(new URL('../../dist', import.meta.url))
+const { Receiving } = await import(pathToFileURL(resolve(dist, 'node', 'system', 'receiving.js')).href)
 
 const sizeBytes = 4
 /** No piece that the broker's own way to receive gives is larger. */
@@ -15,20 +15,19 @@ const pieceBytesMax = 256 * 1024
 
 /** Keeps no process from its end. @param {(socket: import('node:net').Socket) => void} onSocket @returns {Promise<number>} the port */
 export function listen(onSocket) {
-  return new Promise((resolve) => {
+  return new Promise((onPort) => {
     const server = createServer({ pauseOnConnect: true }, onSocket)
-    server.unref().listen(0, '127.0.0.1', () => resolve(Reflect.get(Object(server.address()), 'port')))
+    server.unref().listen(0, '127.0.0.1', () => onPort(Reflect.get(Object(server.address()), 'port')))
   })
 }
 
 /** One of the three, without any load of its own. */
 export class Copies {
-  constructor() {
+  /** @param {{ write(bytes: Buffer): void }} files */
+  constructor(files) {
+    this.files = files
     /** The broker's own way to receive. */
     this.receiving = new Receiving()
-    /** Goes with the process. */
-    this.file = openSync(join(temporaryFolder('copies'), 'bytes'), 'w')
-    this.written = 0
     this.passedOn = 0
     /** @type {{ socket: import('node:net').Socket, confirmed: number }[]} */
     this.others = []
@@ -43,17 +42,11 @@ export class Copies {
     return listen((socket) => this.passTo(socket.resume()))
   }
 
-  /** In a forked process: a message says where the others are (`introduced`). @returns {Promise<number>} as `listen` */
-  join() {
-    process.on('message', (/** @type {number[]} */ ports) => ports.forEach((port) => this.takeFrom(port)))
-    return this.listen()
-  }
-
   /** Writes bytes, which are valid only now, and passes them on. @param {Buffer} bytes */
   take(bytes) {
     for (let at = 0; at < bytes.length; at += pieceBytesMax) {
       const piece = bytes.subarray(at, at + pieceBytesMax)
-      this.write(piece)
+      this.files.write(piece)
       this.passOn(piece)
     }
     this.passedOn += bytes.length
@@ -62,11 +55,6 @@ export class Copies {
   /** Calls when all that was taken has three copies, but for the last so many bytes. @param {() => void} onCopied */
   whenCopied(onCopied, but = 0) {
     this.open.push({ end: this.passedOn - but, onCopied })
-  }
-
-  /** @param {Buffer} bytes */
-  write(bytes) {
-    this.written += writeSync(this.file, bytes, 0, bytes.length, this.written)
   }
 
   /** @param {Buffer} bytes */
@@ -100,19 +88,20 @@ export class Copies {
     for (const { onCopied } of this.open.splice(0, waiting < 0 ? this.open.length : waiting)) onCopied()
   }
 
-  /** Takes what one of the others passes on. @param {number} port */
+  /** Takes what one of the others passes on. @param {number} port @returns {Promise<unknown>} when it is connected */
   takeFrom(port) {
     /** @type {import('node:net').Socket | null} */
     let socket = null
     socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: this.receiving.optionsOf(() => socket) })
     socket.unref().on('error', () => socket?.destroy())
     const onData = (/** @type {Buffer} */ bytes) => {
-      this.write(bytes)
+      this.files.write(bytes)
       const said = Buffer.alloc(sizeBytes * 2)
       said.writeInt32BE(sizeBytes, 0)
       said.writeInt32BE(bytes.length, sizeBytes)
       socket?.write(said)
     }
     this.receiving.start(socket, { onData })
+    return once(socket, 'connect')
   }
 }

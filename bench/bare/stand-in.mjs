@@ -1,11 +1,10 @@
-// Stands between clients and a broker, and takes from the broker all that weighs: what is produced is acknowledged at once and kept nowhere, or with the least
-// that makes three copies of it; whoever fetches gets the first batch that was produced, again and again. All else is the broker's. So a client shows what it
-// can take at most.
+// Stands between clients and a broker, and takes from the broker all that weighs: what is produced is acknowledged after the least that makes three copies of it,
+// and whoever fetches is answered from memory. All else is the broker's. So a client shows what it can take at most.
 import { createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { apis, batchHeader, dist } from '../test/rig/build.mjs'
-import { FrameReader } from './generator/connection.mjs'
+import { apis, batchHeader, dist } from '../../test/rig/build.mjs'
+import { FrameReader } from '../generator/connection.mjs'
 
 const { codec } = await import(pathToFileURL(join(dist, 'protocol', 'codec.js')).href)
 const { readRequestHeader, writeResponse } = await import(pathToFileURL(join(dist, 'protocol', 'frames.js')).href)
@@ -26,12 +25,20 @@ function whole(frame) {
 /** @typedef {{ answer: readonly Buffer[] | null, isForBroker: boolean }} Asked */
 
 export class StandIn {
-  /** @param {number} brokerPort @param {import('./copies.mjs').Copies | null} [copies] of what is produced; null: none */
-  constructor(brokerPort, copies = null) {
+  /**
+   * @param {number} brokerPort @param {import('./copies.mjs').Copies} copies of what is produced
+   * @param {boolean} replays whoever fetches gets the first batch that was produced, again and again; otherwise each batch once, when it has its copies
+   */
+  constructor(brokerPort, copies, replays) {
     this.brokerPort = brokerPort
     this.copies = copies
+    this.replays = replays
+    /** The one that was last produced to: no other is fetched. */
+    this.topic = ''
     /** @type {Buffer | null} */
     this.batch = null
+    /** Answers the fetch that waits for a batch. @type {(() => void) | null} */
+    this.onBatch = null
     /** What each partition is answered with: its batches are given their offsets in place. @type {Map<string, Buffer>} */
     this.answers = new Map()
   }
@@ -58,19 +65,14 @@ export class StandIn {
       client.uncork()
     }
     const requests = new FrameReader((frame) => {
-      const own = this.answerTo(frame)
       /** @type {Asked} */
-      const asked = { answer: null, isForBroker: own === null }
+      const asked = { answer: null, isForBroker: false }
       open.push(asked)
-      if (own === null) broker.write(whole(frame))
-      else if (this.copies === null || frame.readInt16BE(0) !== apis.produce.key) asked.answer = own
-      else {
-        this.copies.take(frame)
-        this.copies.whenCopied(() => {
-          asked.answer = own
-          answer()
-        })
-      }
+      asked.isForBroker = !this.take(frame, (own) => {
+        asked.answer = own
+        queueMicrotask(answer)
+      })
+      if (asked.isForBroker) broker.write(whole(frame))
     })
     const answers = new FrameReader((frame) => {
       const asked = open.find((it) => it.isForBroker && it.answer === null)
@@ -90,21 +92,48 @@ export class StandIn {
     }
   }
 
-  /** Null: it is for the broker. @param {Buffer} frame @returns {readonly Buffer[] | null} */
-  answerTo(frame) {
+  /** @param {Buffer} frame valid only now @param {(answer: readonly Buffer[]) => void} onAnswer @returns {boolean} false: it is for the broker */
+  take(frame, onAnswer) {
     const api = relieved.get(frame.readInt16BE(0))
-    if (api === undefined) return null
+    if (api === undefined) return false
     const { header, body } = readRequestHeader(frame, () => api)
     const request = codec(api.request, header.requestApiVersion).read(body)
-    const isFollower = api === apis.fetch && Math.max(request.replicaId, request.replicaState.replicaId) >= 0
-    if (isFollower) return null
-    const answer = api === apis.produce ? this.produced(request) : this.fetched(request)
-    return writeResponse(api, header.requestApiVersion, header.correlationId, answer)
+    const say = (/** @type {object} */ answer) => onAnswer(writeResponse(api, header.requestApiVersion, header.correlationId, answer))
+    if (api === apis.produce) this.produce(frame, request, say)
+    else if (Math.max(request.replicaId, request.replicaState.replicaId) < 0) this.fetch(request, say)
+    else return false
+    return true
+  }
+
+  /** @param {Buffer} frame @param {any} request @param {(answer: object) => void} say */
+  produce(frame, request, say) {
+    const [{ name, topicId, partitionData }] = request.topicData
+    const topic = `${name} ${topicId}`
+    if (topic !== this.topic) this.batch = null
+    this.topic = topic
+    const batch = this.batch ?? Buffer.from(partitionData[0].records)
+    this.copies.take(frame)
+    this.copies.whenCopied(() => {
+      if (topic === this.topic) this.batch = batch
+      say(this.produced(request))
+      this.onBatch?.()
+    })
+  }
+
+  /** @param {any} request @param {(answer: object) => void} say */
+  fetch(request, say) {
+    if (this.batch !== null) return say(this.fetched(request))
+    const answer = () => {
+      clearTimeout(timer)
+      this.onBatch = null
+      say(this.fetched(request))
+    }
+    const timer = setTimeout(answer, request.maxWaitMs)
+    this.onBatch = answer
   }
 
   /** @param {any} request */
   produced({ topicData }) {
-    this.batch ??= Buffer.from(topicData[0].partitionData[0].records)
     const responses = topicData.map((/** @type {any} */ { name, topicId, partitionData }) => ({
       name,
       topicId,
@@ -135,8 +164,9 @@ export class StandIn {
   records(name, { fetchOffset, partitionMaxBytes }) {
     const { batch } = this
     if (batch === null) return Buffer.alloc(0)
-    const times = Math.max(1, Math.floor(partitionMaxBytes / batch.length))
-    const kept = this.answers.get(name)
+    if (!this.replays) this.batch = null
+    const times = this.replays ? Math.max(1, Math.floor(partitionMaxBytes / batch.length)) : 1
+    const kept = this.replays ? this.answers.get(name) : undefined
     const answer = kept?.length === times * batch.length ? kept : Buffer.concat(Array.from({ length: times }, () => batch))
     this.answers.set(name, answer)
     const count = batch.readInt32BE(batchHeader.recordCountAtByte)
