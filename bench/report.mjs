@@ -95,7 +95,7 @@ function limits(rows) {
     '## What the machine allows',
     '',
     'The goals that are missed, and the same work in the same run with three Node processes that are no brokers: they write what comes to files and pass it on to each other, look at no',
-    'record, check nothing, elect nobody, and answer fetches from memory. What they miss is beyond a broker in Node here. [What stands between](../concepts/speed.md#goals-that-are-missed-and-what-stands-in-the-way).',
+    'record, check nothing, elect nobody, and answer fetches from memory. What they miss by more than one round differs from the next is beyond a broker in Node here. [What stands between](../concepts/speed.md#goals-that-are-missed-and-what-stands-in-the-way).',
     '',
     '| Missed | Unit | Odradek | The goal comes to | Bare processes | They meet it |',
     '|---|---|---|---|---|---|',
@@ -205,8 +205,15 @@ function buildText({ measured, versions }) {
 }
 
 /** @param {Results} results */
+function roundsText(results) {
+  if (results.rounds === 1) return '1 round'
+  const hasFewer = rowsOf(results).some(({ ours }) => ours !== null && ours.rounds < results.rounds)
+  return hasFewer ? `Up to ${results.rounds} rounds (one where there are no brackets)` : `${results.rounds} rounds`
+}
+
+/** @param {Results} results */
 function conditions(results) {
-  const { machine, versions, rounds, began, loadBefore, floor } = results
+  const { machine, versions, began, loadBefore, floor } = results
   return [
     '## How it was measured',
     '',
@@ -216,7 +223,7 @@ function conditions(results) {
     ...fileSystemText(results),
     '- Before each case as much free memory as it may write is used once and given back: a virtual machine may have returned it to its host, and whoever writes',
     '  there next pays several times what the writing costs. Before a broker’s answers to next to nothing are timed, the machine is left alone until it has done returning.',
-    `- ${rounds} ${rounds === 1 ? 'round' : 'rounds'}, the systems alternating within each; a cluster is started afresh for each round and warmed up. Medians, with least and most in brackets.`,
+    `- ${roundsText(results)}, the systems alternating within each; a cluster is started afresh for each round and warmed up. Medians, with least and most in brackets.`,
     `- "Java" and "consume" are Kafka's own tools (\`${jvm.slice(1, 3).join(' ')}\`), the first tenth of the records not counted. Its producer is given the records in a file`,
     '  (`--payload-file`): making them would keep it from more than 60 MB/s. The others use a generator of prepared batches, six partitions,',
     '  one connection to each broker with five requests in flight where nothing else is said. Its latencies at a given rate count from when a request was due.',

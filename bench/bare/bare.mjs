@@ -21,7 +21,7 @@ export async function startBare({ tool, needsJava, settings }) {
     ...(typeof batchBytes === 'number' ? { batchBytes } : {}),
   }))
   const trio = await Trio.start(own)
-  await trio.order((others) => ({ rest: others }))
+  await trio.order((others, at) => ({ rest: others, isController: at === 0 }))
   return new Bare(trio, own)
 }
 

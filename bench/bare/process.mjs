@@ -12,9 +12,12 @@ import { answerAtOnce, answerWhenCopied } from './requests.mjs'
  * @property {{ brokerPort: number, port: number, replays: boolean }} [standIn] for clients that need the answers of a real broker to all that does not weigh
  */
 /** @typedef {{ produce: number, ping: number, copies: number }} Ports */
-/** @typedef {{ join: readonly Ports[] } | { partitions: number } | { rest: readonly Ports[] }} Order each is answered when it is carried out */
+/** @typedef {{ join: readonly Ports[] } | { partitions: number } | { rest: readonly Ports[], isController: boolean }} Order each is answered when it is carried out */
 
-/** What a node of ours sends at rest, in ms: to the first of the others its heartbeats and its fetches as a voter and as a broker, to each a follower's. */
+/**
+ * What a node of ours sends to others at rest, in ms: to the controller its heartbeats and its fetches as a voter and as a broker, to each a follower's. What a
+ * controller hears from its own broker is left out.
+ */
 const paces = { toController: [200, 175, 350], toLeader: 2000 }
 const message = Buffer.from([0, 0, 0, 60, ...Buffer.alloc(60)])
 
@@ -23,19 +26,20 @@ const { folder, batchBytes, standIn } = JSON.parse(process.argv[2] ?? '')
 const partitions = new Partitions(folder, batchBytes)
 const copies = new Copies(partitions)
 
-/** @param {readonly Ports[]} others */
-function rest(others) {
+/** @param {readonly Ports[]} others the controller first, if it is one of them @param {boolean} isController */
+function rest(others, isController) {
   for (const [at, { ping }] of others.entries()) {
     const socket = connect({ port: ping, host: '127.0.0.1', noDelay: true }).resume()
     socket.on('error', () => socket.destroy())
-    for (const ms of [paces.toLeader, ...(at === 0 ? paces.toController : [])]) setInterval(() => socket.write(message), ms)
+    for (const ms of [paces.toLeader, ...(at === 0 && !isController ? paces.toController : [])])
+      setInterval(() => socket.write(message), ms)
   }
 }
 
 /** @param {Order} order */
 async function carryOut(order) {
   if ('join' in order) await Promise.all(order.join.map((it) => copies.takeFrom(it.copies)))
-  else if ('rest' in order) rest(order.rest)
+  else if ('rest' in order) rest(order.rest, order.isController)
   else await partitions.make(order.partitions)
   process.send?.(partitions.segments.length)
 }

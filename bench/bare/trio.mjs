@@ -41,9 +41,9 @@ export class Trio {
     return this.processes.flatMap(({ pid }) => pid ?? [])
   }
 
-  /** Until all have carried it out. @param {(others: readonly Ports[]) => import('./process.mjs').Order} orderOf */
+  /** Until all have carried it out. @param {(others: readonly Ports[], at: number) => import('./process.mjs').Order} orderOf */
   async order(orderOf) {
-    for (const [at, it] of this.processes.entries()) it.send(orderOf(this.ports.toSpliced(at, 1)))
+    for (const [at, it] of this.processes.entries()) it.send(orderOf(this.ports.toSpliced(at, 1), at))
     this.partitions = Math.min(...(await Promise.all(this.processes.map(nextWord))))
   }
 

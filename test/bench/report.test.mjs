@@ -111,6 +111,13 @@ test('it is said which cases were measured with another build', () => {
   assert.match(report({ ...recorded, measured }).page, /^- Odradek 1, 1\.1 \(for 1 KiB, Java defaults\) on Node/m)
 })
 
+test('it is said when some cases had fewer rounds than others', () => {
+  const measured = recorded.measured.filter(({ name }) => name === 'raw-16k')
+  const rounds = Math.max(...measured.map(({ round }) => round))
+  assert.match(report({ ...recorded, measured, rounds }).page, /^- \d rounds, /m)
+  assert.match(report({ ...recorded, measured, rounds: rounds + 1 }).page, /^- Up to \d rounds /m)
+})
+
 test('figures have three digits that count', () => {
   assert.deepEqual([3_123_456.7, 123.4, 12.345, 0.012345, 0].map(figureText), ['3,123,457', '123', '12.3', '0.0123', '0'])
 })
