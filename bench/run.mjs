@@ -86,9 +86,9 @@ function runnable(wanted, fileSystem) {
  * @param {readonly Case[]} cases @param {readonly System[]} asked @param {number} rounds @returns {Leg[]}
  */
 export function legsOf(cases, asked, rounds) {
+  const alone = cases.filter(canDo).map((it) => [it])
   return Array.from({ length: rounds }, (_, index) => index + 1).flatMap((round) => {
     const order = round % 2 === 1 ? asked : asked.toReversed()
-    const alone = cases.filter(canDo).map((it) => [it])
     return order.flatMap((system) => (system === 'bare' ? alone : [cases]).map((some) => ({ system, round, cases: some })))
   })
 }
@@ -107,8 +107,8 @@ export function expected(legs, quick) {
 /** @param {number} seconds */
 const span = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : `${Math.round(seconds / 60)} min`)
 
-/** @param {Leg} leg @returns {Promise<Measurable>} */
-function start({ system, cases: [first] }) {
+/** @param {System} system @param {readonly Case[]} cases @returns {Promise<Measurable>} */
+function start(system, [first]) {
   if (system !== 'bare') return Subject.start(system)
   if (first === undefined) throw new Error('bare processes are started for a case')
   return startBare(first)
@@ -145,7 +145,7 @@ class Run {
   async leg({ system, round, cases }) {
     this.progress(`round ${round} of ${this.given.rounds}: ${system} starts and warms up`)
     const since = performance.now()
-    const subject = await start({ system, round, cases })
+    const subject = await start(system, cases)
     if (this.given.quick) subject.restMs = 0
     try {
       await warmUp(subject, this.given.quick ? warmUpSeconds.quick : warmUpSeconds.full)

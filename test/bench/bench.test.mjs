@@ -78,7 +78,7 @@ describe('the generator against a node', { skip }, () => {
   })
 
   test('what is asked for next to nothing at a fixed pace is counted as it was due', async () => {
-    const ports = subject.cluster.nodes.map(({ port }) => port)
+    const { ports } = subject
     const load = await generate({ kind: 'ping', ports, everyMs: 20, seconds: 1 })
     assert.deepEqual(load.errors, {})
     assert.ok(Math.abs(load.latency.count - 50) <= 6, `${load.latency.count}`)
