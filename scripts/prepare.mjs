@@ -2,12 +2,14 @@
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-const stampFile = join(root, 'dist', '.stamp')
+const dist = join(root, 'dist')
+const stampFile = join(dist, '.stamp')
 
 /** Names the sources by path, size and time of change: two equal stamps, nothing to compile. */
 function sourceStamp() {
@@ -36,40 +38,67 @@ function installed() {
   return Object.entries(want).every(([path, entry]) => path === '' || entry.optional === true || have[path]?.version === entry.version)
 }
 
-function runOrExit(what, command, args) {
+/**
+ * The arguments of `spawn` that run npm. On Windows npm is a batch file, which Node starts only through a shell, so `args` must need no
+ * quoting.
+ */
+export function npmCommand(args, platform = process.platform) {
+  return platform === 'win32' ? { command: ['npm', ...args].join(' '), args: [], shell: true } : { command: 'npm', args, shell: false }
+}
+
+function runOrExit(what, { command, args, shell = false }) {
   const started = Date.now()
   process.stderr.write(`${what} …\n`)
-  const { status, error } = spawnSync(command, args, { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] })
+  const { status, error } = spawnSync(command, args, { cwd: root, shell, stdio: ['ignore', 'inherit', 'inherit'] })
   if (status !== 0) {
     process.stderr.write(
-      `${what} failed${error === undefined ? '' : `: ${error.message}`}. Mend what is named above and run the command again.\n`,
+      `${what} failed${error === undefined ? '' : `: ${error.message}`}. Fix the errors above and run the command again.\n`,
     )
     process.exit(1)
   }
   process.stderr.write(`${what}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
 }
 
+/** An incremental compilation keeps the output of deleted and renamed sources, and the test runner would still find it. */
+function removeStaleOutput() {
+  rmSync(join(dist, 'app'), { recursive: true, force: true })
+  if (!existsSync(dist)) return
+  for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
+    const source = name.replace(/\.(js|js\.map|d\.ts)$/, '.ts')
+    if (source !== name && !existsSync(join(root, 'src', source))) rmSync(join(dist, name))
+  }
+}
+
+function compile() {
+  const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+  const args = [tsc, '-p', 'tsconfig.json', '--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')]
+  runOrExit('Compiling', { command: process.execPath, args })
+}
+
 /**
- * The same program in a few files: a node that loads 250 modules one by one spends a third of its start on that. Unit tests and profiles
- * go by the modules themselves; where the bundler does not run, so does everything.
+ * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
+ * profiles use the unbundled modules, and so does everything else on a platform where esbuild does not run.
  */
 function bundle() {
-  const esbuild = join(root, 'node_modules', '.bin', 'esbuild')
-  const entries = ['cli/main.js', 'node/controller-thread.js', 'node/deputy/deputy-thread.js'].map((name) => join(root, 'dist', name))
-  const options = [
-    '--bundle',
-    '--splitting',
-    '--packages=external',
-    '--format=esm',
-    '--platform=node',
-    '--target=node20',
-    '--entry-names=[name]',
-  ]
-  const { status, stderr } = spawnSync(esbuild, [...entries, ...options, '--outdir=dist/app', '--log-level=error'], {
-    cwd: root,
-    encoding: 'utf8',
-  })
-  if (status !== 0) process.stderr.write(`Not bundled (${stderr?.trim() || 'esbuild does not run here'}): starts take a little longer.\n`)
+  try {
+    createRequire(import.meta.url)('esbuild').buildSync({
+      absWorkingDir: root,
+      entryPoints: ['cli/main.js', 'node/controller-thread.js', 'node/deputy/deputy-thread.js'].map((name) => join(dist, name)),
+      bundle: true,
+      splitting: true,
+      packages: 'external',
+      format: 'esm',
+      platform: 'node',
+      target: 'node20',
+      entryNames: '[name]',
+      outdir: join(dist, 'app'),
+      logLevel: 'silent',
+    })
+  } catch (error) {
+    process.stderr.write(
+      `The program was not bundled, so nodes start more slowly: ${error instanceof Error ? error.message : String(error)}\n`,
+    )
+  }
 }
 
 export function prepare() {
@@ -77,11 +106,12 @@ export function prepare() {
     process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
     process.exit(1)
   }
-  if (!installed()) runOrExit('Installing packages', 'npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'])
+  if (!installed()) runOrExit('Installing packages', npmCommand(['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']))
   const stamp = sourceStamp()
   if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp) return
-  rmSync(join(root, 'dist'), { recursive: true, force: true })
-  runOrExit('Compiling', process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', 'tsconfig.json'])
+  rmSync(stampFile, { force: true })
+  removeStaleOutput()
+  compile()
   bundle()
   writeFileSync(stampFile, stamp)
 }
