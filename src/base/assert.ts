@@ -1,4 +1,4 @@
-/** A broken invariant of our own: the process must not go on with state it can no longer vouch for. */
+/** A broken invariant. It fails the enclosing request, background task or coordinator partition (containment.ts), and otherwise ends the process. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError'
 }

@@ -1,3 +1,4 @@
+import { ContainedErrors } from '../base/containment.ts'
 import { DiskError, isOutOfSpace, type Ports } from '../base/ports.ts'
 import { NO_UUID, type Offset, type Uuid } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -61,7 +62,8 @@ const stopGraceMs = 1_000
  */
 export class BrokerNode {
   readonly config: ServerConfig
-  private readonly ports: Ports
+  readonly containedErrors: ContainedErrors
+  private readonly ports: Ports & { readonly containedErrors: ContainedErrors }
   private readonly options: BrokerNodeOptions
   private readonly longAppends: LongAppendOptions
   private readonly wakeQueue: WakeQueue
@@ -97,7 +99,8 @@ export class BrokerNode {
 
   /** Opens and locks the log directories. @throws DirectoryProblem */
   constructor(ports: Ports, config: ServerConfig, options: BrokerNodeOptions) {
-    this.ports = ports
+    this.containedErrors = new ContainedErrors(ports.log)
+    this.ports = { ...ports, containedErrors: this.containedErrors }
     this.config = config
     this.options = options
     this.longAppends = options.longAppends ?? longAppendDefaults
@@ -137,12 +140,12 @@ export class BrokerNode {
     this.following = new MetadataFollowing(ports.clock, { view, hosted, fetching, groups, lifecycle, gate }, options)
     this.space = makeSpaceWatch(ports, config, this.partsOfWatches())
     this.slowness = makeSlowWatch(ports, config, this.partsOfWatches())
-    this.scrubber = new Scrubber(ports, this.hosted, {
+    this.scrubber = new Scrubber(this.ports, this.hosted, {
       bytesPerSecond: config.logScrubBytesPerSecond,
       intervalMs: config.logScrubIntervalMs,
     })
-    this.cleaner = new LogCleaner(ports, this.hosted, () => this.view.config)
-    this.upkeep = new Upkeep(ports, this.hosted, this.directories, {
+    this.cleaner = new LogCleaner(this.ports, this.hosted, () => this.view.config)
+    this.upkeep = new Upkeep(this.ports, this.hosted, this.directories, {
       checkpointIntervalMs: config.replicaHighWatermarkCheckpointIntervalMs,
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,

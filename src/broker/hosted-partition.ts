@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { asFatal } from '../base/containment.ts'
 import { type Clock, DiskError } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../base/units.ts'
@@ -141,8 +142,12 @@ export class HostedPartition implements Sleeper {
   }
 
   tell(input: PartitionInput): void {
-    const effects = this.replica.step(this.around.clock.mono(), input)
-    if (effects.length > 0) this.carryOut(effects)
+    try {
+      const effects = this.replica.step(this.around.clock.mono(), input)
+      if (effects.length > 0) this.carryOut(effects)
+    } catch (error) {
+      throw asFatal(`replication of ${this.name}`, error)
+    }
     this.around.wakeQueue.look(this)
   }
 

@@ -1,3 +1,4 @@
+import type { ContainedErrors } from '../base/containment.ts'
 import type { Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { HandlerTable } from '../server/handlers.ts'
@@ -7,7 +8,7 @@ import { connectionLimitsOf, limitsOf } from './server-limits.ts'
 
 /** Opens the broker's listeners, which share one budget of memory. `settings`: those of the moment. Rejects with NetworkError. */
 export async function openListeners(
-  ports: Ports,
+  ports: Ports & { readonly containedErrors: ContainedErrors },
   settings: () => ServerConfig,
   table: HandlerTable,
   answerBytesMax?: number,
@@ -17,6 +18,7 @@ export async function openListeners(
   const own = listeners.filter((it) => !controllerListenerNames.includes(it.name))
   const shared = {
     listenerKind: 'broker',
+    containedErrors: ports.containedErrors,
     limits: limitsOf(config),
     memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, answerBytesMax),
     connectionLimits: () => connectionLimitsOf(settings()),

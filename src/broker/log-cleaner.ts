@@ -7,6 +7,7 @@ import type { Cleaned, CleaningOutcome } from '../log/compaction/cleaning.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
+import { type TaskFailureDeps, TaskFailures } from './task-failures.ts'
 
 /** Looking for dirty logs costs something for each partition: no more often than this, whatever log.cleaner.backoff.ms says. */
 const backoffMinMs: Millis = 50
@@ -28,11 +29,12 @@ export class LogCleaner {
   private readonly running = new Map<PartitionLog, Promise<void>>()
   private readonly restsUntil = new WeakMap<PartitionLog, Millis>()
   private readonly uncleanable = new WeakSet<PartitionLog>()
+  private readonly failures: TaskFailures
   private timer: Timer | null = null
   private stopped = false
 
   constructor(
-    ports: { readonly clock: Clock; readonly log: Log; readonly entropy: Entropy },
+    ports: TaskFailureDeps & { readonly log: Log; readonly entropy: Entropy },
     hosted: HostedPartitions,
     settings: () => ServerConfig,
   ) {
@@ -40,6 +42,7 @@ export class LogCleaner {
     this.log = ports.log
     this.hosted = hosted
     this.settings = settings
+    this.failures = new TaskFailures(ports, 'Compaction')
     this.throttle = new CleanerThrottle(ports.clock)
     this.hashSecret = Buffer.alloc(secretWords * 4)
     for (let i = 0; i < secretWords; i++) this.hashSecret.writeUInt32LE(ports.entropy.uint32(), i * 4)
@@ -68,7 +71,7 @@ export class LogCleaner {
       if (partition === null) return
       // It may have another one when the work is done: a copy in another directory has taken its place
       const { log } = partition
-      const work = this.clean(partition).then((success) => {
+      const work = this.cleanContained(partition).then((success) => {
         this.running.delete(log)
         if (success) this.look()
         else this.restsUntil.set(log, this.clock.mono() + this.settings().logCleanerBackoffMs)
@@ -95,13 +98,24 @@ export class LogCleaner {
     if (!log.config.cleanupCompact) return null
     // What is on its way to another directory is left as it is until it is there (LogManager.abortAndPauseCleaning)
     if (directory.failure !== null || partition.move !== null || this.running.has(log) || this.uncleanable.has(log)) return null
-    if ((this.restsUntil.get(log) ?? 0) > this.clock.mono()) return null
+    if ((this.restsUntil.get(log) ?? 0) > this.clock.mono() || this.failures.isBackingOff(partition)) return null
     try {
       const plan = log.planCleaning(replica.highWatermark, this.clock.wall())
       return plan !== null && isDueForCleaning(plan, log.config.minCleanableDirtyRatio) ? plan : null
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
+      if (!(error instanceof DiskError)) this.failures.onError(partition, error)
       return null
+    }
+  }
+
+  private async cleanContained(partition: HostedPartition): Promise<boolean> {
+    try {
+      const success = await this.clean(partition)
+      if (success) this.failures.onSuccess(partition)
+      return success
+    } catch (error) {
+      this.failures.onError(partition, error)
+      return false
     }
   }
 

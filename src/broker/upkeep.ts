@@ -5,6 +5,7 @@ import type { LogDirectory } from '../log/log-directory.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
+import { type TaskFailureDeps, TaskFailures, type TaskTarget } from './task-failures.ts'
 
 export interface UpkeepOptions {
   /** `replica.high.watermark.checkpoint.interval.ms` */
@@ -26,6 +27,20 @@ const flushLookMs: Millis = 1_000
 /** For so long the files of a replica that was given up are kept for whoever wants to look at them. */
 const setAsideKeptMs: Millis = 7 * 24 * 3_600_000
 
+/** Kafka accepts a checkpoint interval of zero or less; without a floor the task would run in a busy loop. */
+const intervalMinMs: Millis = 10
+
+const taskTitles = {
+  checkpoints: 'Checkpointing',
+  retention: 'Retention',
+  'set aside': 'Expiry of quarantined replicas',
+  producers: 'Producer id expiry',
+  flush: 'Flushing',
+  removal: 'Removal of deleted logs',
+} as const
+
+type Task = keyof typeof taskTitles
+
 /** What a broker does by itself, now and then: checkpoints, retention, flushes, forgetting producers, removing what was deleted. */
 export class Upkeep {
   private readonly clock: Clock
@@ -35,14 +50,17 @@ export class Upkeep {
   private readonly options: UpkeepOptions
   private readonly timers = new Map<string, Timer>()
   private readonly flushedAt = new WeakMap<HostedPartition, Millis>()
+  private readonly deps: TaskFailureDeps
+  private readonly failures = new Map<Task, TaskFailures>()
   private stopped = false
 
   constructor(
-    ports: { readonly clock: Clock; readonly log: Log },
+    ports: TaskFailureDeps & { readonly log: Log },
     hosted: HostedPartitions,
     directories: readonly LogDirectory[],
     options: UpkeepOptions,
   ) {
+    this.deps = ports
     this.clock = ports.clock
     this.log = ports.log
     this.hosted = hosted
@@ -52,10 +70,10 @@ export class Upkeep {
 
   start(): void {
     this.every('checkpoints', this.options.checkpointIntervalMs, () => this.writeCheckpoints())
-    this.every('retention', this.options.retentionIntervalMs, () => this.eachPartition((it) => this.retain(it)))
+    this.every('retention', this.options.retentionIntervalMs, () => this.eachPartition('retention', (it) => this.retain(it)))
     this.every('set aside', this.options.retentionIntervalMs, () => this.expireSetAside())
     this.every('producers', this.options.producerExpiryIntervalMs, () =>
-      this.eachPartition((it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())),
+      this.eachPartition('producers', (it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())),
     )
     this.every('flush', flushLookMs, () => this.flushWhatIsDue())
     for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
@@ -76,8 +94,8 @@ export class Upkeep {
     return hosted.move?.future === log ? Math.min(hosted.replica.highWatermark, log.logEndOffset) : null
   }
 
-  private every(what: string, interval: Millis, work: () => Promise<void>): void {
-    const again = (): void => this.later(what, interval, () => void this.attempt(what, work).then(again))
+  private every(task: Task, interval: Millis, work: () => Promise<void>): void {
+    const again = (): void => this.later(task, Math.max(intervalMinMs, interval), () => void work().then(again))
     again()
   }
 
@@ -86,38 +104,42 @@ export class Upkeep {
     if (!this.stopped) this.timers.set(what, this.clock.after(pause, run, pause / 8))
   }
 
-  /** A disk that fails is the directory's to report; the upkeep of the others goes on. */
-  private async attempt(what: string, work: () => Promise<void>): Promise<void> {
+  /** Runs a task for one partition or directory. No error other than a FatalError keeps the task from the remaining ones. */
+  private async attempt(task: Task, target: TaskTarget, work: () => void | Promise<void>): Promise<void> {
+    const failures = this.failures.get(task) ?? new TaskFailures(this.deps, taskTitles[task])
+    this.failures.set(task, failures)
+    if (failures.isBackingOff(target)) return
     try {
       await work()
+      failures.onSuccess(target)
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.log.write(isOutOfSpace(error) ? 'warn' : 'error', 'upkeep-failed', `${what}: ${error.message}`)
+      if (error instanceof DiskError) this.log.write(isOutOfSpace(error) ? 'warn' : 'error', 'upkeep-failed', `${task}: ${error.message}`)
+      else failures.onError(target, error)
     }
   }
 
   private async writeCheckpoints(): Promise<void> {
     for (const directory of this.directories) {
       if (directory.failure !== null) continue
-      // One without room must not keep the others from theirs
-      await this.attempt('checkpoints', async () => {
+      await this.attempt('checkpoints', directory, async () => {
         await directory.flushRolled()
         await directory.writeCheckpoints(this.highWatermarkOf)
       })
     }
   }
 
-  private expireSetAside(): Promise<void> {
-    for (const directory of this.directories) if (directory.failure === null) directory.expireSetAside(this.clock.wall() - setAsideKeptMs)
-    return Promise.resolve()
+  private async expireSetAside(): Promise<void> {
+    for (const directory of this.directories) {
+      if (directory.failure !== null) continue
+      await this.attempt('set aside', directory, () => directory.expireSetAside(this.clock.wall() - setAsideKeptMs))
+    }
   }
 
-  private async eachPartition(work: (partition: HostedPartition) => void | Promise<void>): Promise<void> {
+  private async eachPartition(task: Task, work: (partition: HostedPartition) => void): Promise<void> {
     const turns = new Turns(this.clock)
     for (const partition of [...this.hosted.all()]) {
       if (this.stopped || partition.directory.failure !== null) continue
-      const working = work(partition)
-      if (working !== undefined) await working
+      await this.attempt(task, partition, () => work(partition))
       if (turns.isOver) await turns.next()
     }
   }
@@ -133,9 +155,16 @@ export class Upkeep {
   }
 
   private deleteOld(partition: HostedPartition): void {
-    const deleted = partition.log.deleteOldSegments(partition.replica.highWatermark, this.clock.wall())
+    const { log, replica } = partition
+    const startBefore = log.logStartOffset
+    let deleted = 0
+    try {
+      deleted = log.deleteOldSegments(replica.highWatermark, this.clock.wall())
+    } finally {
+      // An error may come after some segments have been deleted.
+      if (deleted > 0 || log.logStartOffset !== startBefore) partition.logStartMoved()
+    }
     if (deleted === 0) return
-    partition.logStartMoved()
     this.log.write(
       'info',
       'segments-deleted',
@@ -151,7 +180,7 @@ export class Upkeep {
     for (const partition of due) {
       if (this.stopped || partition.directory.failure !== null) continue
       this.flushedAt.delete(partition)
-      await partition.flush()
+      await this.attempt('flush', partition, () => partition.flush())
     }
   }
 
@@ -170,12 +199,15 @@ export class Upkeep {
   }
 
   private async removeOne(directory: LogDirectory): Promise<boolean> {
-    try {
-      return directory.failure === null && (await directory.removeDeleted())
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.log.write('warn', 'removal-failed', error.message)
-      return false
-    }
+    let removed = false
+    await this.attempt('removal', directory, async () => {
+      try {
+        removed = directory.failure === null && (await directory.removeDeleted())
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        this.log.write('warn', 'removal-failed', error.message)
+      }
+    })
+    return removed
   }
 }

@@ -40,6 +40,11 @@ export interface LedgerHostOptions<Command, Fact, Reply> {
   readonly make: () => HostedLedger<Command, Fact, Reply>
   /** The answer to a command that this node cannot take, or cannot say the outcome of, because it does not lead (any more). */
   readonly refuse: (command: Command) => Reply
+  /**
+   * Builds the response to a command whose `decide`, `prepare` or `append` threw. No record was replayed, so the host continues. Without this callback
+   * the error propagates to the caller.
+   */
+  readonly onCommandError?: (command: Command, error: unknown) => Reply
   /** Without it an answer waits for as long as its records do. */
   readonly commitTimeout?: CommitTimeout<Command, Reply>
   /**
@@ -281,7 +286,36 @@ export class LedgerHost<Command, Fact, Reply> {
     this.nextTicket += 1
     this.parked.set(ticket, { command, answer })
     this.current.expectOffset(log.nextOffset())
-    this.carryOut(log, now, this.current.decide(now, ticket, command))
+    let decision: Decision<Fact, Reply>
+    try {
+      decision = this.current.decide(now, ticket, command)
+    } catch (error) {
+      return this.failCommands([{ to: ticket }], error)
+    }
+    this.carryOut(log, now, decision)
+  }
+
+  private failCommands(commands: readonly { readonly to: Ticket }[], error: unknown): void {
+    const { onCommandError } = this.options
+    if (onCommandError === undefined || commands.length === 0) throw error
+    for (const { to } of commands) {
+      const parked = this.parked.get(to)
+      this.parked.delete(to)
+      parked?.answer(onCommandError(parked.command, error))
+    }
+  }
+
+  /** Returns the last offset, or null if nothing was appended; the commands of the decision have their responses in that case. */
+  private append(log: LedgerLog<Fact>, decision: Decision<Fact, Reply>): Offset | null {
+    let last: Offset | null
+    try {
+      last = this.log === log ? log.append(decision.records) : null
+    } catch (error) {
+      this.failCommands(decision.answers, error)
+      return null
+    }
+    if (last === null) this.refuseAnswers(decision)
+    return last
   }
 
   /** When the ledger has something due, or an answer is given up. */
@@ -322,11 +356,8 @@ export class LedgerHost<Command, Fact, Reply> {
       return true
     }
     if (decision.records.length > 0) {
-      const last = log.append(decision.records)
-      if (last === null) {
-        this.refuseAnswers(decision)
-        return false
-      }
+      const last = this.append(log, decision)
+      if (last === null) return false
       for (const fact of decision.records) this.current.replay(fact)
       this.replayedTo(last, decision.records.length)
     }
@@ -338,18 +369,22 @@ export class LedgerHost<Command, Fact, Reply> {
     const { records } = decision
     this.pending = records
     for (let at = 0; at < records.length && this.log === log; at += this.recordsPerTurn) {
-      log.prepare?.(records.slice(at, at + this.recordsPerTurn))
+      try {
+        log.prepare?.(records.slice(at, at + this.recordsPerTurn))
+      } catch (error) {
+        this.pending = []
+        return this.failCommands(decision.answers, error)
+      }
       yield
     }
-    const last = this.log === log ? log.append(records) : null
+    const last = this.append(log, decision)
     if (last !== null) {
       yield
       yield* this.replayInParts(records, this.recordsPerTurn)
       this.replayedTo(last, records.length)
     }
     this.pending = []
-    if (last === null) this.refuseAnswers(decision)
-    else this.answerOnceCommitted(now, decision)
+    if (last !== null) this.answerOnceCommitted(now, decision)
   }
 
   /** So many records of this node's own, up to that offset. */

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { asFatal } from '../base/containment.ts'
 import { DiskError } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
 import { formatEpochs } from './checkpoints.ts'
@@ -227,7 +228,7 @@ export class LogState {
       return removal()
     } catch (error) {
       if (error instanceof DiskError) this.fail(error)
-      throw error
+      throw error instanceof CorruptLogError || error instanceof UndoError ? error : asFatal(`log ${this.directory}`, error)
     }
   }
 

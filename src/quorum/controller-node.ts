@@ -1,3 +1,4 @@
+import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -5,7 +6,7 @@ import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
 import type { ControllerCommand, ControllerReply } from '../controller/commands.ts'
 import { ControllerLedger } from '../controller/controller-ledger.ts'
-import { notController } from '../controller/replies.ts'
+import { failedReply, notController } from '../controller/replies.ts'
 import { defaultControllerSettings } from '../controller/settings.ts'
 import { LedgerHost } from '../ledger/ledger-host.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
@@ -54,6 +55,7 @@ const standbyRestMs = 300
  * that leads the quorum decides.
  */
 export class ControllerNode {
+  readonly containedErrors: ContainedErrors
   private readonly ports: Ports
   private readonly options: ControllerNodeOptions
   private readonly ballast: Ballast
@@ -75,6 +77,7 @@ export class ControllerNode {
   constructor(ports: Ports, options: ControllerNodeOptions) {
     this.ports = ports
     this.options = options
+    this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.makeRaftNode()
@@ -96,6 +99,7 @@ export class ControllerNode {
     this.host = new LedgerHost<ControllerCommand, MetadataRecord, ControllerReply>({
       make: () => new ControllerLedger(settings, rules, ports.entropy),
       refuse: notController,
+      onCommandError: (command, error) => this.onCommandError(command, error),
       recordsPerTurn: options.recordsPerTurn ?? recordsPerTurnDefault,
       standby: { recordsPerTurn: options.recordsPerTurn ?? standbyRecordsPerTurn, restMs: standbyRestMs },
     })
@@ -161,8 +165,9 @@ export class ControllerNode {
     })
     const { listeners, controllerListenerNames } = this.options.config
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
+    const shared = { listenerKind: 'controller', containedErrors: this.containedErrors } as const
     this.servers = await Promise.all(
-      own.map((it) => serve(this.ports, { host: it.host, port: it.port, listenerName: it.name, listenerKind: 'controller' }, handlers)),
+      own.map((it) => serve(this.ports, { host: it.host, port: it.port, listenerName: it.name, ...shared }, handlers)),
     )
     await this.quorum.start({
       onCommitted: (batch) => this.onCommitted(batch),
@@ -206,8 +211,19 @@ export class ControllerNode {
   }
 
   private submit(command: ControllerCommand, answer: (reply: ControllerReply) => void): void {
-    this.host.submit(this.ports.clock.mono(), command, answer)
+    try {
+      this.host.submit(this.ports.clock.mono(), command, answer)
+    } catch (error) {
+      throw asFatal('the metadata log', error)
+    }
     this.armTimer()
+  }
+
+  /** A request that fails before its records reach the log fails alone. A controller that cannot activate or fence must make way for another. */
+  private onCommandError(command: ControllerCommand, error: unknown): ControllerReply {
+    if (!('request' in command)) throw asFatal('the controller', error)
+    this.containedErrors.report('request', `The controller rejected a ${command.api} request after an unexpected error`, error)
+    return failedReply(command, 'UNKNOWN_SERVER_ERROR', 'The controller hit an unexpected error and changed nothing. See its log.')
   }
 
   private onCommitted(batch: CommittedBatch): void {
@@ -223,11 +239,17 @@ export class ControllerNode {
 
   private onLeader(epoch: Epoch): void {
     this.epoch = epoch
-    const ahead: Buffer[] = []
+    let ahead: Buffer[] = []
     this.host.lead({
       nextOffset: () => this.quorum.logEndOffset,
       leads: () => this.quorum.leads(epoch),
-      prepare: (facts) => ahead.push(...facts.map(encodeRecord)),
+      prepare: (facts) => {
+        // If encoding throws, the records encoded so far must not become part of the next append.
+        const encoded = ahead
+        ahead = []
+        encoded.push(...facts.map(encodeRecord))
+        ahead = encoded
+      },
       append: (facts) => this.append(epoch, facts, ahead.splice(0)),
     })
     this.ports.log.write('info', 'controller-elected', `node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
@@ -251,9 +273,13 @@ export class ControllerNode {
   /** Encoding throws before anything is appended; `ahead` is what the first of the facts are encoded as. */
   private append(epoch: Epoch, facts: readonly MetadataRecord[], ahead: readonly Buffer[]): Offset | null {
     const values = [...ahead, ...facts.slice(ahead.length).map(encodeRecord)]
-    const last = this.quorum.append(epoch, values)
-    if (last !== null) this.story.onAppended(facts, this.image, last)
-    return last
+    try {
+      const last = this.quorum.append(epoch, values)
+      if (last !== null) this.story.onAppended(facts, this.image, last)
+      return last
+    } catch (error) {
+      throw new FatalError('the metadata log', error)
+    }
   }
 
   private onResigned(): void {

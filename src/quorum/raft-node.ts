@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { asFatal } from '../base/containment.ts'
 import { DiskError, type Ports, type Timer } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../base/units.ts'
@@ -300,11 +301,15 @@ export class RaftNode implements ControllerQuorum {
     } catch (error) {
       this.onError(error)
     }
-    this.delivery.run()
+    try {
+      this.delivery.run()
+    } catch (error) {
+      throw asFatal('the metadata log', error)
+    }
   }
 
   private onError(error: unknown): void {
-    if (!(error instanceof DiskError)) throw error
+    if (!(error instanceof DiskError)) throw asFatal('the metadata quorum', error)
     this.ports.log.write('error', 'metadata-log-failed', `the metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
     this.abandon()
     if (this.options.onFailure === undefined) throw error

@@ -1,4 +1,5 @@
-import { assert, AssertionError } from '../base/assert.ts'
+import { assert } from '../base/assert.ts'
+import type { ContainedErrors } from '../base/containment.ts'
 import type { Connection } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
@@ -22,11 +23,12 @@ export interface ConnectionHost {
   readonly memory: MemoryBudget
   readonly turn: TurnBudget
   readonly metrics: RequestMetrics
+  readonly containedErrors: ContainedErrors
   now(): Millis
   /** Calls `flush` of the connection at the end of the turn. */
   flushLater(connection: ServerConnection): void
   /** One line, at a bounded rate. */
-  report(level: 'info' | 'warn' | 'error', event: string, message: string): void
+  report(level: 'info' | 'warn', event: string, message: string): void
   onClosed(connection: ServerConnection): void
 }
 
@@ -318,23 +320,19 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private fail(error: unknown): void {
-    if (error instanceof AssertionError) throw error
-    if (this.state === 'closed' || this.state === 'ending') return
     const from = `from ${this.clientHost}:${this.clientPort} on ${this.listenerName}`
-    if (error instanceof MalformedError) {
-      this.close('warn', 'malformed-request', `Closed the connection ${from}: ${error.message}.`)
-    } else if (error instanceof RefusedRequest) {
-      this.close('warn', 'unsupported-request', `Closed the connection ${from}: ${error.message}.`)
+    if (error instanceof MalformedError || error instanceof RefusedRequest) {
+      const event = error instanceof MalformedError ? 'malformed-request' : 'unsupported-request'
+      if (this.isOpen) this.host.report('warn', event, `Closed the connection ${from}: ${error.message}.`)
     } else {
-      const what = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      this.close('error', 'request-failed', `Closed the connection ${from}: a request ended in an unexpected error: ${what}`)
+      this.host.containedErrors.report('request', `Closed the connection ${from}: a request ended in an unexpected error`, error)
     }
+    if (this.isOpen) this.closeForError()
   }
 
   /** Answers that are ready still leave; a peer that does not take them is cut off by `check`. */
-  private close(level: 'info' | 'warn' | 'error', event: string, message: string): void {
+  private closeForError(): void {
     this.host.metrics.connectionsClosedForError += 1
-    this.host.report(level, event, message)
     this.state = 'draining'
     this.slots.length = 0
     this.flush()

@@ -62,7 +62,7 @@ type Answer<Response> = Response | typeof noResponse
  * Answers one kind of request, in the turn or later. Buffers in the request are views of its frame: the handler may keep them, unless its table says
  * that it does not (`keepsBytes`).
  * Buffers in the answer must not change until they are sent. Throw MalformedError for a request that is not what it claims to be: it closes
- * the connection. Any other exception is a bug of ours: it is logged and closes the connection; an AssertionError ends the process.
+ * the connection. Any other exception is a bug of ours: it is logged and closes the connection; a FatalError ends the process.
  */
 export type Handler<Name extends ApiName> = (
   request: RequestOf<Name>,

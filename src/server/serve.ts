@@ -1,3 +1,4 @@
+import { ContainedErrors } from '../base/containment.ts'
 import type { Connection, Listener, LogLevel, Ports, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
@@ -22,6 +23,7 @@ export interface ServeOptions {
   /** Shared by the listeners of a process; one of its own when left out. */
   readonly memory?: MemoryBudget
   readonly metrics?: RequestMetrics
+  readonly containedErrors?: ContainedErrors
 }
 
 /** One open listener. */
@@ -59,6 +61,7 @@ class ListeningServer implements Server, ConnectionHost {
   readonly memory: MemoryBudget
   readonly turn: TurnBudget
   readonly metrics: RequestMetrics
+  readonly containedErrors: ContainedErrors
   private readonly ports: ServerPorts
   private readonly address: { readonly host: string; readonly port: number }
   private listener: Listener | null = null
@@ -82,6 +85,7 @@ class ListeningServer implements Server, ConnectionHost {
     this.memory = options.memory ?? new MemoryBudget()
     this.turn = new TurnBudget(ports.clock, this.limits.turnMsMax)
     this.metrics = options.metrics ?? new RequestMetrics()
+    this.containedErrors = options.containedErrors ?? new ContainedErrors(ports.log)
   }
 
   get host(): string {
@@ -153,8 +157,7 @@ class ListeningServer implements Server, ConnectionHost {
 
   report(level: LogLevel, event: string, message: string): void {
     this.reports += 1
-    // A bug of ours is always told.
-    if (this.reports > reportsPerCheckMax && level !== 'error') return
+    if (this.reports > reportsPerCheckMax) return
     this.ports.log.write(level, event, message, { listener: this.listenerName })
   }
 

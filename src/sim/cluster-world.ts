@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { containedErrorEvents } from '../base/containment.ts'
 import type { Entropy, Log, LogLevel, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Millis, NodeId, Offset } from '../base/units.ts'
@@ -75,6 +76,8 @@ export interface WorldSurroundings {
   readonly onLine?: (line: LogLine) => void
   /** A node's program may throw, and is dead then (`life.failure`), as it would be in production; otherwise that ends the simulation. */
   readonly survivesCrashes?: boolean
+  /** For tests that inject a bug on purpose. Otherwise an error that a node contains ends the simulation. */
+  readonly allowsContainedErrors?: boolean
   readonly longAppends?: LongAppendOptions
   readonly metadataPerTurn?: number
   readonly answerBytesMax?: number
@@ -288,6 +291,11 @@ export class ClusterWorld {
       write: (level, event, message) => {
         this.lines.push(`${this.clock.mono().toFixed(0)} node ${id} ${level} ${event}: ${message}`)
         this.surroundings.onLine?.({ at: this.clock.mono(), node: id, level, event, message })
+        if (!containedErrorEvents.has(event) || this.surroundings.allowsContainedErrors === true) return
+        // Thrown from the world's clock, where the node cannot contain it again.
+        this.clock.endOfTurn(() => {
+          throw new Error(`node ${id} contained an unexpected error (${event}): ${message}`)
+        })
       },
     }
   }

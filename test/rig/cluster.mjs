@@ -163,7 +163,7 @@ class Cluster {
     return this.nodes.reduce((sum, node) => sum + node.rssMiB(), 0)
   }
 
-  /** Ends all nodes (in order, then by force) and removes their data. Safe to call twice. */
+  /** Ends all nodes (in order, then by force) and removes their data. Safe to call twice. Rejects if a node contained an unexpected error. */
   async stop() {
     for (const node of this.paused) node.kill('SIGCONT')
     for (const node of this.nodes) node.kill('SIGTERM')
@@ -172,7 +172,9 @@ class Cluster {
     await Promise.all(this.nodes.map((node) => node.waitDown()))
     this.roads?.stop()
     await this.ensemble?.remove()
+    const contained = (await Promise.all(this.nodes.map((node) => node.containedErrors()))).flat()
     if (this.ownsFolder) removeFolder(this.folder)
+    if (contained.length > 0) throw new Error(`the cluster contained ${contained.length} unexpected errors; the first:\n${contained[0]}`)
   }
 
   logTails() {
@@ -261,7 +263,8 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
     return cluster
   } catch (error) {
     const logs = cluster.logTails()
-    await cluster.stop()
+    // The log tails show a contained error too.
+    await cluster.stop().catch(() => {})
     throw new Error(`the cluster did not start: ${error instanceof Error ? error.message : String(error)}\n${logs}`, { cause: error })
   }
 }

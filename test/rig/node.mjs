@@ -2,6 +2,7 @@
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
 import { jarsFolder, log4j } from './peers.mjs'
 import { spawnBound, until } from './processes.mjs'
@@ -160,6 +161,18 @@ export class Node {
       { timeoutMs: startTimeoutMs, everyMs: 10 },
     )
     if (!this.isUp) throw new Error(`node ${this.id} ended while starting:\n${this.logTail()}`)
+  }
+
+  /** The log lines, in text or JSON format, that report a contained bug, each with the start of its stack. */
+  async containedErrors() {
+    // ODRADEK_DIST may name the build of an older release, which lacks the module.
+    const module = join(dist, 'base', 'containment.js')
+    if (this.kind === 'kafka' || !existsSync(this.logFile) || !existsSync(module)) return []
+    const { containedErrorEvents } = await import(pathToFileURL(module).href)
+    const marks = [...containedErrorEvents].flatMap((event) => [` (${event})`, `"event":"${event}"`])
+    // A text entry spans several lines when it has a stack.
+    const entries = readFileSync(this.logFile, 'utf8').split(/^(?=[[{])/m)
+    return entries.filter((entry) => marks.some((mark) => entry.includes(mark))).map((entry) => `node ${this.id}: ${entry.slice(0, 2000)}`)
   }
 
   logTail(bytes = 3000) {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ContainedErrors } from '../../base/containment.ts'
 import { DiskError, type Log } from '../../base/ports.ts'
 import { NEVER } from '../../base/units.ts'
 import type { HostedLedger } from '../../ledger/ledger-host.ts'
@@ -71,6 +72,7 @@ function setUp() {
   const partition = new CoordinatedPartition(replica, kind, {
     clock,
     log,
+    containedErrors: new ContainedErrors(log),
     wakeQueue,
     commitTimeoutMs: 5_000,
     loadChunkBytes: 1,

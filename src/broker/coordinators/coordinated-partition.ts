@@ -1,4 +1,5 @@
-import { assert } from '../../base/assert.ts'
+import { assert, AssertionError } from '../../base/assert.ts'
+import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { type HostedLedger, LedgerHost, type LedgerLog } from '../../ledger/ledger-host.ts'
@@ -46,6 +47,7 @@ export interface CoordinatedReplica {
 export interface CoordinatedPartitionOptions {
   readonly clock: Clock
   readonly log: Log
+  readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
   /** Until a decision's records are committed; then COORDINATOR_NOT_AVAILABLE (`offsets.commit.timeout.ms`). */
   readonly commitTimeoutMs: Millis
@@ -64,6 +66,8 @@ const readAnewMs: Millis = 500
  * is away, be it for a restart: there is no other coordinator to be found, and some clients stop asking once they are sent to find one.
  */
 const cutOffMs: Millis = 30_000
+/** The longest wait before a reload after an error. A partition that stays active for this long starts again with the shortest wait. */
+const reloadBackoffMaxMs: Millis = 30_000
 /** A load that takes longer is worth a line at the level of information. */
 const slowLoadMs: Millis = 1_000
 
@@ -90,6 +94,8 @@ type Standing =
  *  5. A decision changes what no log holds (sessions, deadlines, who waits) before its records are written: a ledger whose write has failed is thrown
  *     away, or a member whose time is up would never be put out.
  *  6. A change of epoch throws the ledger away, also when the leader stays: in between another may have written.
+ *  7. An unexpected error while loading or running discards the state machine of this partition only. Pending commands get COORDINATOR_NOT_AVAILABLE,
+ *     and the partition is loaded again after a backoff.
  */
 export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   private readonly hosted: CoordinatedReplica
@@ -101,6 +107,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   /** Since when commands have been refused because too few replicas are in sync; null: none has. */
   private refusedSince: Millis | null = null
   private writeFailed = false
+  private consecutiveFailures = 0
   /** What a command is answered with whose records could not be written. */
   private whyNotWritten: ErrorName = 'NOT_COORDINATOR'
 
@@ -145,7 +152,11 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     const epoch = isLeader ? replica.leaderEpoch : NO_EPOCH
     if (this.standing.kind !== 'idle' && this.standing.epoch !== epoch) this.resign()
     if (epoch !== NO_EPOCH && this.standing.kind === 'idle') void this.load(epoch)
-    if (this.standing.kind === 'active') this.host.commitTo(replica.highWatermark)
+    try {
+      if (this.standing.kind === 'active') this.host.commitTo(replica.highWatermark)
+    } catch (error) {
+      this.onUnexpectedError(error)
+    }
   }
 
   private leadsIn(epoch: Epoch): boolean {
@@ -169,17 +180,24 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     const started = clock.mono()
     this.standing = { kind: 'loading', epoch }
     const cancelled = (): boolean => this.host !== host || !this.leadsIn(epoch)
+    // Reading and decoding fail on bad data; an error from the state machine is a bug.
+    let inStateMachine = false
     try {
-      const loaded = await loadLog(this.hosted.log, { clock, chunkBytes: loadChunkBytes, cancelled }, (header, bytes, at) =>
-        host.onTail(header.baseOffset, header.lastOffset, this.kind.facts(header, bytes, at)),
-      )
+      const loaded = await loadLog(this.hosted.log, { clock, chunkBytes: loadChunkBytes, cancelled }, (header, bytes, at) => {
+        const records = this.kind.facts(header, bytes, at)
+        inStateMachine = true
+        host.onTail(header.baseOffset, header.lastOffset, records)
+        inStateMachine = false
+      })
       if (loaded === null || cancelled()) return this.look()
+      inStateMachine = true
       this.activate(epoch)
       const ms = Math.round(clock.mono() - started)
       this.say(ms < slowLoadMs ? 'debug' : 'info', 'coordinator-loaded', `is coordinated here: ${loaded.bytes} bytes read in ${ms} ms`)
     } catch (error) {
       if (cancelled()) return this.look()
-      this.fail(epoch, error)
+      if (inStateMachine || error instanceof AssertionError) this.onUnexpectedError(error)
+      else this.fail(epoch, error)
     }
   }
 
@@ -201,6 +219,24 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
       'coordinator-load-failed',
       `cannot be read, so its groups are not coordinated here (${why}); let another replica lead it`,
     )
+    if (error instanceof DiskError) this.reloadAfter(this.nextBackoffMs())
+  }
+
+  private onUnexpectedError(error: unknown): void {
+    const backoffMs = this.nextBackoffMs()
+    this.options.containedErrors.report(
+      'coordinator',
+      `Unloaded the coordinator of ${this.hosted.name}; loading it again in ${backoffMs} ms`,
+      error,
+    )
+    this.reloadAfter(backoffMs)
+  }
+
+  private nextBackoffMs(): Millis {
+    const { standing } = this
+    const wasStable = standing.kind === 'active' && this.options.clock.mono() - standing.since >= reloadBackoffMaxMs
+    this.consecutiveFailures = wasStable ? 1 : this.consecutiveFailures + 1
+    return retryBackoffMs(this.consecutiveFailures, reloadBackoffMaxMs)
   }
 
   private say(level: 'debug' | 'info' | 'error', event: string, text: string): void {
@@ -241,14 +277,19 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   private startAnewIfWriteFailed(): void {
-    const { standing } = this
     if (!this.writeFailed) return
     this.writeFailed = false
-    if (standing.kind !== 'active') return
+    if (this.standing.kind === 'active') this.reloadAfter(readAnewMs)
+  }
+
+  private reloadAfter(delayMs: Millis): void {
+    const { standing } = this
+    if (standing.kind === 'idle') return
+    this.writeFailed = false
     this.resign('COORDINATOR_NOT_AVAILABLE')
     const failed: Standing = { kind: 'failed', epoch: standing.epoch }
     this.standing = failed
-    this.options.clock.after(readAnewMs, () => {
+    this.options.clock.after(delayMs, () => {
       if (this.standing !== failed) return
       this.standing = { kind: 'idle' }
       this.look()
@@ -259,8 +300,16 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   submit(command: Command, answer: (reply: Reply) => void): void {
     const refusal = this.refusal(command)
     if (refusal !== null) return answer(this.kind.refuse(command, refusal))
-    if (this.canWrite()) this.makeUpForRefusals()
-    this.host.submit(this.options.clock.mono(), command, answer)
+    let isSubmitted = false
+    try {
+      if (this.canWrite()) this.makeUpForRefusals()
+      isSubmitted = true
+      this.host.submit(this.options.clock.mono(), command, answer)
+    } catch (error) {
+      // Unloading responds to every command that the host has taken.
+      this.onUnexpectedError(error)
+      if (!isSubmitted) answer(this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'))
+    }
     this.options.wakeQueue.look(this)
     this.startAnewIfWriteFailed()
   }
@@ -296,11 +345,23 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   wakeAt(): Millis {
-    return this.standing.kind === 'active' ? Math.max(this.host.wakeAt(), this.retryWriteAt) : NEVER
+    try {
+      return this.standing.kind === 'active' ? Math.max(this.host.wakeAt(), this.retryWriteAt) : NEVER
+    } catch (error) {
+      this.onUnexpectedError(error)
+      return NEVER
+    }
   }
 
   wake(now: Millis): void {
-    if (!this.isActive) return
+    try {
+      if (this.isActive) this.runDueWork(now)
+    } catch (error) {
+      this.onUnexpectedError(error)
+    }
+  }
+
+  private runDueWork(now: Millis): void {
     if (this.canWrite()) {
       this.makeUpForRefusals()
       this.host.wake(now)

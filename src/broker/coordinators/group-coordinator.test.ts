@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ContainedErrors } from '../../base/containment.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -45,6 +46,7 @@ class Groups {
       clock,
       entropy,
       log,
+      containedErrors: new ContainedErrors(log),
       wakeQueue: new WakeQueue(clock),
       leaseUntil: () => this.leaseUntil,
       onDiskError: (_partition, error) => assert.fail(error),

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
@@ -19,6 +20,7 @@ import { partitionOfKey } from './partition-of-key.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView {
   readonly log: Log
+  readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
   /** Of the broker, with the controller: until then nobody else leads what it leads. */
   leaseUntil(): Millis
@@ -125,10 +127,11 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   }
 
   private partitionOptions(hosted: HostedPartition): ConstructorParameters<typeof CoordinatedPartition>[2] {
-    const { clock, log, wakeQueue, config } = this.options
+    const { clock, log, containedErrors, wakeQueue, config } = this.options
     return {
       clock,
       log,
+      containedErrors,
       wakeQueue,
       commitTimeoutMs: config.offsetsCommitTimeoutMs,
       loadChunkBytes: config.offsetsLoadBufferSize,

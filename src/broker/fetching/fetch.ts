@@ -111,9 +111,24 @@ class FetchWork implements FetchWaiter, Sleeper {
 
   answer(): FetchResponse | Promise<FetchResponse> {
     if (this.session.errorCode !== ErrorCode.NONE) return this.respond([])
-    const results = this.collect()
-    if (results instanceof Promise) return results.then((read) => this.answerOrWait(read))
-    return this.answerOrWait(results)
+    try {
+      const results = this.collect()
+      if (results instanceof Promise)
+        return results.then(
+          (read) => this.answerOrWait(read),
+          (error: unknown) => this.fail(error),
+        )
+      return this.answerOrWait(results)
+    } catch (error) {
+      return this.fail(error)
+    }
+  }
+
+  /** The broker outlives a failed fetch, so the fetch must return its share of the response memory. */
+  private fail(error: unknown): never {
+    this.hold(-this.heldBytes)
+    this.session.abandon()
+    throw error
   }
 
   private answerOrWait(results: readonly Found[]): FetchResponse | Promise<FetchResponse> {
@@ -155,7 +170,12 @@ class FetchWork implements FetchWaiter, Sleeper {
       if (!this.touched) await this.touchedOrOver()
       this.touched = false
       // The next request of the session has been taken in already: what is there is for its answer
-      if (!this.superseded) results = await this.collect()
+      try {
+        if (!this.superseded) results = await this.collect()
+      } catch (error) {
+        this.around.wakeQueue.forget(this)
+        this.fail(error)
+      }
     }
     this.around.wakeQueue.forget(this)
     forget()

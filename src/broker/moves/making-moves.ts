@@ -7,6 +7,7 @@ import type { HostedPartitions } from '../hosted-partitions.ts'
 import { lowWatermark } from '../space/directory-room.ts'
 import type { DirectoryAssignments } from '../storage/directory-assignments.ts'
 import type { Quarantine } from '../storage/quarantine.ts'
+import { type TaskFailureDeps, TaskFailures } from '../task-failures.ts'
 import type { SettingsOfTopics } from '../topic-settings.ts'
 import { Pace, type PaceSettings } from './pace.ts'
 import { ReplicaMoves } from './replica-moves.ts'
@@ -25,10 +26,11 @@ export interface MovingBroker {
   refused(directory: LogDirectory): void
 }
 
-export function makeMoves(ports: Ports, config: ServerConfig, broker: MovingBroker): ReplicaMoves {
+export function makeMoves(ports: Ports & TaskFailureDeps, config: ServerConfig, broker: MovingBroker): ReplicaMoves {
   const { directories, settings, assignments, quarantine } = broker
   return new ReplicaMoves({
     log: ports.log,
+    failures: new TaskFailures(ports, 'Moving the replica to another log directory'),
     directories,
     paths: config.logDirs,
     pace: new Pace(ports.clock, () => paceSettings(settings, config.logDirs.length)),

@@ -1,9 +1,11 @@
+import { asFatal } from '../../base/containment.ts'
 import { DiskError, isOutOfSpace, type Log } from '../../base/ports.ts'
 import type { Millis, Offset, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
+import type { TaskFailures } from '../task-failures.ts'
 import type { Pace } from './pace.ts'
 import { CopyError, ReplicaCopy } from './replica-copy.ts'
 
@@ -11,6 +13,7 @@ import { CopyError, ReplicaCopy } from './replica-copy.ts'
 export interface MoveSurroundings {
   readonly log: Log
   readonly pace: Pace
+  readonly failures: TaskFailures
   /** The directory in which metadata says that this broker's replica is. */
   placeOf(partition: HostedPartition): Uuid | undefined
   /** Tells the controller where the replica is (to be). */
@@ -20,6 +23,8 @@ export interface MoveSurroundings {
   /** A write found no room there. */
   refused(directory: LogDirectory): void
   ended(move: ReplicaMove, how: 'moved' | 'given up'): void
+  /** Starts the move again, with a new copy, after `backoffMs`. */
+  retry(move: ReplicaMove, backoffMs: Millis): void
 }
 
 /** Read and appended in one step. */
@@ -194,7 +199,12 @@ export class ReplicaMove {
     if (target.failure !== null || partition.directory.failure !== null) return false
     const from = partition.directory
     const old = partition.log
-    partition.moveTo(target.promoteFuture(old, from), target)
+    try {
+      partition.moveTo(target.promoteFuture(old, from), target)
+    } catch (error) {
+      // The copy may already have the partition's name, so it is not known which of the two logs is current.
+      throw error instanceof CorruptLogError ? error : asFatal(`the move of ${partition.name}`, error)
+    }
     this.state = 'moved'
     this.from = from
     return true
@@ -206,9 +216,13 @@ export class ReplicaMove {
     try {
       await partition.log.flush()
       this.removeOld()
+      this.around.failures.onSuccess(partition)
       this.around.log.write('info', 'replica-moved', `${partition.name} is in ${target.path} now, no longer in ${from?.path ?? ''}`)
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
+      if (!(error instanceof DiskError)) {
+        await this.around.pace.pause(this.around.failures.onError(partition, error))
+        return this.settle()
+      }
       this.around.log.write(
         'warn',
         'replica-move-unsettled',
@@ -221,7 +235,11 @@ export class ReplicaMove {
 
   private onError(error: unknown): void {
     if (isOutOfSpace(error)) return this.around.refused(this.target)
-    if (!(error instanceof DiskError || error instanceof CorruptLogError || error instanceof CopyError)) throw error
-    this.giveUp(error.message)
+    if (error instanceof DiskError || error instanceof CorruptLogError || error instanceof CopyError) return this.giveUp(error.message)
+    const backoffMs = this.around.failures.onError(this.partition, error)
+    if (this.state !== 'copying') return
+    // The copy may differ from the log after an unexpected error, so it is discarded.
+    this.giveUp('the move hit an unexpected error and will start again')
+    this.around.retry(this, backoffMs)
   }
 }

@@ -1,11 +1,11 @@
 import { DiskError, isOutOfSpace, type Log } from '../../base/ports.ts'
-import { partitionName } from '../../base/units.ts'
+import { type Millis, partitionName } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import { type MoveSurroundings, ReplicaMove } from './replica-move.ts'
 
-export interface ReplicaMovesOptions extends Omit<MoveSurroundings, 'ended'> {
+export interface ReplicaMovesOptions extends Omit<MoveSurroundings, 'ended' | 'retry'> {
   readonly directories: readonly LogDirectory[]
   /** Entries of `log.dirs`, those included that did not open. */
   readonly paths: readonly string[]
@@ -36,6 +36,8 @@ export class ReplicaMoves {
   private readonly moves = new Map<HostedPartition, ReplicaMove>()
   /** Asked for while a move was about to be over. */
   private readonly next = new Map<HostedPartition, LogDirectory>()
+  /** Moves that wait out a backoff. A later request for the partition cancels the retry. */
+  private readonly retries = new Map<HostedPartition, { readonly target: LogDirectory }>()
   private readonly preferred = new Map<string, LogDirectory>()
   private readonly surroundings: MoveSurroundings
   /** Requests are carried out one after the other. */
@@ -44,7 +46,11 @@ export class ReplicaMoves {
 
   constructor(options: ReplicaMovesOptions) {
     this.options = options
-    this.surroundings = { ...options, ended: (move, how) => this.onEnded(move, how) }
+    this.surroundings = {
+      ...options,
+      ended: (move, how) => this.onEnded(move, how),
+      retry: (move, backoffMs) => void this.retry(move.partition, move.target, backoffMs),
+    }
   }
 
   /** AlterReplicaLogDirs, of one replica. The copy is there when it resolves with NONE, and is filled from then on. */
@@ -70,6 +76,7 @@ export class ReplicaMoves {
   }
 
   private async direct(hosted: HostedPartition, target: LogDirectory): Promise<ErrorCode> {
+    this.retries.delete(hosted)
     const known = this.moves.get(hosted)
     if (known?.isMoved === true) {
       this.next.set(hosted, target)
@@ -117,6 +124,7 @@ export class ReplicaMoves {
   /** The replica leaves this broker, or its files are set aside. */
   onGone(hosted: HostedPartition): void {
     this.next.delete(hosted)
+    this.retries.delete(hosted)
     const move = this.moves.get(hosted)
     if (move === undefined) return
     try {
@@ -174,7 +182,26 @@ export class ReplicaMoves {
     partition.move = null
     const next = this.next.get(partition)
     this.next.delete(partition)
-    if (how === 'moved' && next !== undefined && !this.stopped) void this.inTurn(() => this.direct(partition, next))
+    if (how === 'moved' && next !== undefined && !this.stopped) void this.inTurn(() => this.directInBackground(partition, next))
+  }
+
+  private async retry(partition: HostedPartition, target: LogDirectory, backoffMs: Millis): Promise<void> {
+    const retry = { target }
+    this.retries.set(partition, retry)
+    await this.options.pace.pause(backoffMs)
+    await this.inTurn(async () => {
+      if (this.retries.get(partition) !== retry) return
+      this.retries.delete(partition)
+      if (!this.stopped && target.failure === null && partition.directory.failure === null) await this.directInBackground(partition, target)
+    })
+  }
+
+  private async directInBackground(partition: HostedPartition, target: LogDirectory): Promise<void> {
+    try {
+      await this.direct(partition, target)
+    } catch (error) {
+      void this.retry(partition, target, this.options.failures.onError(partition, error))
+    }
   }
 
   private removeFuture(directory: LogDirectory, { topic, partition, name }: HostedPartition): void {

@@ -3,6 +3,7 @@ import type { Millis } from '../../base/units.ts'
 import type { ScrubbingMeans } from '../../log/scrubbing/scrubbing.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import type { HostedPartitions } from '../hosted-partitions.ts'
+import { type TaskFailureDeps, TaskFailures } from '../task-failures.ts'
 
 export interface ScrubberOptions {
   /** `odradek.log.scrub.bytes.per.second`; 0: never. */
@@ -23,16 +24,18 @@ export class Scrubber {
   private readonly log: Log
   private readonly hosted: Pick<HostedPartitions, 'all'>
   private readonly options: ScrubberOptions
+  private readonly failures: TaskFailures
   private timer: Timer | null = null
   private stopped = false
   /** What may be read by then has been read. */
   private freeAt: Millis = 0
 
-  constructor(ports: { readonly clock: Clock; readonly log: Log }, hosted: Pick<HostedPartitions, 'all'>, options: ScrubberOptions) {
+  constructor(ports: TaskFailureDeps & { readonly log: Log }, hosted: Pick<HostedPartitions, 'all'>, options: ScrubberOptions) {
     this.clock = ports.clock
     this.log = ports.log
     this.hosted = hosted
     this.options = options
+    this.failures = new TaskFailures(ports, 'Scrubbing')
   }
 
   start(): void {
@@ -58,7 +61,7 @@ export class Scrubber {
     let [bytes, logs, rotten] = [0, 0, 0]
     for (const partition of [...this.hosted.all()]) {
       if (this.stopped) return
-      if (partition.directory.failure !== null) continue
+      if (partition.directory.failure !== null || this.failures.isBackingOff(partition)) continue
       const found = await this.scrub(partition)
       bytes += found.bytes
       logs += 1
@@ -78,10 +81,11 @@ export class Scrubber {
     const means: ScrubbingMeans = { pause: (bytes) => this.pause(bytes), isStopped: () => this.stopped }
     try {
       const { bytes, rot } = await partition.log.scrub(means)
+      this.failures.onSuccess(partition)
       return { bytes, isRotten: rot !== null }
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.log.write('warn', 'scrub-failed', `${partition.name}: ${error.message}`)
+      if (error instanceof DiskError) this.log.write('warn', 'scrub-failed', `${partition.name}: ${error.message}`)
+      else this.failures.onError(partition, error)
       return { bytes: 0, isRotten: false }
     }
   }

@@ -1,15 +1,18 @@
 import { assert } from '../../base/assert.ts'
+import { asFatal, FatalError } from '../../base/containment.ts'
 import type { Epoch, Timestamp } from '../../base/units.ts'
 import type { AppendPlan } from './append-plan.ts'
 import { planFollowerAppend, planLeaderAppend, stamp } from './append-plan.ts'
 import { producerAppendOf } from '../producers/end-marker.ts'
 import type { LogState } from '../log-state.ts'
 import { isSoundAhead, takeAhead } from './long-writes.ts'
-import type { AppendOutcome, FollowerOutcome } from '../outcomes.ts'
+import { type AppendOutcome, CorruptLogError, type FollowerOutcome } from '../outcomes.ts'
+import { UndoError } from '../segments/undo.ts'
 import { greatestTimestamp, rollIfDue } from './rolling.ts'
 
 export function appendAsLeader(log: LogState, records: Buffer, leaderEpoch: Epoch, now: Timestamp, isLent: boolean): AppendOutcome {
-  assert(leaderEpoch >= log.epochs.latestEpoch, `append under epoch ${leaderEpoch} after ${log.epochs.latestEpoch}`)
+  if (leaderEpoch < log.epochs.latestEpoch)
+    throw new FatalError(`log ${log.directory}`, `append under epoch ${leaderEpoch} after ${log.epochs.latestEpoch}`)
   const baseOffset = log.end
   const append = { records, leaderEpoch, now, logEndOffset: baseOffset, config: log.config }
   const plan = planLeaderAppend(append, log.producers)
@@ -47,8 +50,17 @@ function commit(log: LogState, records: Buffer, plan: AppendPlan, now: Timestamp
   const written = takeAhead(log, records, now)
   if (written === 0) rollIfDue(log, plan, now)
   if (log.active.size === 0) log.namesUnsynced = true
-  log.active.append(records, plan.batches, log.config, written)
-  log.end = last.lastOffset + 1
+  try {
+    log.active.append(records, plan.batches, log.config, written)
+    log.end = last.lastOffset + 1
+    updateEpochsAndProducers(log, records, plan)
+  } catch (error) {
+    // After any other error the file, its indexes and the producer state may disagree.
+    throw error instanceof UndoError || error instanceof CorruptLogError ? error : asFatal(`log ${log.directory}`, error)
+  }
+}
+
+function updateEpochsAndProducers(log: LogState, records: Buffer, plan: AppendPlan): void {
   let at = 0
   for (const batch of plan.batches) {
     log.epochs.assign(batch.leaderEpoch, batch.baseOffset)
