@@ -27,8 +27,9 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     indexIntervalBytes: number('index.interval.bytes'),
     maxCompactionLagMs: number('max.compaction.lag.ms'),
     maxMessageBytes: number('max.message.bytes'),
-    messageTimestampAfterMaxMs: number('message.timestamp.after.max.ms'),
-    messageTimestampBeforeMaxMs: number('message.timestamp.before.max.ms'),
+    // Not clamped to the safe integers: record timestamps can be any int64, so a limit above 2^53 makes a difference.
+    messageTimestampAfterMaxMs: Number(value('message.timestamp.after.max.ms')),
+    messageTimestampBeforeMaxMs: Number(value('message.timestamp.before.max.ms')),
     messageTimestampType: value('message.timestamp.type') as TopicConfig['messageTimestampType'],
     minCleanableDirtyRatio: number('min.cleanable.dirty.ratio'),
     minCompactionLagMs: number('min.compaction.lag.ms'),

@@ -35,6 +35,8 @@ test('a header says what the batch was built with', () => {
     lastOffset: 1,
     baseTimestamp: 1000,
     maxTimestamp: 1500,
+    exactBaseTimestamp: 1000,
+    exactMaxTimestamp: 1500,
     producerId: 7,
     producerEpoch: 1,
     baseSequence: 5,

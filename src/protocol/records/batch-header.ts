@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { int32At, int64At, putInt64 } from '../../base/big-endian.ts'
+import { exactInt64At, type Int64 } from '../../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import { MalformedError } from '../reader.ts'
 import { crc32c } from './crc32c.ts'
@@ -59,6 +60,9 @@ export interface BatchHeader {
   /** Of the first record; the delete horizon where `hasDeleteHorizon`. */
   readonly baseTimestamp: Timestamp
   readonly maxTimestamp: Timestamp
+  /** The two timestamps above are rounded beyond 2^53, which suits age calculations. Use these to store, return or search a timestamp. */
+  readonly exactBaseTimestamp: Int64
+  readonly exactMaxTimestamp: Int64
   /** -1: no producer id. */
   readonly producerId: number
   readonly producerEpoch: number
@@ -134,6 +138,8 @@ function headerOf(bytes: Buffer, at: number, sizeBytes: number): BatchHeader {
   const attributes = bytes.readInt16BE(at + attributesAtByte)
   const lastOffsetDelta = int32At(bytes, at + lastOffsetDeltaAtByte)
   const baseSequence = int32At(bytes, at + baseSequenceAtByte)
+  const exactBaseTimestamp = exactInt64At(bytes, at + baseTimestampAtByte)
+  const exactMaxTimestamp = exactInt64At(bytes, at + maxTimestampAtByte)
   return {
     baseOffset,
     sizeBytes,
@@ -143,8 +149,10 @@ function headerOf(bytes: Buffer, at: number, sizeBytes: number): BatchHeader {
     attributes,
     lastOffsetDelta,
     lastOffset: baseOffset + lastOffsetDelta,
-    baseTimestamp: int64At(bytes, at + baseTimestampAtByte),
-    maxTimestamp: int64At(bytes, at + maxTimestampAtByte),
+    baseTimestamp: Number(exactBaseTimestamp),
+    maxTimestamp: Number(exactMaxTimestamp),
+    exactBaseTimestamp,
+    exactMaxTimestamp,
     producerId: int64At(bytes, at + producerIdAtByte),
     producerEpoch: bytes.readInt16BE(at + producerEpochAtByte),
     baseSequence,

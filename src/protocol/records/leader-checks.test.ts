@@ -8,7 +8,6 @@ import {
   attributesAtByte,
   baseOffsetAtByte,
   baseSequenceAtByte,
-  baseTimestampAtByte,
   batchCrcIsValid,
   batchHeaderBytes,
   crcAtByte,
@@ -209,22 +208,6 @@ test('timestamps out of range are named; no timestamp at all is fine', () => {
   refused(buildBatch({}, [{ value: null, timestamp: now - 11 }]), 'INVALID_TIMESTAMP', { timestampBeforeMaxMs: 10 })
   accepted(buildBatch({}, late), { timestampType: 'LogAppendTime' })
   accepted(buildBatch({}, [{ value: null, timestamp: -1 }]), { timestampBeforeMaxMs: 10 })
-})
-
-test('a timestamp that no log could store is refused whatever the topic allows', () => {
-  const far = { timestampAfterMaxMs: Infinity, timestampType: 'LogAppendTime' } as const
-  refused(
-    bent((it) => it.writeInt32BE(0x7fff_ffff, baseTimestampAtByte)),
-    'INVALID_TIMESTAMP',
-    far,
-  )
-  refused(
-    bent((it) => it.writeInt32BE(-9, baseTimestampAtByte)),
-    'INVALID_TIMESTAMP',
-    far,
-  )
-  const edge = bent((it) => it.writeBigInt64BE(BigInt(Number.MAX_SAFE_INTEGER), baseTimestampAtByte))
-  refused(edge, 'INVALID_TIMESTAMP', far)
 })
 
 test('a wrong largest timestamp is put right', () => {

@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
+import { putExactInt64 } from '../../base/int64.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../compression/outcomes.ts'
 import { compress } from '../compression/compression.ts'
 import { ErrorCode } from '../errors.ts'
 import { MalformedError } from '../reader.ts'
-import { buildBatch } from './batch-builder.ts'
 import {
   attributesAtByte,
   batchHeaderBytes,
@@ -20,11 +20,11 @@ import {
   readBatchHeader,
   recordsLogOverhead,
   stampCrc,
-  writeInt64At,
 } from './batch-header.ts'
 import { BatchSums } from './batch-sums.ts'
 import { checkRecords, type RecordError, type RecordRules, type RecordsSound } from './record-checks.ts'
-import { recordBytes, recordsOf } from './records.ts'
+import { recordBytes } from './records.ts'
+import { renumberRecords } from './renumber-records.ts'
 
 export interface ProduceRules extends RecordRules {
   /** Of the Produce request. */
@@ -49,7 +49,6 @@ export interface BatchAccepted {
 }
 
 const NO_PRODUCER_ID = -1
-const NO_TIMESTAMP = -1
 /** The first version of Produce in which a batch may be compressed with zstd (KIP-110). */
 const zstdVersionMin = 7
 /**
@@ -167,9 +166,6 @@ function checkAttributes(header: BatchHeader, rules: ProduceRules): BatchRefused
   if (header.producerId < NO_PRODUCER_ID || !Number.isSafeInteger(header.producerId)) {
     return refuse('INVALID_RECORD', `Invalid producerId ${header.producerId} in record batch`)
   }
-  if (header.baseTimestamp < NO_TIMESTAMP || !Number.isSafeInteger(header.baseTimestamp)) {
-    return refuse('INVALID_TIMESTAMP', `Invalid base timestamp ${header.baseTimestamp} in record batch`)
-  }
   if (header.producerId >= 0) {
     if (header.baseSequence < 0)
       return refuse('INVALID_RECORD', `Invalid sequence number ${header.baseSequence} in record batch with producerId ${header.producerId}`)
@@ -252,25 +248,16 @@ function rewrite(
   codec: Codec,
   rules: ProduceRules,
 ): Buffer | null {
-  if (!found.offsetsAreConsecutive) {
-    const { producerId, producerEpoch, baseSequence, isTransactional, leaderEpoch } = header
-    const options = { producerId, producerEpoch, baseSequence, isTransactional, leaderEpoch, codec }
-    return buildBatch({ ...options, ...levelOf(rules) }, recordsOf(header, plain))
-  }
-  if (codec === header.codec) return null
-  const packed = repack(records, plain, codec, rules.compressionLevel)
+  if (found.offsetsAreConsecutive && codec === header.codec) return null
+  const packed = repack(records, found.offsetsAreConsecutive ? plain : renumberRecords(plain), codec, rules.compressionLevel)
   putRight(packed, readBatchHeader(packed, 0), found, rules)
   return packed
 }
 
-function levelOf(rules: ProduceRules): { readonly compressionLevel?: number } {
-  return rules.compressionLevel === undefined ? {} : { compressionLevel: rules.compressionLevel }
-}
-
 /** The header's largest timestamp is a claim; lookups by time depend on it. */
 function putRight(records: Buffer, header: BatchHeader, found: RecordsSound, rules: ProduceRules): BatchHeader {
-  if (rules.timestampType === 'LogAppendTime' || header.maxTimestamp === found.maxTimestamp) return header
-  writeInt64At(records, maxTimestampAtByte, found.maxTimestamp)
+  if (rules.timestampType === 'LogAppendTime' || header.exactMaxTimestamp === found.maxTimestamp) return header
+  putExactInt64(records, maxTimestampAtByte, found.maxTimestamp)
   stampCrc(records, 0, header.sizeBytes)
   return readBatchHeader(records, 0)
 }

@@ -1,3 +1,4 @@
+import { type Int64, toInt64 } from '../../base/int64.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../errors.ts'
 import { MalformedError } from '../reader.ts'
@@ -28,8 +29,8 @@ export interface RecordsRefused {
 }
 
 export interface RecordsSound {
-  /** The greatest of the records' timestamps, whatever the header says. */
-  readonly maxTimestamp: Timestamp
+  /** The greatest of the records' timestamps, whatever the header says; at least -1, as in Kafka. */
+  readonly maxTimestamp: Int64
   /** Offset deltas are 0, 1, 2, … : the batch can be taken as it is. */
   readonly offsetsAreConsecutive: boolean
 }
@@ -63,8 +64,15 @@ export function* checkRecords(
   return walk.refusal() ?? { maxTimestamp: walk.maxTimestamp, offsetsAreConsecutive: walk.offsetsAreConsecutive }
 }
 
+/** LogValidator.recordHasInvalidTimestamp. The differences wrap around as they do there, which decides the verdict close to -2^63. */
+function isOutOfRange(timestamp: Int64, { now, timestampBeforeMaxMs, timestampAfterMaxMs }: RecordRules): boolean {
+  if (typeof timestamp === 'number') return now - timestamp > timestampBeforeMaxMs || timestamp - now > timestampAfterMaxMs
+  const age = BigInt(Math.floor(now)) - timestamp
+  return toInt64(age) > timestampBeforeMaxMs || toInt64(-age) > timestampAfterMaxMs
+}
+
 class RecordsWalk {
-  maxTimestamp: Timestamp = NO_TIMESTAMP
+  maxTimestamp: Int64 = NO_TIMESTAMP
   offsetsAreConsecutive = true
   private readonly header: BatchHeader
   private readonly plain: Buffer
@@ -72,27 +80,22 @@ class RecordsWalk {
   private next = 0
   private at = 0
   private readonly rules: RecordRules
-  private readonly timestampMin: number
-  private readonly timestampMax: number
   private readonly errors: RecordError[] = []
   private errorCount = 0
   private timestampErrors = 0
 
   constructor(header: BatchHeader, plain: Buffer, rules: RecordRules) {
-    const checked = rules.timestampType === 'CreateTime'
     this.header = header
     this.plain = plain
     this.rules = rules
-    // whatever the topic allows, a time before 1970 or beyond the safe integers is none that could be stored and looked up
-    this.timestampMin = checked ? Math.max(0, rules.now - rules.timestampBeforeMaxMs) : 0
-    this.timestampMax = checked ? Math.min(Number.MAX_SAFE_INTEGER, rules.now + rules.timestampAfterMaxMs) : Number.MAX_SAFE_INTEGER
   }
 
   /** Goes on with the records that begin before that byte; says whether these were all. @throws MalformedError */
   isOver(until: number): boolean {
-    const { timestampMin, timestampMax, plain } = this
-    const { recordCount, baseTimestamp } = this.header
-    const wantsKey = this.rules.compacted
+    const { rules, plain } = this
+    const { recordCount, exactBaseTimestamp } = this.header
+    const wantsKey = rules.compacted
+    const checksTime = rules.timestampType === 'CreateTime'
     // Of this call alone: a cursor that nobody else sees costs nothing
     const cursor = new RecordCursor(plain, this.at)
     let greatest = this.maxTimestamp
@@ -100,10 +103,10 @@ class RecordsWalk {
     for (; i < recordCount && cursor.position < until; i += 1) {
       cursor.next()
       if (cursor.offsetDelta !== i) this.offsetsAreConsecutive = false
-      const timestamp = baseTimestamp + cursor.timestampDelta
+      const timestamp = cursor.timestamp(exactBaseTimestamp)
       if (timestamp > greatest) greatest = timestamp
       if (wantsKey && cursor.keyLength < 0) this.fail(i, 'Compacted topic cannot accept message without key.')
-      else if (timestamp !== NO_TIMESTAMP && (timestamp < timestampMin || timestamp > timestampMax)) this.failTimestamp(i, timestamp)
+      else if (checksTime && timestamp !== NO_TIMESTAMP && isOutOfRange(timestamp, rules)) this.failTimestamp(i, timestamp)
     }
     this.maxTimestamp = greatest
     this.next = i
@@ -118,11 +121,12 @@ class RecordsWalk {
     if (this.errors.length < recordErrorsMax) this.errors.push({ batchIndex, batchIndexErrorMessage })
   }
 
-  private failTimestamp(batchIndex: number, timestamp: Timestamp): void {
+  private failTimestamp(batchIndex: number, timestamp: Int64): void {
+    const { now, timestampBeforeMaxMs, timestampAfterMaxMs } = this.rules
     this.timestampErrors += 1
     this.fail(
       batchIndex,
-      `Timestamp ${timestamp} of message with offset ${batchIndex} is out of range. The timestamp should be within [${this.timestampMin}, ${this.timestampMax}]`,
+      `Timestamp ${timestamp} of message with offset ${batchIndex} is out of range. The timestamp should be within [${now - timestampBeforeMaxMs}, ${now + timestampAfterMaxMs}]`,
     )
   }
 

@@ -1,3 +1,4 @@
+import { type Int64, toInt64 } from '../../base/int64.ts'
 import { MalformedError } from '../reader.ts'
 
 /** Attributes, time, offset, key, value, headers: one byte each at least. */
@@ -27,6 +28,8 @@ export class RecordCursor {
   headerCount = 0
   headersAt = 0
 
+  /** The exact `timestampDelta`; set only if that is not a safe integer. */
+  private wideTimestampDelta = 0n
   private readonly bytes: Buffer
   private at: number
   /** Where the record that is being read ends; between records, the end of all. */
@@ -45,6 +48,14 @@ export class RecordCursor {
 
   get position(): number {
     return this.at
+  }
+
+  /** The exact timestamp of the current record, given the batch's base timestamp. The sum wraps around, as it does in Kafka. */
+  timestamp(base: Int64): Int64 {
+    const delta = this.timestampDelta
+    if (!Number.isSafeInteger(delta)) return toInt64(BigInt(base) + this.wideTimestampDelta)
+    if (typeof base === 'number' && Number.isSafeInteger(base + delta)) return base + delta
+    return toInt64(BigInt(base) + BigInt(delta))
   }
 
   /** @throws MalformedError when there is no whole, sound record */
@@ -105,7 +116,9 @@ export class RecordCursor {
     }
     this.end = this.at + length
     this.at += 1
+    const timestampDeltaAt = this.at
     this.timestampDelta = this.varlong()
+    if (!Number.isSafeInteger(this.timestampDelta)) this.wideTimestampDelta = wideVarlong(this.bytes, timestampDeltaAt, this.at)
     this.offsetDelta = this.varint()
     this.keyLength = this.skipBytes(true)
     this.keyAt = this.at - Math.max(0, this.keyLength)
@@ -165,6 +178,13 @@ export class RecordCursor {
     this.at += 1
     return byte
   }
+}
+
+/** The zig-zag varlong in the bytes [from, to). Bits above the 64th are dropped (ByteUtils.readVarlong). */
+function wideVarlong(bytes: Buffer, from: number, to: number): bigint {
+  let raw = 0n
+  for (let at = to - 1; at >= from; at -= 1) raw = (raw << 7n) | BigInt(byteAt(bytes, at) & 0x7f)
+  return (BigInt.asUintN(64, raw) >> 1n) ^ -(raw & 1n)
 }
 
 /** Beyond the end it is no number, which counts as 0 in what follows. */

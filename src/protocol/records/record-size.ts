@@ -1,5 +1,5 @@
 /** Of a zig-zag varint, as records have them. */
-function varintBytes(value: number): number {
+export function varintBytes(value: number): number {
   let size = 1
   for (let left = value >= 0 ? value * 2 : -value * 2 - 1; left >= 0x80; left = Math.floor(left / 0x80)) size += 1
   return size
