@@ -11,6 +11,12 @@ import { type TaskFailureDeps, TaskFailures } from './task-failures.ts'
 
 /** Looking for dirty logs costs something for each partition: no more often than this, whatever log.cleaner.backoff.ms says. */
 const backoffMinMs: Millis = 50
+/** A long `log.cleaner.backoff.ms` is read again this often, so that lowering it takes effect. */
+const backoffRecheckMs: Millis = 15_000
+/** Kafka caps the offset map of one cleaner thread at 2 GiB too. */
+const dedupeBytesMax = 0x7fff_ffff
+/** `log.cleaner.io.buffer.load.factor` has no validator. Near zero, a round would allocate the whole buffer for a single key. */
+const loadFactorMin = 0.05
 const secretWords = 4
 
 /**
@@ -24,10 +30,10 @@ export class LogCleaner {
   private readonly log: Log
   private readonly hosted: HostedPartitions
   private readonly settings: () => ServerConfig
-  private readonly throttle: CleanerThrottle
+  private throttle: { readonly bytesPerSecond: number; readonly state: CleanerThrottle } | null = null
   private readonly hashSecret: Buffer
   private readonly running = new Map<PartitionLog, Promise<void>>()
-  private readonly restsUntil = new WeakMap<PartitionLog, Millis>()
+  private readonly failedAt = new WeakMap<PartitionLog, Millis>()
   private readonly uncleanable = new WeakSet<PartitionLog>()
   private readonly failures: TaskFailures
   private timer: Timer | null = null
@@ -43,7 +49,6 @@ export class LogCleaner {
     this.hosted = hosted
     this.settings = settings
     this.failures = new TaskFailures(ports, 'Compaction')
-    this.throttle = new CleanerThrottle(ports.clock)
     this.hashSecret = Buffer.alloc(secretWords * 4)
     for (let i = 0; i < secretWords; i++) this.hashSecret.writeUInt32LE(ports.entropy.uint32(), i * 4)
   }
@@ -59,9 +64,13 @@ export class LogCleaner {
     await Promise.all(this.running.values())
   }
 
-  private lookLater(): void {
+  private lookLater(waitedMs: Millis = 0): void {
     this.timer?.cancel()
-    if (!this.stopped) this.timer = this.clock.after(Math.max(backoffMinMs, this.settings().logCleanerBackoffMs), () => this.look())
+    if (this.stopped) return
+    const remainingMs = Math.max(backoffMinMs, this.settings().logCleanerBackoffMs - waitedMs)
+    this.timer = this.clock.after(Math.min(remainingMs, backoffRecheckMs), () =>
+      remainingMs > backoffRecheckMs ? this.lookLater(waitedMs + backoffRecheckMs) : this.look(),
+    )
   }
 
   private look(): void {
@@ -74,7 +83,7 @@ export class LogCleaner {
       const work = this.cleanContained(partition).then((success) => {
         this.running.delete(log)
         if (success) this.look()
-        else this.restsUntil.set(log, this.clock.mono() + this.settings().logCleanerBackoffMs)
+        else this.failedAt.set(log, this.clock.mono())
       })
       this.running.set(log, work)
     }
@@ -98,7 +107,11 @@ export class LogCleaner {
     if (!log.config.cleanupCompact) return null
     // What is on its way to another directory is left as it is until it is there (LogManager.abortAndPauseCleaning)
     if (directory.failure !== null || partition.move !== null || this.running.has(log) || this.uncleanable.has(log)) return null
-    if ((this.restsUntil.get(log) ?? 0) > this.clock.mono() || this.failures.isBackingOff(partition)) return null
+    if (
+      this.clock.mono() - (this.failedAt.get(log) ?? -Infinity) < this.settings().logCleanerBackoffMs ||
+      this.failures.isBackingOff(partition)
+    )
+      return null
     try {
       const plan = log.planCleaning(replica.highWatermark, this.clock.wall())
       return plan !== null && isDueForCleaning(plan, log.config.minCleanableDirtyRatio) ? plan : null
@@ -142,14 +155,18 @@ export class LogCleaner {
   private means(): CleaningMeans {
     const settings = this.settings()
     const share = Math.max(1, settings.logCleanerThreads)
+    const bytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
+    // The delay that built up under a low limit must not outlast the limit.
+    if (this.throttle?.bytesPerSecond !== bytesPerSecond) this.throttle = { bytesPerSecond, state: new CleanerThrottle(this.clock) }
     return {
-      dedupeBytesMax: settings.logCleanerDedupeBufferSize / share,
-      loadFactor: settings.logCleanerIoBufferLoadFactor,
+      dedupeBytesMax: Math.min(dedupeBytesMax, settings.logCleanerDedupeBufferSize / share),
+      loadFactor: Math.min(1, Math.max(loadFactorMin, settings.logCleanerIoBufferLoadFactor)),
       ioBufferBytes: Math.max(1, Math.floor(settings.logCleanerIoBufferSize / share / 2)),
-      throttle: this.throttle,
-      bytesPerSecondMax: settings.logCleanerIoMaxBytesPerSecond,
+      throttle: this.throttle.state,
+      // A negative limit never throttles in Kafka either.
+      bytesPerSecondMax: bytesPerSecond < 0 ? Infinity : Math.max(1, bytesPerSecond),
       hashSecret: this.hashSecret,
-      isStopped: () => this.stopped,
+      isStopped: () => this.stopped || this.settings().logCleanerIoMaxBytesPerSecond !== bytesPerSecond,
     }
   }
 

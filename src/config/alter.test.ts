@@ -50,6 +50,11 @@ describe('alterations', () => {
     assert.equal(validateTopicConfigs(layer({ 'local.retention.ms': '-2' })), null)
   })
 
+  test('compaction lags above 2^53 are compared exactly', () => {
+    const lags = layer({ 'min.compaction.lag.ms': '9223372036854775807', 'max.compaction.lag.ms': '9223372036854775806' })
+    assert.match(validateTopicConfigs(lags) ?? '', /\(9223372036854775807\) > max.compaction.lag.ms \(9223372036854775806\)/)
+  })
+
   test('a broker is changed only in what may change, and where it may', () => {
     assert.equal(validateBrokerConfigs(layer({ 'log.retention.ms': '5', 'leader.replication.throttled.rate': '7' }), false), null)
     assert.match(validateBrokerConfigs(layer({ 'log.retention.ms': '0' }), false) ?? '', /must be unlimited \(-1\) or/)

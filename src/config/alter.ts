@@ -5,7 +5,7 @@ import { connectionsProblem } from './listeners.ts'
 import { securityRows } from './tables/security.ts'
 import type { ConfigLayer } from './server-config.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from './topic-configs.ts'
-import { asNumber, parseValue, validateValue } from './values.ts'
+import { parseValue, validateValue } from './values.ts'
 
 /** ConfigResource.Type, by its ids; the resources whose configuration is kept in the cluster's metadata, and the loggers of one broker. */
 export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
@@ -105,6 +105,8 @@ function localRetentionProblem(configs: ConfigLayer): string | null {
 /** What is refused in a `server.properties`, too: it would delete all that there is, or keep everybody out. */
 function harmProblem(configs: ConfigLayer): string | null {
   if (Number(configs.get('log.retention.ms') ?? -1) === 0) return 'log.retention.ms must be unlimited (-1) or, equal or greater than 1'
+  if (Number(configs.get('log.roll.ms') ?? 1) < 1) return 'log.roll.ms must be greater than or equal to 1'
+  if (Number(configs.get('log.roll.jitter.ms') ?? 0) < 0) return 'log.roll.jitter.ms must be greater than or equal to 0'
   const perIpMax = Number(configs.get('max.connections.per.ip') ?? Infinity)
   return connectionsProblem(perIpMax, configs.get('max.connections.per.ip.overrides') ?? '')?.join(' ') ?? null
 }
@@ -114,18 +116,19 @@ function isTrue(text: string | undefined): boolean {
 }
 
 function compactionLagProblem(configs: ConfigLayer): string | null {
-  const min = ownNumber(configs, 'min.compaction.lag.ms')
-  const max = ownNumber(configs, 'max.compaction.lag.ms')
+  const min = ownLong(configs, 'min.compaction.lag.ms')
+  const max = ownLong(configs, 'max.compaction.lag.ms')
   if (min === undefined || max === undefined || min <= max) return null
   return `conflict topic config setting min.compaction.lag.ms (${min}) > max.compaction.lag.ms (${max})`
 }
 
-function ownNumber(configs: ConfigLayer, name: string): number | undefined {
+/** Exact: as numbers, all values above 2^53 would compare as equal. */
+function ownLong(configs: ConfigLayer, name: string): bigint | undefined {
   const key = topicConfigs.get(name)
   const text = configs.get(name)
   if (key === undefined || text === undefined) return undefined
   const parsed = parseValue(key, text)
-  return 'value' in parsed ? asNumber(parsed.value) : undefined
+  return 'value' in parsed && typeof parsed.value === 'bigint' ? parsed.value : undefined
 }
 
 const perListenerOnly: ReadonlySet<string> = new Set(

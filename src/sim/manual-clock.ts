@@ -1,3 +1,4 @@
+import { assert } from '../base/assert.ts'
 import { Heap } from '../base/heap.ts'
 import type { Clock, Timer } from '../base/ports.ts'
 import type { Millis, Timestamp } from '../base/units.ts'
@@ -8,6 +9,9 @@ interface Entry {
   run: (() => void) | null
 }
 
+/** More timers than this at one instant are a busy loop, which would hang the simulation. */
+const eventsPerInstantMax = 200_000
+
 /** A clock that stands still until it is told to move. Each event is followed by all that it set going: microtasks and ends of turns. */
 export class ManualClock implements Clock {
   private now: Millis
@@ -15,6 +19,7 @@ export class ManualClock implements Clock {
   private readonly timers = new Heap<Entry>((a, b) => a.at - b.at || a.order - b.order)
   private turnEnd: (() => void)[] = []
   private order = 0
+  private eventsAtThisInstant = 0
   /** Carried out so far. */
   events = 0
 
@@ -32,6 +37,7 @@ export class ManualClock implements Clock {
   }
 
   after(delay: Millis, run: () => void): Timer {
+    assert(!Number.isNaN(delay), 'a timer has a delay of NaN')
     const entry: Entry = { at: this.now + Math.max(0, delay), order: (this.order += 1), run }
     this.timers.push(entry)
     return { cancel: () => void (entry.run = null) }
@@ -53,11 +59,14 @@ export class ManualClock implements Clock {
     for (let next = this.timers.peek(); next !== undefined && next.at <= end; next = this.timers.peek()) {
       this.timers.pop()
       if (next.run === null) continue
+      this.eventsAtThisInstant = next.at > this.now ? 1 : this.eventsAtThisInstant + 1
+      assert(this.eventsAtThisInstant <= eventsPerInstantMax, 'timers keep firing while no time passes')
       this.now = Math.max(this.now, next.at)
       this.events += 1
       next.run()
       await this.finishTurn()
     }
+    if (end > this.now) this.eventsAtThisInstant = 0
     this.now = end
     // Rejections that nobody handles are told only when no tick is waiting
     await new Promise((resolve) => void setImmediate(resolve))

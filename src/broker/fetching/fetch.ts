@@ -294,7 +294,7 @@ class FetchWork implements FetchWaiter, Sleeper {
   }
 
   private readRecords(hosted: HostedPartition, asked: SessionPartition, end: Offset, room: Room): Found | Promise<Found> {
-    const maxBytes = Math.min(asked.partitionMaxBytes, room.left)
+    const maxBytes = Math.max(0, Math.min(asked.partitionMaxBytes, room.left))
     const digest = (read: ReadOutcome): Found => {
       if (read.kind === 'out-of-range')
         return found(asked, withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))

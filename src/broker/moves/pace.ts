@@ -19,6 +19,8 @@ export class Pace {
   private running = 0
   /** What may be copied by then has been copied. */
   private freeAt: Millis = 0
+  /** The limit under which `freeAt` was computed. */
+  private bytesPerSecond = Infinity
 
   constructor(clock: Clock, settings: () => PaceSettings) {
     this.clock = clock
@@ -31,7 +33,8 @@ export class Pace {
     else this.running += 1
     try {
       const bytes = await step()
-      this.freeAt = Math.max(this.freeAt, this.clock.mono()) + (bytes * 1000) / this.settings().bytesPerSecond
+      const delayMs = this.delayMs()
+      this.freeAt = this.clock.mono() + delayMs + (bytes * 1000) / this.bytesPerSecond
       return bytes
     } finally {
       const next = this.waiting.shift()
@@ -43,8 +46,16 @@ export class Pace {
   /** Until what was copied is within the limit. */
   async rest(isEnded: () => boolean): Promise<void> {
     do {
-      await this.pause(Math.min(waitMsMax, Math.max(0, this.freeAt - this.clock.mono())))
-    } while (!isEnded() && this.freeAt > this.clock.mono())
+      await this.pause(Math.min(waitMsMax, this.delayMs()))
+    } while (!isEnded() && this.delayMs() > 0)
+  }
+
+  /** The delay that built up under a low limit ends when the limit changes. */
+  private delayMs(): Millis {
+    const { bytesPerSecond } = this.settings()
+    if (bytesPerSecond !== this.bytesPerSecond) this.freeAt = 0
+    this.bytesPerSecond = bytesPerSecond
+    return Math.max(0, this.freeAt - this.clock.mono())
   }
 
   pause(ms: Millis): Promise<void> {

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts'
 import { int64At } from '../../base/big-endian.ts'
 import type { Disk, File } from '../../base/ports.ts'
 import { NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
 import { type LogConfig, maxSegmentMs } from '../log-config.ts'
@@ -49,6 +50,7 @@ export class Segment {
   indexesUnsynced = true
   /** Greatest timestamp and the last offset of the batch that brought it; null: not read from the files yet. */
   private greatest: { readonly timestamp: Timestamp; readonly offset: Offset } | null
+  private pathHash: number | null = null
   private firstTimestamp: Timestamp | null = null
   private readonly createdAt: Timestamp
   private bytesSinceIndexEntry = 0
@@ -207,7 +209,17 @@ export class Segment {
     if (this.size > config.segmentBytes - comingBytes) return true
     if (this.index.file.entries >= Math.floor(config.segmentIndexBytes / offsetIndexEntryBytes)) return true
     if (this.timeIndex.file.entries >= Math.floor(config.segmentIndexBytes / timeIndexEntryBytes) - 1) return true
-    return this.ageAt(comingTimestamp, now) > maxSegmentMs(config) - config.segmentJitterMs
+    return this.ageAt(comingTimestamp, now) > maxSegmentMs(config) - this.jitterMs(config)
+  }
+
+  /**
+   * Below 2^31, `segment.jitter.ms` and the roll interval (LogConfig.randomSegmentJitter). A hash of the path stands in for a random number: it differs
+   * between segments and needs no state.
+   */
+  private jitterMs(config: LogConfig): number {
+    if (config.segmentJitterMs === 0) return 0
+    this.pathHash ??= crc32c(Buffer.from(this.logPath)) >>> 1
+    return this.pathHash % Math.min(config.segmentJitterMs, maxSegmentMs(config))
   }
 
   /** By the timestamps of its batches when they have any, otherwise by when it was opened. */
