@@ -122,6 +122,36 @@ test('who does not lead says so, who is still reading says that, and then all th
   assert.deepEqual(replies.slice(2), [6])
 })
 
+for (const method of ['wake', 'wakeAt'] as const) {
+  test(`an error in ${method} fails the pending commands once and reloads the partition after a backoff`, async (t) => {
+    const { ask, replies, lead, ledger, clock, partition, wakeQueue, lines } = setUp()
+    await lead(0)
+    ask('park')
+    ledger().alarm = clock.mono() + 10
+    wakeQueue.look(partition)
+    t.mock.method(ledger(), method, () => assert.fail('injected bug'))
+    await clock.advance(500)
+    assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])
+    assert.ok(lines.includes('coordinator-failed'))
+    assert.equal(partition.isActive, false)
+    await clock.advance(600)
+    assert.equal(partition.isActive, true)
+  })
+}
+
+test('a load that fails with a disk error is retried', async (t) => {
+  const { replica, lead, clock, partition } = setUp()
+  replica.holds(1)
+  const read = () => {
+    throw new DiskError('EMFILE', 'groups-0', 'open')
+  }
+  t.mock.method(replica.log, 'read', read, { times: 1 })
+  await lead(0)
+  assert.equal(partition.isActive, false)
+  await clock.advance(1_100)
+  assert.equal(partition.isActive, true)
+})
+
 test('nothing leaves before the high watermark has passed all that was seen, a tail of the leader before included', async () => {
   const { replica, ask, replies, lead, commit } = setUp()
   replica.holds(1, 2)
