@@ -45,7 +45,10 @@ const simulations = {
     if (options !== null) simulateGroups(seed, undefined, options)
   },
   cluster: async (seed, { plan, ...overrides }) => {
-    const { failure } = await runSeed(seed, { overrides, ...(plan === undefined ? {} : { plan }) })
+    const { failure } = await runSeed(seed, {
+      overrides: { hasBoundarySettings: false, ...overrides },
+      ...(plan === undefined ? {} : { plan }),
+    })
     return failure === null ? null : { rule: failure.rule, line: failure.message.split('\n')[0] ?? '' }
   },
 }

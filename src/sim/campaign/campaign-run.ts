@@ -6,6 +6,7 @@ import { ClusterWorld } from '../cluster-world.ts'
 import { examine } from '../history/judge.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { plainLink } from '../network-links.ts'
+import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
 import type { ClientWorld } from './clients/client.ts'
 import { Damages } from './damages.ts'
 import { Digest } from './digest.ts'
@@ -117,7 +118,19 @@ export class CampaignRun {
   async run(): Promise<RunReport> {
     const { world, options } = this
     await world.startAll(20_000)
-    this.of.topicId = await createTopic(world, topic, options.replicationFactor, { 'min.insync.replicas': '2' }, options.partitions)
+    const settings = options.hasBoundarySettings ? drawLosslessTopicSettings(new Prng(options.seed + 17_000_023)) : {}
+    this.story.tell(
+      'campaign',
+      `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
+      true,
+    )
+    this.of.topicId = await createTopic(
+      world,
+      topic,
+      options.replicationFactor,
+      { ...settings, 'min.insync.replicas': '2' },
+      options.partitions,
+    )
     this.story.tell('campaign', `${options.nodes} nodes serve; faults begin`)
     this.population.start()
     await this.faultsPhase()
@@ -310,6 +323,10 @@ function ensembleProperties({ sessionMs }: EnsembleOptions): Record<string, stri
   return { 'zookeeper.session.timeout.ms': String(sessionMs), 'zookeeper.connection.timeout.ms': String(reachMs) }
 }
 
+function boundaryPropertiesOf({ hasBoundarySettings, seed }: CampaignOptions): Record<string, string> {
+  return hasBoundarySettings ? drawBrokerSettings(new Prng(seed + 19_000_013)) : {}
+}
+
 function propertiesOf(options: CampaignOptions): Record<string, string> {
   const apart: Record<string, string> = options.metadataApart ? { 'metadata.log.dir': '/metadata/%id' } : {}
   const agreed: Record<string, string> = options.ensemble === null ? {} : ensembleProperties(options.ensemble)
@@ -326,6 +343,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'group.consumer.min.heartbeat.interval.ms': '200',
     'group.consumer.heartbeat.interval.ms': '400',
     ...(hasSilentFaults(options) ? { ...silentProperties, 'odradek.log.scrub.interval.ms': String(options.scrubMs) } : {}),
+    ...boundaryPropertiesOf(options),
     ...(options.durable ? durableProperties : {}),
     ...apart,
     ...agreed,

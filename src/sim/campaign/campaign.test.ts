@@ -15,8 +15,8 @@ const regressions = [
 const seedsTwice = [1, 2, 4, 7]
 const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
 
-async function holds(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft'): Promise<string> {
-  const { report, failure } = await runSeed(seed, { overrides: { quorum } })
+async function holds(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
+  const { report, failure } = await runSeed(seed, { overrides: { quorum, hasBoundarySettings } })
   if (failure !== null) assert.fail(describeFailure(failure))
   return report?.digest ?? ''
 }
@@ -31,6 +31,9 @@ for (const seed of seedsOnce)
   test(`a cluster and its clients come through what a seed has for them (seed ${seed})`, () => holds(seed).then(() => {}))
 
 for (const { seed, what } of regressions) test(`it does not happen again that ${what} (seed ${seed})`, () => holds(seed).then(() => {}))
+
+for (const seed of [21, 22, 23])
+  test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => holds(seed, 'kraft', true).then(() => {}))
 
 const seedsOverEnsemble = [3, 4, 6, 8]
 

@@ -45,6 +45,8 @@ export interface CampaignOptions {
   readonly hasAdmin: boolean
   /** All topics have `flush.messages` 1: any machines may lose their power at any time, all of them at once too. */
   readonly durable: boolean
+  /** Brokers and topics get extreme settings (`boundary-settings.ts`), and the admin changes them under load. */
+  readonly hasBoundarySettings: boolean
   /** The ZooKeeper ensemble through which the nodes agree; null: they are a KRaft quorum. */
   readonly ensemble: EnsembleOptions | null
 }
@@ -84,6 +86,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Op
     replicaFetchBytes: prng.pick([10_485_760, 10_485_760, 10_485_760, 800]),
     scrubMs: prng.pick([1_000, 8_000]),
     longAppendBytes: prng.pick([16_777_216, 16_777_216, 1_000, 200]),
+    hasBoundarySettings: prng.chance(0.4),
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
   const merged = { ...drawn, ...overrides }

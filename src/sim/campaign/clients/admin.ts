@@ -4,6 +4,7 @@ import { Peer } from '../../../client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'
+import { drawAnyTopicSettings, drawLosslessTopicSettings } from '../boundary-settings.ts'
 import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from './client.ts'
 
 const patienceMs: Millis = 3_000
@@ -19,14 +20,16 @@ export class Admin implements CampaignClient {
   private readonly of: ClientWorld
   private readonly prng: Prng
   private readonly replicas: number
+  private readonly hasBoundarySettings: boolean
   private readonly topics = new Map<string, number>()
   private isStopped = false
   private made = 0
 
-  constructor(of: ClientWorld, replicas: number) {
+  constructor(of: ClientWorld, replicas: number, hasBoundarySettings: boolean) {
     this.of = of
     this.prng = prngOf(of.seed, this.name)
     this.replicas = replicas
+    this.hasBoundarySettings = hasBoundarySettings
   }
 
   async run(): Promise<void> {
@@ -61,7 +64,9 @@ export class Admin implements CampaignClient {
     const name = `made-${this.made}`
     const numPartitions = this.prng.between(1, 2)
     this.topics.set(name, numPartitions)
-    const topic = { name, numPartitions, replicationFactor: this.replicas, assignments: [], configs: [] }
+    const settings = this.hasBoundarySettings ? drawAnyTopicSettings(this.prng) : {}
+    const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }))
+    const topic = { name, numPartitions, replicationFactor: this.replicas, assignments: [], configs }
     await this.ask(`create ${name}`, apis.createTopics, { topics: [topic], timeoutMs: patienceMs }, (it) => it.topics[0]?.errorCode)
   }
 
@@ -79,8 +84,11 @@ export class Admin implements CampaignClient {
   }
 
   private async changeConfig(): Promise<void> {
-    const value = String(this.prng.between(1, 9) * 1_000_000)
-    const configs = [{ name: 'max.message.bytes', configOperation: setOperation, value }]
+    const settings = {
+      'max.message.bytes': String(this.prng.between(1, 9) * 1_000_000),
+      ...(this.hasBoundarySettings ? drawLosslessTopicSettings(this.prng) : {}),
+    }
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: setOperation, value }))
     const body = { resources: [{ resourceType: topicConfig, resourceName: this.of.topic, configs }], validateOnly: false }
     await this.ask('change a configuration', apis.incrementalAlterConfigs, body, (it) => it.responses[0]?.errorCode)
   }

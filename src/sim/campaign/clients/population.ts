@@ -32,7 +32,7 @@ export class Population {
       (name) => new GroupMember(`consumer ${name}`, 'consumers', consumerHeartbeatMs, of, (host) => new ConsumerMembership(host)),
     )
     this.members = [...classic, ...consumers]
-    const admins = options.hasAdmin ? [new Admin(of, options.replicationFactor)] : []
+    const admins = options.hasAdmin ? [new Admin(of, options.replicationFactor, options.hasBoundarySettings)] : []
     this.all = [...this.producers, ...readers, ...this.members, ...admins]
   }
 

@@ -1,0 +1,49 @@
+import type { Prng } from '../../base/prng.ts'
+import { brokerConfigs } from '../../config/broker-configs.ts'
+import type { ConfigKey } from '../../config/config-key.ts'
+import { serverSynonym, topicConfigs } from '../../config/topic-configs.ts'
+import { boundaryValues } from '../boundaries/settings.ts'
+
+type Settings = Record<string, string>
+
+/** The checkers rely on these: records have no keys, and the seed decides how durable an acknowledged record is. */
+const fixedByCampaign = /^(cleanup\.policy|min\.insync\.replicas|unclean\.leader\.election\.enable|flush\.messages)$/
+/** Low values of these delete or reject records, which the checkers would report as lost data or as a stall. */
+const limitsRecords = /^(retention\.|max\.message\.bytes|message\.timestamp\.(before|after))/
+const generousLimit = 2 ** 31 - 1
+/** Broker settings that change only when and how background work runs. */
+const backgroundWork = /^(log\.cleaner\.(backoff|threads|dedupe|io)|.*\.check\.interval\.ms$|offsets\.load\.buffer\.size)/
+const chancePerKey = 0.25
+
+function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, value: string) => boolean): Settings {
+  const settings: Settings = {}
+  for (const key of keys) {
+    const values = key.acted ? boundaryValues(key).filter((value) => isAllowed(key.name, value)) : []
+    if (values.length > 0 && prng.chance(chancePerKey)) settings[key.name] = prng.pick(values)
+  }
+  // The two lags are rejected together if the minimum is above the maximum.
+  if ('max.compaction.lag.ms' in settings) delete settings['min.compaction.lag.ms']
+  return settings
+}
+
+/** Any boundary values, for a topic whose records nobody checks. */
+export function drawAnyTopicSettings(prng: Prng): Settings {
+  return draw(prng, topicConfigs.values(), () => true)
+}
+
+/** Boundary values under which a topic still accepts and keeps every record. */
+export function drawLosslessTopicSettings(prng: Prng): Settings {
+  return draw(prng, topicConfigs.values(), (name, value) => {
+    if (fixedByCampaign.test(name)) return false
+    return !limitsRecords.test(name) || value === '-1' || Number(value) >= generousLimit
+  })
+}
+
+/** Topic defaults, which also apply to the compacted offsets topic, and the settings of background work. */
+export function drawBrokerSettings(prng: Prng): Settings {
+  const topicDefaults = Object.entries(drawLosslessTopicSettings(prng)).map(
+    ([name, value]) => [serverSynonym(name) ?? name, value] as const,
+  )
+  const background = draw(prng, brokerConfigs.values(), (name) => backgroundWork.test(name) && !name.startsWith('odradek.log.dir.'))
+  return { ...Object.fromEntries(topicDefaults), ...background }
+}
