@@ -71,6 +71,16 @@ test('a standby refuses commands and replays what is committed', () => {
   assert.equal(host.wakeAt(), NEVER)
 })
 
+test('only the command that wrote a rejected batch gets the rejection', () => {
+  const { host, end, submit, replies } = setUp()
+  host.lead(end)
+  submit({ add: 5 })
+  submit({ read: true })
+  submit({ add: 1 })
+  assert.deepEqual(host.resign({ endOffset: 1, answer: () => -1 }), { mustRefold: true })
+  assert.deepEqual(replies, [-1, 'refused', 'refused'])
+})
+
 test('an answer leaves when its records are committed, and not before', () => {
   const { host, end, submit, replies, current } = setUp()
   host.lead(end)

@@ -68,6 +68,13 @@ export interface CommitTimeout<Command, Reply> {
   readonly answer: (command: Command) => Reply
 }
 
+/** A batch that the log accepted in `append` and then failed to store. */
+export interface RejectedBatch<Command, Reply> {
+  /** Exclusive. */
+  readonly endOffset: Offset
+  readonly answer: (command: Command) => Reply
+}
+
 /** Decisions of one wake; what is still due comes with the next. */
 const wakesPerTurnMax = 64
 
@@ -82,6 +89,8 @@ interface Answered<Command, Reply> extends Parked<Command, Reply> {
   /** Or is given up then. */
   readonly deadline: Millis
   readonly reply: Reply
+  /** The command appended the records that end at `after`. */
+  readonly hasRecords: boolean
 }
 
 /**
@@ -245,9 +254,9 @@ export class LedgerHost<Command, Fact, Reply> {
 
   /**
    * This node leads no more. Returns whether the ledger had to be thrown away: then the driver has to give snapshot and log from the beginning,
-   * before anything else.
+   * before anything else. With `rejected`, the command that wrote that batch gets a response of its own instead of the usual refusal.
    */
-  resign(): { readonly mustRefold: boolean } {
+  resign(rejected?: RejectedBatch<Command, Reply>): { readonly mustRefold: boolean } {
     if (this.log === null) return { mustRefold: false }
     this.log = null
     this.long.finish()
@@ -257,15 +266,17 @@ export class LedgerHost<Command, Fact, Reply> {
       this.appliedEnd = 0
       this.committedEnd = 0
     }
-    this.refuseAll()
+    this.refuseAll(rejected)
     return { mustRefold }
   }
 
-  private refuseAll(): void {
+  private refuseAll(rejected: RejectedBatch<Command, Reply> | undefined): void {
+    const author = this.answered.find((it) => it.hasRecords && it.after === rejected?.endOffset)
     const waiting: Parked<Command, Reply>[] = [...this.answered, ...this.parked.values()]
     this.answered = []
     this.parked.clear()
-    for (const { command, answer } of waiting) answer(this.options.refuse(command))
+    for (const it of waiting)
+      it.answer(rejected !== undefined && it === author ? rejected.answer(it.command) : this.options.refuse(it.command))
   }
 
   /** `answer` is called exactly once; within this call if nothing has to be waited for. */
@@ -278,7 +289,7 @@ export class LedgerHost<Command, Fact, Reply> {
     if (this.long.isUnderWay) {
       const reply = this.current.meanwhile?.(now, command, this.pending) ?? null
       if (reply === null) return this.long.later(() => this.submit(now, command, answer))
-      this.keep(now, { command, answer }, reply)
+      this.keep(now, { command, answer }, reply, false)
       this.release()
       return
     }
@@ -398,17 +409,17 @@ export class LedgerHost<Command, Fact, Reply> {
       const parked = this.parked.get(to)
       assert(parked !== undefined, `an answer to ticket ${to}, for which nobody waits`)
       this.parked.delete(to)
-      this.keep(now, parked, reply)
+      this.keep(now, parked, reply, decision.records.length > 0)
     }
     this.release()
   }
 
   /** Until all that it may rest on is committed. */
-  private keep(now: Millis, parked: Parked<Command, Reply>, reply: Reply): void {
+  private keep(now: Millis, parked: Parked<Command, Reply>, reply: Reply, hasRecords: boolean): void {
     const deadline = now + (this.options.commitTimeout?.afterMs ?? NEVER)
     const restsOn = this.current.restsOn?.(parked.command, reply) ?? Infinity
-    if (restsOn <= this.committedEnd) this.answered.unshift({ ...parked, after: restsOn, deadline, reply })
-    else this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply })
+    if (restsOn <= this.committedEnd) this.answered.unshift({ ...parked, after: restsOn, deadline, reply, hasRecords: false })
+    else this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply, hasRecords })
   }
 
   /** Leadership is gone, the driver will say so: nothing of this decision came to be. */

@@ -85,6 +85,12 @@ export interface QuorumListener {
   onSnapshot(snapshot: MetadataSnapshot): void
   onLeader(epoch: Epoch): void
   onResigned(epoch: Epoch): void
+  /**
+   * The store rejected the oldest uncommitted batch, which ended at `endOffset` (exclusive). That batch and all later ones will never be committed, and
+   * their offsets are used again. This node still leads: the listener drops the state built on them and calls `redeliver`. The quorum resigns
+   * instead if the listener has no such method.
+   */
+  onRejected?(endOffset: Offset, reason: string): void
   /** Also when the epoch has moved and its leader is not known yet. */
   onLeaderChange(leader: QuorumLeader): void
 }

@@ -14,8 +14,8 @@ export class StrictZnodes {
   readonly texts = new Map<string, string>(persistentPaths.map((path) => [path, '']))
 
   carryOut(changes: readonly ZnodeChange[]): void {
-    for (const { path, text, existed } of changes) {
-      assert.equal(this.texts.has(path), existed, `${path}: ${existed ? 'no node' : 'node exists'}`)
+    for (const { path, text, previous } of changes) {
+      assert.equal(this.texts.get(path) ?? null, previous, `the previous text of ${path}`)
       if (text === null) {
         for (const other of this.texts.keys()) assert.ok(!other.startsWith(`${path}/`), `${path}: not empty`)
         this.texts.delete(path)

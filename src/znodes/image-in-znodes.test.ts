@@ -7,7 +7,7 @@ import { type MetadataRecord, recordTypes } from '../metadata/record-types.ts'
 import { BothWays, canonical, record, StrictZnodes } from './fixture.test.ts'
 import { ZnodeError } from './json.ts'
 import { RandomLog } from './random-log.test.ts'
-import { bytesOf, cutByBytes, journalledIn, journalZnode, storedLogIn, storedLogText } from './stored-log.ts'
+import { journalledIn, journalZnode, storedLogIn, storedLogText } from './stored-log.ts'
 import { ZnodeTree } from './znode-tree.ts'
 
 const seeds = 60
@@ -149,16 +149,6 @@ test('changes carried out again from anywhere end in the same znodes', () => {
   const whole = new ZnodeTree(before)
   whole.carryOut(changes)
   assert.deepEqual(new Map(half.entries()), new Map(whole.entries()))
-})
-
-test('a thousand partitions are cut into lists that each fit', () => {
-  const changes = new StrictZnodes()
-    .read()
-    .apply([record('topic', { name: 't'.repeat(249), topicId }), ...Array.from({ length: 1000 }, (_, at) => partition(at))], 1)
-  const lists = cutByBytes(changes, 300_000)
-  assert.ok(lists.length > 2, `${lists.length} lists`)
-  for (const list of lists) assert.ok(list.reduce((sum, it) => sum + bytesOf(it), 0) <= 300_000)
-  assert.deepEqual(lists.flat(), changes)
 })
 
 test('a cluster that was written by hand is refused with the place', () => {

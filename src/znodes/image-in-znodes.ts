@@ -10,7 +10,7 @@ import { paths } from './paths.ts'
 import { planSecurity, securityRecords } from './security.ts'
 import { extrasPath, partitionZnodes, topicPath, topicRecords, topicText } from './topics.ts'
 import { planUsers, userRecords } from './users.ts'
-import { type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } from './znode-tree.ts'
+import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } from './znode-tree.ts'
 
 /**
  * The cluster's metadata in ZooKeeper.
@@ -61,6 +61,12 @@ export class ImageInZnodes {
     if (records.some((it) => it.type === 'zkMigrationState') || hadPending) planMigration(plan, this.image)
     if (hadPending || this.pending.length > 0) plan.replaceBelow(paths.transaction, this.pending.map(pendingZnode))
     return plan.finish()
+  }
+
+  /** The state before the given results of `apply`, oldest first. This object must not be used afterwards. The cost is that of the whole metadata. */
+  revert(batches: readonly (readonly ZnodeChange[])[]): ImageInZnodes {
+    for (const changes of [...batches].reverse()) this.tree.carryOut(inverseOf(changes))
+    return new ImageInZnodes(this.tree)
   }
 
   private replay(record: MetadataRecord): void {

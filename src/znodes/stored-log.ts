@@ -60,25 +60,6 @@ export function journalledIn(path: string, text: string): readonly { readonly pa
 /** What ZooKeeper keeps of an operation besides path and text, at most. */
 const operationOverheadBytes = 96
 
-/** Changes in lists that each fit into `bytesMax` (one that is alone too large stands alone). */
-export function cutByBytes<C extends { readonly path: string; readonly text: string | null }>(
-  changes: readonly C[],
-  bytesMax: number,
-): readonly (readonly C[])[] {
-  const lists: C[][] = []
-  let room = 0
-  for (const change of changes) {
-    const cost = bytesOf(change)
-    if (cost > room || lists.length === 0) {
-      lists.push([])
-      room = bytesMax
-    }
-    lists.at(-1)?.push(change)
-    room -= cost
-  }
-  return lists
-}
-
 export function bytesOf({ path, text }: { readonly path: string; readonly text: string | null }): number {
   return Buffer.byteLength(path) + (text === null ? 0 : Buffer.byteLength(text)) + operationOverheadBytes
 }

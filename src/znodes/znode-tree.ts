@@ -5,8 +5,14 @@ export type Znode = readonly [path: string, text: string]
 export interface ZnodeChange {
   readonly path: string
   readonly text: string | null
-  /** It is there before the change. */
-  readonly existed: boolean
+  /** The text before the change; null if the znode did not exist. */
+  readonly previous: string | null
+}
+
+/** The changes that restore the previous state, in an order that ZooKeeper accepts. Deletes come first, because they free quota. */
+export function inverseOf(changes: readonly ZnodeChange[]): readonly ZnodeChange[] {
+  const inverse = changes.map(({ path, text, previous }) => ({ path, text: previous, previous: text })).reverse()
+  return [...inverse.filter((it) => it.text === null), ...inverse.filter((it) => it.text !== null)]
 }
 
 export function parentOf(path: string): string {
@@ -115,7 +121,7 @@ export class ZnodePlan {
     for (const [path, text] of [...this.wanted]) if (text !== null) this.makeParents(path)
     const changes = [...this.wanted]
       .filter(([path, text]) => this.tree.get(path) !== (text ?? undefined))
-      .map(([path, text]) => ({ path, text, existed: this.tree.has(path) }))
+      .map(([path, text]) => ({ path, text, previous: this.tree.get(path) ?? null }))
     const gone = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
     const come = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
     const ordered = [...gone, ...come]

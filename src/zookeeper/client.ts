@@ -1,4 +1,5 @@
 import type { Millis } from '../base/units.ts'
+import { explain } from './advice.ts'
 import { parseConnectString, pathProblem, ZooKeeperSettingError } from './connect-string.ts'
 import type { ZooKeeperOptions, ZooKeeperPorts } from './options.ts'
 import { Session } from './session.ts'
@@ -23,7 +24,7 @@ export { ZooKeeperSettingError } from './connect-string.ts'
 export type { ZooKeeperOptions, ZooKeeperPorts } from './options.ts'
 
 /**
- * A client of a ZooKeeper ensemble, 3.6 or later: requests of the port as those of the wire, below the chroot.
+ * A client of a ZooKeeper ensemble, 3.5 or later: requests of the port as those of the wire, below the chroot.
  *
  * `expiresAt` takes the time of the last request or ping that was answered for the beginning of the session's time, and so does the server that answered.
  * But only the leader of the ensemble expires sessions: it hears of that moment up to half a tick later, never when that server dies in between, and a
@@ -31,6 +32,7 @@ export type { ZooKeeperOptions, ZooKeeperPorts } from './options.ts'
  * to those ticks and a third of the timeout: `expiresAt` says when to stop at the latest, and what must be safe is fenced by epoch and version.
  */
 export class ZooKeeperClient implements ZooKeeper {
+  readonly chrootBytes: number
   private readonly options: ZooKeeperOptions
   private readonly chroot: string
   private readonly session: Session
@@ -42,10 +44,11 @@ export class ZooKeeperClient implements ZooKeeper {
     const { servers, chroot } = parseConnectString(options.connect)
     this.options = options
     this.chroot = chroot
+    this.chrootBytes = Buffer.byteLength(chroot)
     this.session = new Session(ports, options, servers, {
       onSession: (state) => this.listener?.onSession(state),
       onWatch: ({ type, path }) => this.onWatch(type, path),
-      prepare: (ready) => this.prepare(ready),
+      prepare: (ready, fail) => this.prepare(ready, fail),
     })
   }
 
@@ -64,6 +67,14 @@ export class ZooKeeperClient implements ZooKeeper {
 
   get sessionTimeoutMs(): Millis {
     return this.session.timeoutMs
+  }
+
+  get requestedTimeoutMs(): Millis {
+    return this.options.sessionTimeoutMs
+  }
+
+  get connectProblem(): string | null {
+    return this.session.problem
   }
 
   get expiresAt(): Millis {
@@ -120,6 +131,18 @@ export class ZooKeeperClient implements ZooKeeper {
 
   watch(path: string): Promise<void> {
     return this.askAt(path, { op: 'addWatch', path: this.full(path), recursive: true }, () => undefined)
+  }
+
+  async watchOnce(path: string): Promise<void> {
+    // `exists` also watches a missing znode
+    const arm = (op: 'exists' | 'children'): Promise<null> =>
+      this.askAt(
+        path,
+        { op, path: this.full(path), watch: true },
+        () => null,
+        (code) => (code === 'noNode' ? null : undefined),
+      )
+    await Promise.all([arm('exists'), arm('children')])
   }
 
   private askAt<T>(
@@ -194,27 +217,40 @@ export class ZooKeeperClient implements ZooKeeper {
     this.listener?.onWatch({ type, path: this.below(path) })
   }
 
-  /** Makes the chroot, from the top down. Where that is refused it shows in what is asked below it. */
-  private prepare(ready: () => void): void {
+  /** Creates the chroot if it is missing. */
+  private prepare(ready: () => void, fail: (problem: string) => void): void {
     if (this.chroot === '') return ready()
+    const failWith = (code: ZooKeeperErrorCode, path: string): void => {
+      // The session handles these itself
+      if (code === 'connectionLoss' || code === 'authFailed' || code === 'authRequired') return
+      fail(`Cannot create the chroot of zookeeper.connect: ${explain(new ZooKeeperError(code, path))}`)
+    }
     const onError = (code: ZooKeeperErrorCode): void => {
-      if (code === 'noNode') this.makeChroot(ready)
-      else if (code !== 'connectionLoss') ready()
+      if (code === 'noNode') this.makeChroot(ready, failWith)
+      // The chroot exists and is not readable, which does not restrict the znodes below it
+      else if (code === 'noAuth') ready()
+      else failWith(code, this.chroot)
     }
     this.session.askFirst({ op: 'exists', path: this.chroot, watch: false }, { onAnswer: ready, onError })
   }
 
-  private makeChroot(ready: () => void): void {
+  /** Only the last create decides: an ancestor that already exists can be rejected with `noAuth` as well as `nodeExists`. */
+  private makeChroot(ready: () => void, fail: (code: ZooKeeperErrorCode, path: string) => void): void {
     const parts = this.chroot.slice(1).split('/')
+    let cause: readonly [code: ZooKeeperErrorCode, path: string] | null = null
     parts.forEach((_, at) => {
       const path = `/${parts.slice(0, at + 1).join('/')}`
       const isLast = at === parts.length - 1
+      const onAnswer = (): void => (isLast ? ready() : undefined)
       const onError = (code: ZooKeeperErrorCode): void => {
-        if (isLast && code !== 'connectionLoss') ready()
+        if (code === 'nodeExists') return onAnswer()
+        // `noNode` only follows from the failure of an ancestor
+        if (code !== 'noNode' || cause === null) cause = [code, path]
+        if (isLast) fail(...cause)
       }
       const acl = this.aclOf('/')
       const request: Request = { op: 'create', path, data: Buffer.alloc(0), acl, mode: 'persistent', withStat: true }
-      this.session.askFirst(request, { onAnswer: () => (isLast ? ready() : undefined), onError })
+      this.session.askFirst(request, { onAnswer, onError })
     })
   }
 }

@@ -142,13 +142,19 @@ test('more requests than may wait are refused, and a closed client refuses all',
   assert.equal(await server.outcome(client.exists('/a')), 'sessionExpired')
 })
 
+test('an unimplemented request is reported as such when its response overtakes earlier ones', async () => {
+  const server = new Server()
+  server.answer = (xid, request) => (request.op === 'addWatch' ? writeAnswer({ xid, zxid: 0n, error: -6 }, null) : null)
+  const client = await server.client()
+  const read = client.get('/a').catch((error: unknown) => String(error))
+  assert.equal(await server.outcome(client.watch('/a')), 'unimplemented')
+  assert.match(JSON.stringify(await read), /connectionLoss/)
+})
+
 test('a chroot is made from the top down before anything that waits is sent', async () => {
   const server = new Server()
   server.answer = (xid, request) =>
-    writeAnswer(
-      { xid, zxid: 1n, error: request.op === 'exists' ? -101 : request.op === 'create' && request.path === '/x' ? -110 : -6 },
-      null,
-    )
+    writeAnswer({ xid, zxid: 1n, error: request.op === 'exists' ? -101 : request.op === 'create' ? -110 : -6 }, null)
   const client = await server.client({ connect: 'zk:2181/x/y' })
   assert.equal(await server.outcome(client.delete('/a', 3)), 'unimplemented')
   assert.deepEqual(

@@ -7,7 +7,7 @@ import { errorCodeOf } from './wire/errors.ts'
 import { type ConnectRequest, type ConnectResponse, readConnectResponse, writeConnectRequest } from './wire/handshake.ts'
 import { JuteReader, malformed } from './wire/jute.ts'
 import { type Request, writeRequest, xids } from './wire/requests.ts'
-import { ZooKeeperError, type ZooKeeperErrorCode } from './zookeeper.ts'
+import { isWatchUnsupported, ZooKeeperError, type ZooKeeperErrorCode } from './zookeeper.ts'
 
 /** A request with whoever waits for its answer. */
 export interface Outstanding {
@@ -25,7 +25,9 @@ export interface ServerLinkEvents {
   onProof(sentAt: Millis): void
   onAnswered(request: Request, zxid: bigint, result: Answer | ZooKeeperErrorCode): void
   onEvent(event: WatchEvent): void
-  onAuthFailed(): void
+  onAuthFailed(code: 'authFailed' | 'authRequired'): void
+  /** The server does not support persistent watches. The link is destroyed after this call. */
+  onWatchesUnsupported(): void
   /** Once, and last; `unsent` are as if they had never been asked. Those that were sent are rejected after it. */
   onLost(unsent: readonly Outstanding[]): void
 }
@@ -179,13 +181,15 @@ export class ServerLink {
 
   private takeControl(header: ReplyHeader): void {
     if (header.error === 0) return
-    if (errorCodeOf(header.error) === 'authFailed') this.events.onAuthFailed()
-    else this.destroy()
+    const code = errorCodeOf(header.error)
+    if (code === 'authFailed' || code === 'authRequired') return this.events.onAuthFailed(code)
+    if (header.xid === xids.setWatches && isWatchUnsupported(code)) this.events.onWatchesUnsupported()
+    this.destroy()
   }
 
   private takeAnswer(header: ReplyHeader, reader: JuteReader): void {
     const sent = this.inFlight[0]
-    if (sent === undefined || sent.what.xid !== header.xid) throw malformed()
+    if (sent === undefined || sent.what.xid !== header.xid) return this.takeOutOfOrder(header)
     const { request, onAnswer, onError } = sent.what
     const result = header.error === 0 ? readAnswer(request, reader) : errorCodeOf(header.error)
     this.inFlight.shift()
@@ -193,9 +197,18 @@ export class ServerLink {
     this.events.onAnswered(request, header.zxid, result)
     if (typeof result !== 'string') return onAnswer(result)
     onError(result)
-    if (result === 'authFailed') this.events.onAuthFailed()
+    if (result === 'authFailed' || result === 'authRequired') this.events.onAuthFailed(result)
     // Nothing comes of this connection any more: the next one tells how the session stands.
     else if (result === 'sessionExpired' || result === 'sessionMoved') this.destroy()
+  }
+
+  /** A server rejects an unknown request type at once, ahead of earlier responses, and closes the connection (UnimplementedRequestProcessor). */
+  private takeOutOfOrder(header: ReplyHeader): void {
+    const sent = this.inFlight.find((it) => it.what.xid === header.xid)
+    if (sent === undefined || errorCodeOf(header.error) !== 'unimplemented') throw malformed()
+    this.inFlight = this.inFlight.filter((it) => it !== sent)
+    this.destroy()
+    sent.what.onError('unimplemented')
   }
 
   private prove(sentAt: Millis | undefined): void {

@@ -5,6 +5,10 @@ import type { ServerAddress } from './connect-string.ts'
 const attemptMsMin: Millis = 100
 const pauseMsFirst: Millis = 20
 const pauseMsMax: Millis = 500
+/** A connection that ends sooner may have been closed because of a request that the client sends on every connection. */
+const stableConnectionMs: Millis = 1_000
+/** Consecutive short connections that are replaced without a pause. */
+const shortConnectionsMax = 2
 
 /**
  * The servers of the ensemble in an order of chance, so that clients spread over them. Whoever was lost is tried again last. A whole round that failed is
@@ -16,6 +20,8 @@ export class ServerList {
   private at = 0
   /** Attempts since a connection stood. */
   private tried = 0
+  /** Consecutive connections that ended within `stableConnectionMs` of the handshake. */
+  private shortConnections = 0
 
   constructor(servers: readonly ServerAddress[], entropy: Entropy) {
     this.servers = shuffled(servers, entropy)
@@ -35,13 +41,23 @@ export class ServerList {
 
   /** Before the next attempt. */
   pauseMs(): Millis {
-    if (this.tried === 0 || this.tried % this.servers.length !== 0) return 0
-    const most = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(this.round, 10))
+    if (this.tried === 0)
+      return this.shortConnections > shortConnectionsMax ? this.backoffMs(this.shortConnections - shortConnectionsMax) : 0
+    return this.tried % this.servers.length === 0 ? this.backoffMs(this.round) : 0
+  }
+
+  private backoffMs(failures: number): Millis {
+    const most = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(failures, 10))
     return most * (0.5 + this.entropy.uint32() / 2 ** 33)
   }
 
   onConnected(): void {
     this.tried = 0
+  }
+
+  /** A connection ended `lastedMs` after its handshake. */
+  onDisconnected(lastedMs: Millis): void {
+    this.shortConnections = lastedMs < stableConnectionMs ? this.shortConnections + 1 : 0
   }
 
   private get round(): number {

@@ -1,5 +1,6 @@
 import { type Connection, NetworkError, type Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
+import { connectProblems } from './advice.ts'
 import { type ConnectString } from './connect-string.ts'
 import { answerBytesMax, requestBytesMax, requestsWaitingMax, type ZooKeeperOptions, type ZooKeeperPorts } from './options.ts'
 import { ServerList } from './server-list.ts'
@@ -13,8 +14,8 @@ import type { SessionState, ZooKeeperErrorCode } from './zookeeper.ts'
 export interface SessionEvents {
   onSession(state: SessionState): void
   onWatch(event: WatchEvent): void
-  /** Asked of each server that takes the session, before anything that waits is sent, until `ready` was called once. */
-  prepare(ready: () => void): void
+  /** Asked of each server that takes the session, before anything that waits is sent, until `ready` was called once. After `fail` the client reconnects. */
+  prepare(ready: () => void, fail: (problem: string) => void): void
 }
 
 type Ask = Pick<Outstanding, 'onAnswer' | 'onError'>
@@ -33,6 +34,8 @@ const closeMsMax: Millis = 1_000
 export class Session {
   sessionId = 0n
   timeoutMs: Millis = 0
+  /** See `ZooKeeper.connectProblem`. */
+  problem: string | null = null
   /** When what was last known to have been received was sent. */
   private provedAt: Millis = 0
   private password: Buffer = Buffer.alloc(passwordBytes)
@@ -41,11 +44,13 @@ export class Session {
   private readonly options: ZooKeeperOptions
   private readonly events: SessionEvents
   private readonly servers: ServerList
-  private readonly watched = new Watched()
+  private watched = new Watched()
   private state: 'new' | 'connecting' | 'preparing' | 'connected' | 'ended' = 'new'
   private isPrepared = false
   private endedBy: ZooKeeperErrorCode = 'sessionExpired'
   private link: ServerLink | null = null
+  /** When the handshake of `link` completed; null until then. */
+  private linkOpenedAt: Millis | null = null
   private queued: Outstanding[] = []
   private nextXid = 1
   private pause: Timer | null = null
@@ -150,8 +155,10 @@ export class Session {
       timeoutMs: Math.round(this.options.sessionTimeoutMs),
       sessionId: this.sessionId,
       password: this.password,
-      readOnly: false,
+      // A read-only server identifies itself only to a client that accepts one. It must not see an existing session, which it could report as expired.
+      readOnly: this.sessionId === 0n,
     }
+    this.linkOpenedAt = null
     const options = { handshake, handshakeMs, answerBytesMax: this.options.answerBytesMax ?? answerBytesMax }
     const link: ServerLink = new ServerLink(
       this.ports.clock,
@@ -168,13 +175,19 @@ export class Session {
       onProof: (sentAt) => void (this.provedAt = Math.max(this.provedAt, sentAt)),
       onAnswered: (request, zxid, result) => this.onAnswered(request, zxid, result),
       onEvent: (event) => this.onEvent(event),
-      onAuthFailed: () => this.endBy('authFailed', 'authFailed'),
+      onAuthFailed: (code) => {
+        this.problem = connectProblems[code]
+        this.endBy('authFailed', code)
+      },
+      onWatchesUnsupported: () => void (this.watched = new Watched()),
       onLost: (unsent) => this.onLost(unsent),
     }
   }
 
   private onHandshake(link: ServerLink, response: ConnectResponse, sentAt: Millis): void {
     if (response.timeoutMs <= 0) return this.endBy('expired', 'sessionExpired')
+    this.linkOpenedAt = this.ports.clock.mono()
+    if (response.readOnly) return this.giveUp(link, connectProblems.readOnly)
     this.servers.onConnected()
     this.sessionId = response.sessionId
     this.password = Buffer.from(response.password)
@@ -184,10 +197,16 @@ export class Session {
     this.rearm(link)
     if (this.isPrepared) return this.onReady(link)
     this.state = 'preparing'
-    this.events.prepare(() => {
+    const ready = (): void => {
       this.isPrepared = true
       this.onReady(link)
-    })
+    }
+    this.events.prepare(ready, (problem) => this.giveUp(link, problem))
+  }
+
+  private giveUp(link: ServerLink, problem: string): void {
+    this.problem = problem
+    link.destroy()
   }
 
   /** Who we are, and what is watched: before anything else, so that what was missed is told before it is read. */
@@ -200,6 +219,7 @@ export class Session {
   private onReady(link: ServerLink): void {
     if (this.link !== link || this.state === 'ended') return
     this.state = 'connected'
+    this.problem = null
     const { queued } = this
     this.queued = []
     for (const what of queued) link.send(what)
@@ -221,6 +241,8 @@ export class Session {
   private onLost(unsent: readonly Outstanding[]): void {
     this.link = null
     if (this.state === 'ended') return rejectAll(unsent, this.endedBy)
+    if (this.linkOpenedAt === null) this.problem = connectProblems.noHandshake
+    else this.servers.onDisconnected(this.ports.clock.mono() - this.linkOpenedAt)
     const wasConnected = this.state === 'connected'
     // What was being prepared begins anew; it is not what anybody waits for.
     if (wasConnected) this.queued = [...unsent, ...this.queued]

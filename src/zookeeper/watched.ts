@@ -1,8 +1,8 @@
 import type { Answer, WatchEvent } from './wire/answers.ts'
 import type { Request, WatchesToSet } from './wire/requests.ts'
 
-/** Servers refuse frames above `jute.maxbuffer`: many paths are sent in several (org.apache.zookeeper.ClientCnxn does the same). */
-const pathBytesMax = 128 * 1024
+/** Paths per SetWatches request. A server closes the connection on a request above its `jute.maxbuffer`, which the client does not know. */
+const pathBytesMax = 1024
 
 /**
  * What has to be watched again on a new connection. A server tells at once of what changed while the client was away, but for its persistent recursive
@@ -97,13 +97,14 @@ function cut(paths: ReadonlySet<string>): string[][] {
   let piece: string[] = []
   let bytes = 0
   for (const path of paths) {
-    if (bytes >= pathBytesMax) {
+    const cost = Buffer.byteLength(path) + 4
+    if (bytes > 0 && bytes + cost > pathBytesMax) {
       pieces.push(piece)
       piece = []
       bytes = 0
     }
     piece.push(path)
-    bytes += Buffer.byteLength(path) + 4
+    bytes += cost
   }
   return piece.length === 0 ? pieces : [...pieces, piece]
 }

@@ -19,6 +19,12 @@ export interface ZooKeeper {
   readonly sessionId: bigint
   /** What the ensemble granted, ms; 0 before the first connection. */
   readonly sessionTimeoutMs: number
+  /** The timeout that the client asked for, ms. */
+  readonly requestedTimeoutMs: number
+  /** Bytes that the chroot adds to every path in a request. */
+  readonly chrootBytes: number
+  /** Why the client is not connected, as one or two sentences with the remedy. Null if it is connected or knows no specific cause. */
+  readonly connectProblem: string | null
   /** Monotonic ms at which the session may first have expired, judged by the own clock alone: last proof of life (sent, not received) + timeout. */
   readonly expiresAt: number
 
@@ -34,6 +40,11 @@ export interface ZooKeeper {
   sync(path: string): Promise<void>
   /** A persistent, recursive watch: all changes at `path` and below reach `onWatch` until the session ends, also across connections. */
   watch(path: string): Promise<void>
+  /**
+   * Standard watches on `path` and its list of children, for servers without persistent watches. Each fires once and ends with the connection, so
+   * the caller sets them again after every event and every reconnect.
+   */
+  watchOnce(path: string): Promise<void>
 }
 
 export type SessionState = 'connected' | 'disconnected' | 'expired' | 'authFailed'
@@ -81,6 +92,7 @@ export type ZooKeeperErrorCode =
   | 'sessionExpired'
   | 'sessionMoved'
   | 'authFailed'
+  | 'authRequired'
   | 'noAuth'
   | 'noNode'
   | 'nodeExists'
@@ -94,7 +106,21 @@ export type ZooKeeperErrorCode =
   | 'operationTimeout'
   | 'requestTimeout'
   | 'notReadOnly'
+  | 'quotaExceeded'
+  | 'throttled'
   | 'systemError'
+
+/** The server did not execute the request because of its own state, so the same request can succeed later. */
+export function isTransient(code: ZooKeeperErrorCode): boolean {
+  return transientCodes.includes(code)
+}
+
+const transientCodes: readonly ZooKeeperErrorCode[] = ['throttled', 'requestTimeout', 'operationTimeout', 'sessionMoved', 'notReadOnly']
+
+/** How servers reject a persistent watch: 3.5 with `unimplemented`, and WatchManagerOptimized with `marshallingError`. */
+export function isWatchUnsupported(code: ZooKeeperErrorCode): boolean {
+  return code === 'unimplemented' || code === 'marshallingError'
+}
 
 /** `at`: for a failed multi, which of its operations was refused first. */
 export class ZooKeeperError extends Error {
@@ -103,7 +129,7 @@ export class ZooKeeperError extends Error {
   readonly path: string
   readonly at: number
   constructor(code: ZooKeeperErrorCode, path: string, at = -1) {
-    super(`${code} at ${path}`)
+    super(path === '' ? code : `${code} at ${path}`)
     this.code = code
     this.path = path
     this.at = at

@@ -1,5 +1,6 @@
 import type { Millis } from '../../base/units.ts'
 import { sensitivePaths } from '../../znodes/paths.ts'
+import { explain } from '../../zookeeper/advice.ts'
 import { ZooKeeperClient, type ZooKeeperPorts } from '../../zookeeper/client.ts'
 import { parseConnectString } from '../../zookeeper/connect-string.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
@@ -41,22 +42,25 @@ export async function hasChroot(ports: ZooKeeperPorts, { connect, digest }: Ense
 function connected(ports: ZooKeeperPorts, zk: ZooKeeper, connect: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new StartProblem(exitCodes.failed, why))
-    const timer = ports.clock.after(connectWithinMs, () => fail(`No server of ZooKeeper answers at ${connect}.`))
+    const timer = ports.clock.after(connectWithinMs, () =>
+      fail(zk.connectProblem === null ? `No server of ZooKeeper answers at ${connect}.` : `${zk.connectProblem}.`),
+    )
     zk.start({
       onSession: (state) => {
         if (state === 'disconnected') return
         timer.cancel()
         if (state === 'connected') resolve()
-        else fail(`ZooKeeper at ${connect} refuses the session. Check --digest-file.`)
+        else fail(`ZooKeeper at ${connect} refuses the session. Check --digest-file. ${zk.connectProblem ?? ''}`)
       },
       onWatch: () => {},
     })
   })
 }
 
-function adviceFor({ code, path }: ZooKeeperError): string {
+function adviceFor(error: ZooKeeperError): string {
+  const { code, path } = error
   if (code === 'noAuth') return `ZooKeeper does not let ${path} be read or written: give the user who owns it with --digest-file.`
   if (code === 'connectionLoss' || code === 'sessionExpired')
     return `The connection to ZooKeeper was lost (${path}). Run the command again.`
-  return `ZooKeeper says ${code} for ${path}.`
+  return `ZooKeeper rejected a request: ${explain(error)}.`
 }

@@ -21,6 +21,8 @@ export interface EnsembleOptions {
   readonly tickMs?: Millis
   /** Further lines of each server's `zoo.cfg`. */
   readonly settings?: readonly string[]
+  /** Java system properties, for settings that `zoo.cfg` cannot hold, such as `jute.maxbuffer`. */
+  readonly systemProperties?: Readonly<Record<string, string>>
   /** What the servers run on; looked for in the usual places when left out. */
   readonly install?: ZooKeeperInstall
   /** A server has ended that nobody had killed; `at` counts from 0. */
@@ -171,6 +173,7 @@ export class ZooKeeperEnsemble {
     const jvm = ['-Xmx128m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData']
     const args = [
       ...jvm,
+      ...Object.entries(this.options.systemProperties ?? {}).map(([name, value]) => `-D${name}=${value}`),
       '-cp',
       `${folder}${delimiter}${classPath}`,
       'org.apache.zookeeper.server.quorum.QuorumPeerMain',

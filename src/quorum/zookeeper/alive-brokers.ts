@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { paths } from '../../znodes/paths.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
+import { retryTransient } from './retry.ts'
 
 /**
  * Which brokers have a session with the ensemble, as the active controller sees it in `/brokers/ids`.
@@ -53,7 +54,7 @@ export class AliveBrokers {
       return
     }
     this.reading = true
-    zk.children(paths.brokerIds).then(
+    retryTransient(this.clock, () => zk.children(paths.brokerIds)).then(
       (names) => this.onRead(zk, names),
       (error: unknown) => {
         if (!(error instanceof ZooKeeperError)) throw error

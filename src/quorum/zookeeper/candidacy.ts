@@ -9,6 +9,7 @@ import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import { type Elected, ForeignEnsembleError, prepareEnsemble, stepDown, tryElection } from './election.ts'
 import type { EnsembleSession } from './ensemble-session.ts'
 import type { LoadedCluster } from './reign.ts'
+import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 
 export interface CandidacyOptions {
@@ -35,6 +36,8 @@ export interface CandidacyEvents {
 const retryMs: Millis = 100
 /** Who gives leadership up lets others have it for so long. */
 const standBackMs: Millis = 1_000
+/** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
+const standBackMsMax: Millis = 30_000
 
 /** Looks who is the active controller, and takes it on if nobody is. One look at a time. */
 export class Candidacy {
@@ -45,6 +48,7 @@ export class Candidacy {
   private looking = false
   private again = false
   private standBackUntil: Millis = -Infinity
+  private failedLoads = 0
   private retry: Timer | null = null
   private isOver = false
 
@@ -61,7 +65,7 @@ export class Candidacy {
   }
 
   standBack(): void {
-    this.standBackUntil = this.ports.clock.mono() + standBackMs
+    this.standBackUntil = this.ports.clock.mono() + Math.min(standBackMsMax, standBackMs * 2 ** this.failedLoads)
   }
 
   /** Something has changed, or may have. */
@@ -140,7 +144,7 @@ export class Candidacy {
       return false
     }
     const { clusterId, nodeId, endpoint, holdsPartitions } = this.options
-    await prepareEnsemble(zk, clusterId, () => !holdsPartitions())
+    await prepareEnsemble(withRetries(this.ports.clock, zk), clusterId, () => !holdsPartitions())
     const elected = await tryElection(zk, nodeId, endpoint, this.ports.clock.wall())
     if (elected === null || !this.isCurrent(zk)) return true
     const loaded = await this.load(zk)
@@ -152,10 +156,13 @@ export class Candidacy {
   /** What cannot be read is given up: another one may be able to. */
   private async load(zk: ZooKeeper): Promise<LoadedCluster> {
     try {
-      const loaded = await loadZnodes(zk)
-      return { ...loaded, image: new ImageInZnodes(loaded.tree) }
+      const loaded = await loadZnodes(withRetries(this.ports.clock, zk))
+      const image = new ImageInZnodes(loaded.tree)
+      this.failedLoads = 0
+      return { ...loaded, image }
     } catch (error) {
       this.standBack()
+      if (!(error instanceof ZooKeeperError) || error.code === 'noAuth') this.failedLoads += 1
       throw error
     }
   }

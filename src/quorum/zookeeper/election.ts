@@ -5,6 +5,7 @@ import { activeControllerText, clusterIdIn, clusterIdText, controllerEpochIn, co
 import { EMPTY_STORED_LOG, storedLogText } from '../../znodes/stored-log.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import type { QuorumEndpoint } from '../metadata-quorum.ts'
+import type { SingleRequests } from './retry.ts'
 import { getOrNull, textOf } from './znode-load.ts'
 
 /** The ensemble holds another cluster, or what is no cluster of ours. Its message says what to do. */
@@ -22,7 +23,7 @@ export interface Elected {
  * Makes an empty ensemble (or chroot) ready where a cluster may begin, and checks that it is of this cluster. Many may do it at once.
  * Rejects with ForeignEnsembleError, ZooKeeperError; with ZnodeError where none may begin.
  */
-export async function prepareEnsemble(zk: ZooKeeper, clusterId: string, mayBegin: () => boolean): Promise<void> {
+export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayBegin: () => boolean): Promise<void> {
   if ((await zk.exists(paths.log)) === null) {
     await refuseOthers(zk)
     if (!mayBegin()) throw new ZnodeError(paths.log, noMetadata)
@@ -43,7 +44,7 @@ const noMetadata =
   'if the ensemble has lost its data, restore them'
 
 /** Whoever makes an ensemble ready begins with `/odradek`: it is there when the others are, if they are looked for first. */
-async function refuseOthers(zk: ZooKeeper): Promise<void> {
+async function refuseOthers(zk: SingleRequests): Promise<void> {
   const kafka = (await zk.exists(paths.controllerEpoch)) ?? (await zk.exists(paths.clusterId))
   if (kafka === null || (await zk.exists('/odradek')) !== null) return
   throw new ForeignEnsembleError(
@@ -51,7 +52,7 @@ async function refuseOthers(zk: ZooKeeper): Promise<void> {
   )
 }
 
-async function createOnce(zk: ZooKeeper, path: string, text: string): Promise<void> {
+async function createOnce(zk: SingleRequests, path: string, text: string): Promise<void> {
   try {
     await zk.create(path, Buffer.from(text), 'persistent')
   } catch (error) {

@@ -1,6 +1,7 @@
 import type { Clock, Log, LogLevel, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { type SessionState, type ZooKeeper, ZooKeeperError, type ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
+import { explain } from '../../zookeeper/advice.ts'
+import { isWatchUnsupported, type SessionState, type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 
 /** Makes a client that has not been started. */
 export type OpenZooKeeper = () => ZooKeeper
@@ -15,6 +16,7 @@ export interface EnsembleSessionEvents {
 }
 
 const reopenAfterMs: Millis = 100
+const watchRetryMs: Millis = 100
 /** Credentials are put right by hand. */
 const refusedAfterMs: Millis = 5_000
 /** A third of the timeout: as much as a client lets pass between two pings. */
@@ -23,12 +25,6 @@ const reserveShare = 3
 const toldEveryMs: Millis = 60_000
 /** Servers that start again one after the other need less. */
 const unservedMsMax: Millis = 30_000
-
-const adviceOn: Readonly<Partial<Record<ZooKeeperErrorCode, string>>> = {
-  noAuth: 'It belongs to another user: check odradek.zookeeper.digest.username and its password',
-  noNode: 'Has somebody removed it, or what is above it?',
-  unimplemented: 'The servers have to be of ZooKeeper 3.6 or later',
-}
 
 /** A session with the ensemble, and a new one whenever it is over. */
 export class EnsembleSession {
@@ -42,6 +38,10 @@ export class EnsembleSession {
   /** Runs while no server has taken the session. */
   private unserved: Timer | null = null
   private readonly toldAt = new Map<string, Millis>()
+  /** False once a server has rejected a persistent watch. Standard watches work on every server, so it never changes back. */
+  private usesPersistentWatches = true
+  /** Why the previous session was rejected; null once a later one is connected. */
+  private rejection: string | null = null
   private closed = false
 
   constructor(
@@ -63,12 +63,17 @@ export class EnsembleSession {
     this.awaitServer()
     zk.start({
       onSession: (state) => this.client === zk && this.onSession(zk, state),
-      onWatch: ({ path }) => this.client === zk && this.events.onChange(zk, path),
+      onWatch: ({ path }) => this.client === zk && this.onWatch(zk, path),
     })
   }
 
   get zk(): ZooKeeper | null {
     return this.client
+  }
+
+  /** Why there is no connection, with the remedy. */
+  get connectProblem(): string {
+    return this.client?.connectProblem ?? this.rejection ?? 'Check zookeeper.connect, and whether the ensemble is up'
   }
 
   /**
@@ -103,21 +108,19 @@ export class EnsembleSession {
   }
 
   /** Something that is tried again and again, and told of now and then. */
-  tell(level: LogLevel, event: string, text: string): void {
+  tell(level: LogLevel, event: string, text: string, cause = ''): void {
     const now = this.clock.mono()
-    if (now - (this.toldAt.get(event) ?? -Infinity) < toldEveryMs) return
-    this.toldAt.set(event, now)
+    const key = `${event} ${cause}`
+    if (now - (this.toldAt.get(key) ?? -Infinity) < toldEveryMs) return
+    this.toldAt.set(key, now)
     this.log.write(level, event, text)
   }
 
   /** A request has failed and is made again. Connections and sessions come and go; all else may last. */
-  onRefused({ code, message }: ZooKeeperError): void {
-    if (code === 'connectionLoss' || code === 'sessionExpired') return
-    this.tell(
-      'warn',
-      'zookeeper-refuses',
-      `ZooKeeper refuses a request, which is made again: ${message}. ${adviceOn[code] ?? ''}`.trimEnd(),
-    )
+  onRefused(error: ZooKeeperError): void {
+    const { code } = error
+    if (code === 'connectionLoss' || code === 'sessionExpired' || code === 'authRequired') return
+    this.tell('warn', 'zookeeper-refuses', `ZooKeeper refuses a request, which is made again: ${explain(error)}`, code)
   }
 
   /** A server closes the connection of who has seen more than it has, without a word. */
@@ -127,8 +130,8 @@ export class EnsembleSession {
       this.tell(
         'error',
         'zookeeper-out-of-reach',
-        `no ZooKeeper server has taken the session of this node for ${unservedMsMax / 1000} s or more. Check zookeeper.connect, and whether the ensemble is up. ` +
-          'If it was restored from a backup it refuses all who know of later changes: start this node again',
+        `no ZooKeeper server has taken the session of this node for ${unservedMsMax / 1000} s or more. ${this.connectProblem}. ` +
+          'If the ensemble was restored from a backup it refuses all who know of later changes: start this node again',
       )
       this.awaitServer()
     })
@@ -139,7 +142,9 @@ export class EnsembleSession {
       case 'connected':
         this.unserved?.cancel()
         this.unserved = null
-        this.watchAll(zk)
+        this.rejection = null
+        this.checkTimeout(zk)
+        for (const path of this.watched) this.watch(zk, path)
         return this.events.onConnected(zk)
       case 'disconnected':
         return this.awaitServer()
@@ -147,23 +152,53 @@ export class EnsembleSession {
         this.log.write('warn', 'zookeeper-session-expired', 'the session with ZooKeeper has expired: beginning another')
         return this.begin(zk, reopenAfterMs)
       case 'authFailed':
-        this.log.write(
-          'error',
-          'zookeeper-auth-failed',
-          'ZooKeeper refuses the credentials. Check odradek.zookeeper.digest.username and its password',
-        )
+        this.rejection = this.connectProblem
+        this.log.write('error', 'zookeeper-auth-failed', this.rejection)
         return this.begin(zk, refusedAfterMs)
     }
   }
 
-  /** Asked for at each connection: the answer to a request that the last one lost is not known. */
-  private watchAll(zk: ZooKeeper): void {
-    for (const path of this.watched) {
-      zk.watch(path).catch((error: unknown) => {
-        if (!(error instanceof ZooKeeperError)) throw error
-        this.onRefused(error)
-      })
-    }
+  private checkTimeout({ sessionTimeoutMs: granted, requestedTimeoutMs: requested }: ZooKeeper): void {
+    if (granted === requested) return
+    const bound = granted > requested ? 'minSessionTimeout' : 'maxSessionTimeout'
+    const text = `ZooKeeper granted a session timeout of ${granted} ms, the servers' ${bound}, instead of zookeeper.session.timeout.ms=${requested}`
+    this.tell('warn', 'zookeeper-session-timeout', `${text}. Controller failover uses the granted timeout`)
+  }
+
+  private onWatch(zk: ZooKeeper, path: string): void {
+    // Set again before the change is read, so that no later change is missed
+    if (!this.usesPersistentWatches && this.watched.includes(path)) this.watch(zk, path)
+    this.events.onChange(zk, path)
+  }
+
+  /** Called on every connection, because a request on the previous one may have been lost. */
+  private watch(zk: ZooKeeper, path: string): void {
+    const isPersistent = this.usesPersistentWatches
+    const request = isPersistent ? zk.watch(path) : zk.watchOnce(path)
+    request.catch((error: unknown) => {
+      if (!(error instanceof ZooKeeperError)) throw error
+      if (this.client !== zk || error.code === 'connectionLoss') return
+      if (isPersistent && isWatchUnsupported(error.code)) {
+        this.useStandardWatches()
+        return this.watchAgain(zk, path)
+      }
+      this.onRefused(error)
+      this.clock.after(watchRetryMs, () => this.watchAgain(zk, path))
+    })
+  }
+
+  /** The path was not watched for a while, so it may have changed. */
+  private watchAgain(zk: ZooKeeper, path: string): void {
+    if (this.client !== zk) return
+    this.watch(zk, path)
+    this.events.onChange(zk, path)
+  }
+
+  private useStandardWatches(): void {
+    if (!this.usesPersistentWatches) return
+    this.usesPersistentWatches = false
+    const text = 'The ZooKeeper server has no persistent watches (version 3.5, or WatchManagerOptimized). Using standard watches'
+    this.log.write('info', 'zookeeper-standard-watches', text)
   }
 
   private begin(old: ZooKeeper, delay: Millis): void {

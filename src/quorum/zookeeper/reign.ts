@@ -1,14 +1,15 @@
-import type { Clock, Log } from '../../base/ports.ts'
+import { assert } from '../../base/assert.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Epoch, NodeId, Offset } from '../../base/units.ts'
 import { decodeRecord, encodeRecord } from '../../metadata/record-frame.ts'
 import type { ImageInZnodes } from '../../znodes/image-in-znodes.ts'
-import { bytesOf } from '../../znodes/stored-log.ts'
+import type { ZnodeChange } from '../../znodes/znode-tree.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
 import type { CommittedBatch } from '../metadata-quorum.ts'
 import type { Elected } from './election.ts'
 import { MetadataFeed } from './metadata-feed.ts'
 import type { LoadedZnodes } from './znode-load.ts'
-import { znodeBytesMax, ZnodeWriter } from './znode-writer.ts'
+import { type WriteProblem, ZnodeWriter } from './znode-writer.ts'
 
 /** Of batches that are not known to be committed. */
 const uncommittedBytesMax = 64 * 1024 * 1024
@@ -23,8 +24,9 @@ export interface ReignEvents {
   onCommitted(batches: readonly CommittedBatch[]): void
   /** The ensemble refuses what it writes: it is not alone. */
   onDeposed(why: string): void
-  /** What was asked for cannot be written; the state that it was decided in must be thrown away. */
-  onStuck(): void
+  /** The oldest uncommitted batch, which ended at `endOffset`, was rejected. It and all later batches are dropped, and their offsets are used again. */
+  onRejected(endOffset: Offset, problem: WriteProblem): void
+  onDelayed(problem: WriteProblem): void
 }
 
 /** One epoch of a leader: the znodes as they are to be, the hand that writes them, and the log that others follow. Thrown away when it leads no more. */
@@ -32,18 +34,18 @@ export class Reign {
   readonly epoch: Epoch
   /** What was committed; it outlives the reign, as what was delivered last. */
   readonly feed: MetadataFeed
-  private readonly ports: { readonly clock: Clock; readonly log: Log }
+  private readonly ports: { readonly clock: Clock }
   private readonly events: ReignEvents
-  private readonly image: ImageInZnodes
+  private image: ImageInZnodes
   private readonly writer: ZnodeWriter
   private end: Offset
   private uncommittedBytes = 0
   private isOver = false
-  /** What `image` says was not written. */
-  private isStuck = false
+  /** Oldest first. */
+  private uncommitted: { readonly endOffset: Offset; readonly changes: readonly ZnodeChange[] }[] = []
 
   constructor(
-    ports: { readonly clock: Clock; readonly log: Log },
+    ports: { readonly clock: Clock },
     zk: ZooKeeper,
     { epoch, epochVersion }: Elected,
     { image, stored, logVersion, redo, journal }: LoadedCluster,
@@ -55,8 +57,17 @@ export class Reign {
     this.image = image
     this.end = stored.endOffset
     this.feed = new MetadataFeed({ offset: stored.endOffset, epoch: stored.epoch }, stored.timestamp, cutIntoSnapshotBatches(image))
-    this.writer = new ZnodeWriter(zk, ports.clock, { epochVersion, logVersion, stored }, (why) => events.onDeposed(why))
-    if (journal.length > 0) this.writer.finishJournal(redo, journal)
+    this.writer = new ZnodeWriter(
+      zk,
+      ports.clock,
+      { epochVersion, logVersion, stored },
+      {
+        onDeposed: (why) => events.onDeposed(why),
+        onRejected: (problem) => this.onRejected(problem),
+        onDelayed: (problem) => events.onDelayed(problem),
+      },
+    )
+    if (journal.length > 0) this.writer.finishJournal(redo, stored.journal, journal)
   }
 
   /** Exclusive end of what was appended, committed or not. */
@@ -69,26 +80,31 @@ export class Reign {
     return [...this.image.activeBrokers()]
   }
 
-  /** The offset of the last record; null when there is too much under way, or a znode would be too large. */
+  /** The offset of the last record; null when there is too much under way. */
   append(values: readonly Buffer[]): Offset | null {
-    if (this.isStuck || this.uncommittedBytes > uncommittedBytesMax) return null
+    if (this.uncommittedBytes > uncommittedBytesMax) return null
     const changes = this.image.apply(values.map(decodeRecord), this.epoch)
-    const large = changes.find((it) => bytesOf(it) > znodeBytesMax)
-    if (large !== undefined) {
-      this.isStuck = true
-      this.ports.log.write('error', 'znode-too-large', `${large.path} would be larger than ZooKeeper takes: what was asked for is not done`)
-      this.ports.clock.after(0, () => this.events.onStuck())
-      return null
-    }
     const bytes = values.reduce((sum, value) => sum + value.length, 0)
     const now = this.ports.clock.wall()
     this.end += values.length
     this.uncommittedBytes += bytes
+    this.uncommitted.push({ endOffset: this.end, changes })
     this.writer.write(changes, { endOffset: this.end, epoch: this.epoch, timestamp: now, journal: 0 }, () => {
       this.uncommittedBytes -= bytes
+      this.uncommitted.shift()
       if (!this.isOver) this.events.onCommitted(this.feed.append(this.epoch, now, values))
     })
     return this.end - 1
+  }
+
+  private onRejected(problem: WriteProblem): void {
+    const [rejected] = this.uncommitted
+    assert(rejected !== undefined, 'a rejected batch is uncommitted')
+    this.image = this.image.revert(this.uncommitted.map((it) => it.changes))
+    this.uncommitted = []
+    this.uncommittedBytes = 0
+    this.end = this.feed.endOffset
+    this.events.onRejected(rejected.endOffset, problem)
   }
 
   stop(): void {

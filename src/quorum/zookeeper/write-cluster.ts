@@ -5,13 +5,14 @@ import { ImageInZnodes } from '../../znodes/image-in-znodes.ts'
 import { numberIn, parseObject, stringIn } from '../../znodes/json.ts'
 import { paths } from '../../znodes/paths.ts'
 import { controllerEpochIn } from '../../znodes/registration.ts'
-import { bytesOf, storedLogIn } from '../../znodes/stored-log.ts'
+import { storedLogIn } from '../../znodes/stored-log.ts'
 import type { ZnodeChange } from '../../znodes/znode-tree.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
 import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import { type Elected, prepareEnsemble, stepDown, tryElection } from './election.ts'
+import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
-import { znodeBytesMax, ZnodeWriter } from './znode-writer.ts'
+import { ZnodeWriter } from './znode-writer.ts'
 
 /** The cluster cannot be handed over to this ensemble. Its message says what to do. */
 export class HandOverError extends Error {
@@ -71,7 +72,7 @@ export async function writeCluster(
   self: { readonly id: NodeId; readonly endpoint: QuorumEndpoint },
   cluster: ClusterToWrite,
 ): Promise<boolean> {
-  await prepareEnsemble(zk, cluster.clusterId, () => true)
+  await prepareEnsemble(withRetries(clock, zk), cluster.clusterId, () => true)
   await raiseControllerEpoch(zk, cluster.epoch)
   // An election whose connection broke may have been won, in this very session
   await stepDown(zk)
@@ -89,17 +90,24 @@ async function raiseControllerEpoch(zk: ZooKeeper, epoch: Epoch): Promise<void> 
 }
 
 async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: Elected, cluster: ClusterToWrite): Promise<void> {
-  const { tree, stored, logVersion, redo, journal } = await loadZnodes(zk)
-  const note: ZnodeChange = { path: paths.handedOver, text: handedOverText(cluster), existed: (await zk.exists(paths.handedOver)) !== null }
+  const { tree, stored, logVersion, redo, journal } = await loadZnodes(withRetries(clock, zk))
+  const oldNote = await getOrNull(zk, paths.handedOver)
+  const note: ZnodeChange = { path: paths.handedOver, text: handedOverText(cluster), previous: oldNote === null ? null : textOf(oldNote) }
   const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
-  const large = changes.find((it) => bytesOf(it) > znodeBytesMax)
-  if (large !== undefined) throw new HandOverError(`${large.path} would be larger than ZooKeeper takes. Nothing was handed over.`)
   const { endOffset, epoch: lastEpoch, timestamp } = cluster
   await new Promise<void>((resolve, reject) => {
-    const writer = new ZnodeWriter(zk, clock, { epochVersion, logVersion, stored }, (why) =>
-      reject(new HandOverError(`ZooKeeper refused: ${why}`)),
+    const fail = (why: string): void => reject(new HandOverError(`ZooKeeper refused: ${why}`))
+    const writer = new ZnodeWriter(
+      zk,
+      clock,
+      { epochVersion, logVersion, stored },
+      {
+        onDeposed: fail,
+        onRejected: ({ message }) => fail(`${message}. Nothing was handed over.`),
+        onDelayed: () => {},
+      },
     )
-    if (journal.length > 0) writer.finishJournal(redo, journal)
+    if (journal.length > 0) writer.finishJournal(redo, stored.journal, journal)
     // Before the commit: who finds a cluster has to find whose it is, however much of it was carried out
     writer.write([note], { ...stored, journal: 0 }, () => {})
     writer.write(changes, { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, () => {})

@@ -36,9 +36,9 @@ export async function loadZnodes(zk: ZnodeReader): Promise<LoadedZnodes> {
   const journal = pieces.namesBelow(paths.journal).map((name) => `${paths.journal}/${name}`)
   const redo = journal
     .slice(0, stored.journal)
-    .flatMap((path) => journalledIn(path, pieces.get(path) ?? '').map((it) => ({ ...it, existed: tree.has(it.path) })))
+    .flatMap((path) => journalledIn(path, pieces.get(path) ?? '').map((it) => ({ ...it, previous: tree.get(it.path) ?? null })))
   tree.carryOut(redo)
-  return { tree, stored, logVersion: log.stat.version, redo: redo.filter((it) => it.text !== null || it.existed), journal }
+  return { tree, stored, logVersion: log.stat.version, redo: redo.filter((it) => it.text !== null || it.previous !== null), journal }
 }
 
 /** These znodes, as far as they are there, and all below. */

@@ -97,7 +97,7 @@ export class ZooKeeperObserver implements MetadataObserver {
       const timer = this.ports.clock.after(this.connectionTimeoutMs, () =>
         reject(
           new EnsembleUnreachableError(
-            `No ZooKeeper server has answered within ${this.connectionTimeoutMs} ms. Check zookeeper.connect, and whether the ensemble is up`,
+            `No ZooKeeper session was established within ${this.connectionTimeoutMs} ms. ${this.session.connectProblem}`,
           ),
         ),
       )

@@ -159,14 +159,14 @@ test('an ensemble that takes the session of no node is told of once a minute, un
   assert.equal(told(), 2)
 })
 
-test('a leader that was asked for what no znode has room for writes nothing more, and the next one goes on without it', async () => {
+test('a listener that cannot roll back resigns after a rejected batch, and neither that batch nor a later one is committed', async () => {
   const world = await cluster(9, 1)
   const leader = leaderOf(world)
   leader.host.write(10)
   await world.until('all to have it', () => world.settled())
   const before = world.history.records.length
   leader.host.writeTopic(60_000)
-  assert.equal(leader.host.write(3), 0)
+  leader.host.write(3)
   await world.until('the next epoch', () => world.leaders()[0]?.host.leading === 2)
   assert.equal(world.history.records.length, before)
   leader.host.write(10)

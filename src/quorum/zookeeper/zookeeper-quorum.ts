@@ -16,6 +16,7 @@ import { FeedServer } from './feed-server.ts'
 import { type FollowerPorts, LogFollower } from './log-follower.ts'
 import type { MetadataFeed } from './metadata-feed.ts'
 import { type LoadedCluster, Reign } from './reign.ts'
+import type { WriteProblem } from './znode-writer.ts'
 
 export interface ZooKeeperQuorumOptions {
   readonly nodeId: NodeId
@@ -45,13 +46,14 @@ const partitionsPerTopicMax = 30_000
  *  1. An epoch has one owner: `/controller` is made and `/controller_epoch` raised by one in the same multi (ZK-1).
  *  2. Every batch is one multi that checks the version of `/controller_epoch`, or a journal that is committed by one (ZnodeWriter). So no batch of an epoch
  *     is committed after a later epoch began, and batches are committed in the order in which they were appended.
- *  3. A batch is told to the listener, and shown to those who follow, when it is committed: when its multi was answered, or was found to be carried out.
+ *  3. A batch is told to the listener, and shown to those who follow, when it is committed: when its last multi was answered, or was found to be carried out.
  *  4. What a new leader reads holds all that earlier epochs committed: it reads after its election, with which all earlier epochs ended.
  *  5. Offsets go on from epoch to epoch (`/odradek/log`): a position that was committed in one is a position of all later ones.
  *  6. A leader holds itself for one (`leads`) only until its session may have expired by its own clock, counted from when its last answered word was sent, less a
  *     reserve for what the servers among themselves may be late;
  *     the ensemble lets nobody else be elected before the session is over, or `/controller` was deleted by its owner, who had stopped leading.
  *  7. Nothing is fenced by a session alone: `leads` decides about answers that need no record, the guard of rule 2 about all others.
+ *  8. A batch that the ensemble rejects (its size, a quota, an ACL) does not end the epoch. The listener drops its uncommitted state and continues.
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
   readonly votes = false
@@ -265,7 +267,9 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const reign = new Reign(this.ports, zk, elected, loaded, {
       onCommitted: (batches) => this.onCommitted(batches),
       onDeposed: (why) => this.onDeposed(epoch, why),
-      onStuck: () => this.resign(epoch),
+      onRejected: (endOffset, problem) => this.onRejected(epoch, endOffset, problem),
+      onDelayed: ({ cause, message }) =>
+        this.session.tell('warn', 'zookeeper-write-delayed', `A metadata write is delayed: ${message}`, cause),
     })
     this.reign = reign
     this.feed = reign.feed
@@ -276,6 +280,13 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.alive.start(zk, reign.inService, zk.sessionTimeoutMs)
     if (this.leads(epoch)) this.listener?.onLeader(epoch)
     else this.endReign('its session may have expired')
+  }
+
+  private onRejected(epoch: Epoch, endOffset: Offset, { cause, message }: WriteProblem): void {
+    const reason = `The metadata change was not stored in ZooKeeper: ${message}.`
+    this.ports.log.write('error', cause === 'tooLarge' ? 'znode-too-large' : 'zookeeper-write-rejected', reason)
+    if (this.listener?.onRejected === undefined) this.resign(epoch)
+    else this.listener.onRejected(endOffset, reason)
   }
 
   private onDeposed(epoch: Epoch, why: string): void {

@@ -13,6 +13,7 @@ export interface Asker {
   readonly identities: readonly Identity[]
   readonly zxid: bigint
   readonly time: Timestamp
+  readonly isWithinQuota: (operation: Operation) => boolean
 }
 
 export interface Decision {
@@ -80,6 +81,7 @@ function carryOut(tree: Tree, operation: Operation, asker: Asker, effects: Effec
     effects.push(effect)
     tree.apply(effect, asker.zxid, asker.time)
   }
+  if (!asker.isWithinQuota(operation)) throw new Refusal('quotaExceeded')
   switch (operation.op) {
     case 'create':
       return create(tree, operation, asker, run)

@@ -6,12 +6,14 @@ import { type ConnectRequest, passwordBytes, readConnectRequest, writeConnectRes
 import { readRequest, type Request, xids } from '../../zookeeper/wire/requests.ts'
 import type { ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
 import { digestIdentity, type Identity, may } from './rights.ts'
+import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import type { Told, Tree } from './tree.ts'
 import { ConnectionWatches } from './watches.ts'
 
 /** What a connection asks of the server that it is at. */
 export interface ServerSide {
+  readonly settings: ServerSettings
   readonly tree: Tree
   readonly lastZxid: bigint
   /** Through the leader into the order of all. */
@@ -35,7 +37,8 @@ interface Pending {
   done: { readonly error: number; readonly answer: Answer | null } | null
 }
 
-const frameBytesMax = 0xf_ffff
+/** Above any `jute.maxbuffer`, which is checked for each frame. */
+const frameBytesMax = 64 * 1024 * 1024
 
 /** A client's connection at a server of the model: requests are answered in their order, those that only read when all before them are answered. */
 export class ModelConnection implements Origin {
@@ -91,7 +94,8 @@ export class ModelConnection implements Origin {
     if (this.state === 'closed') return
     this.assembler.push(bytes)
     for (let frame = this.assembler.next(); frame !== null && this.isThere(); frame = this.assembler.next()) {
-      if (this.state === 'new') this.onHandshake(readConnectRequest(Buffer.from(frame)))
+      if (frame.length > this.server.settings.requestBytesMax) this.drop()
+      else if (this.state === 'new') this.onHandshake(readConnectRequest(Buffer.from(frame)))
       else this.onRequest(readRequest(Buffer.from(frame)))
     }
     this.assembler.settle()
@@ -103,6 +107,7 @@ export class ModelConnection implements Origin {
 
   private onHandshake(request: ConnectRequest): void {
     if (request.lastZxidSeen > this.server.lastZxid) return this.drop()
+    if (this.server.settings.isReadOnly) return this.onReadOnlyHandshake(request)
     this.state = 'asking'
     this.timeoutMs = this.server.grant(request.timeoutMs)
     if (request.sessionId === 0n) return this.server.createSession(this, this.timeoutMs)
@@ -112,6 +117,14 @@ export class ModelConnection implements Origin {
       if (timeoutMs > 0) this.open(request.sessionId)
       else this.refuse()
     })
+  }
+
+  /** The session is local to this server, and the model serves no requests on it. */
+  private onReadOnlyHandshake({ readOnly, timeoutMs }: ConnectRequest): void {
+    if (readOnly)
+      this.connection.write([writeConnectResponse({ timeoutMs, sessionId: 1n, password: Buffer.alloc(passwordBytes), readOnly })])
+    this.connection.end()
+    this.onClose()
   }
 
   private open(session: bigint): void {
@@ -134,11 +147,28 @@ export class ModelConnection implements Origin {
   private onRequest({ xid, request }: { readonly xid: number; readonly request: Request }): void {
     this.server.onHeard(this.session)
     if (request.op === 'auth') return this.authenticate(request.scheme, request.auth)
-    const pending: Pending = { xid, request, done: null }
+    const { requiresSasl, persistentWatches } = this.server.settings
+    if (requiresSasl) return this.failAndClose(xid, 'authRequired')
+    if (persistentWatches === 'version3.5' && isPersistentWatch(request)) return this.failAndClose(xid, 'unimplemented')
+    const pending: Pending = { xid, request, done: this.rejection(request) }
     this.pending.push(pending)
-    if (isOrdered(request)) this.server.propose(this, this.session, this.identities, request)
+    if (pending.done !== null) this.answer()
+    else if (isOrdered(request)) this.server.propose(this, this.session, this.identities, request)
     else if (request.op === 'sync') this.server.sync(() => this.onSynced(pending, request.path))
     else this.answer()
+  }
+
+  private rejection(request: Request): Pending['done'] {
+    const { persistentWatches, throttles } = this.server.settings
+    if (persistentWatches === 'watchManagerOptimized' && isPersistentWatch(request)) return refused('marshallingError')
+    return request.op !== 'ping' && request.op !== 'closeSession' && throttles(request) ? refused('throttled') : null
+  }
+
+  /** The error overtakes the responses to earlier requests. */
+  private failAndClose(xid: number, code: ZooKeeperErrorCode): void {
+    this.connection.write([writeAnswer({ xid, zxid: 0n, error: numberOf(code) }, null)])
+    this.connection.end()
+    this.onClose()
   }
 
   private onSynced(pending: Pending, path: string): void {
@@ -199,6 +229,10 @@ export class ModelConnection implements Origin {
 
 function refused(code: ZooKeeperErrorCode): { readonly error: number; readonly answer: null } {
   return { error: numberOf(code), answer: null }
+}
+
+function isPersistentWatch({ op }: Request): boolean {
+  return op === 'addWatch' || op === 'setWatches'
 }
 
 /** Has a place in the order of all. */

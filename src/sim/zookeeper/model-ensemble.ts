@@ -4,13 +4,14 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
 import { numberOf } from '../../zookeeper/wire/errors.ts'
 import type { Request } from '../../zookeeper/wire/requests.ts'
-import { worldAll } from '../../zookeeper/wire/records.ts'
+import { type Acl, worldAll } from '../../zookeeper/wire/records.ts'
 import type { MemoryNetwork } from '../memory-network.ts'
 import { Channel } from './channel.ts'
 import { decideAll, decideOne, type Decision } from './decide.ts'
 import { type Leading, ModelMember } from './model-member.ts'
 import { ModelSessions } from './model-sessions.ts'
 import type { Identity } from './rights.ts'
+import { defaultServerSettings, quotaCheck, type ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
 
@@ -27,6 +28,7 @@ export interface ModelOptions {
   /** A follower is up to so much behind, by chance for each transaction; 5 when left out. */
   readonly lagMsMax?: Millis
   readonly seed?: number
+  readonly settings?: Partial<ServerSettings>
   /** Told of each transaction when it is committed, in their order. */
   readonly onCommitted?: (transaction: Transaction) => void
 }
@@ -55,6 +57,7 @@ const wayMs: Millis = 0.5
 export class ModelEnsemble implements Leading {
   readonly members: readonly ModelMember[]
   readonly order: Transaction[] = []
+  readonly settings: ServerSettings
   /** `ModelOptions.lagMsMax`, which may change. */
   lagMsMax: Millis
   private readonly clock: Clock
@@ -75,6 +78,7 @@ export class ModelEnsemble implements Leading {
     this.network = network
     this.clock = clock
     this.options = options
+    this.settings = { ...defaultServerSettings, ...options.settings }
     this.tickMs = options.tickMs ?? 500
     this.lagMsMax = options.lagMsMax ?? 5
     this.prng = new Prng(options.seed ?? 1)
@@ -155,6 +159,12 @@ export class ModelEnsemble implements Leading {
     if (this.leadingAt === -1) return false
     this.hold(this.proposal({ from: -1, kind: 'operations', request: { op: 'delete', path, version: -1 } }))
     return true
+  }
+
+  /** An administrator creates an empty znode with this ACL. */
+  create(path: string, acl: readonly Acl[]): void {
+    const request: Request = { op: 'create', path, data: Buffer.alloc(0), acl, mode: 'persistent', withStat: false }
+    this.hold(this.proposal({ from: -1, kind: 'operations', request }))
   }
 
   /** Whether all that are up serve. */
@@ -352,7 +362,7 @@ export class ModelEnsemble implements Leading {
 
   private decisionOf({ kind, identities, request }: Proposal, session: bigint, zxid: bigint): Decision {
     const time = this.clock.wall()
-    const asker = { session, identities, zxid, time }
+    const asker = { session, identities, zxid, time, isWithinQuota: quotaCheck(this.decided, this.settings.quota) }
     if (kind === 'closeSession') {
       const effects = this.decided.ephemeralsOf(session).map((path) => ({ type: 'delete', path }) as const)
       for (const effect of effects) this.decided.apply(effect, zxid, time)

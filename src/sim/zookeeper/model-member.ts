@@ -5,11 +5,13 @@ import { worldAll } from '../../zookeeper/wire/records.ts'
 import type { Channel } from './channel.ts'
 import { ModelConnection, type ServerSide } from './model-connection.ts'
 import type { Identity } from './rights.ts'
+import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
 
 /** What a server asks of the one it follows, which may be itself. */
 export interface Leading {
+  readonly settings: ServerSettings
   propose(from: ModelMember, origin: Origin, session: bigint, identities: readonly Identity[], request: Request): void
   createSession(from: ModelMember, origin: Origin, timeoutMs: Millis): void
   revalidate(from: ModelMember, session: bigint, password: Buffer): Millis
@@ -41,6 +43,8 @@ export class ModelMember implements ServerSide {
   lookingSince: Millis = 0
   /** Grows with each death: timers of an earlier life end. */
   life = 0
+  /** Includes connections that it closed at once. */
+  connectionsAccepted = 0
   toLeader: Channel | null = null
   fromLeader: Channel | null = null
   readonly tree = new Tree([worldAll])
@@ -55,6 +59,10 @@ export class ModelMember implements ServerSide {
     this.where = where
     this.leading = leading
     this.delay = delay
+  }
+
+  get settings(): ServerSettings {
+    return this.leading.settings
   }
 
   get isUp(): boolean {
@@ -127,7 +135,8 @@ export class ModelMember implements ServerSide {
   }
 
   private take(connection: Connection): void {
-    if (!this.isServing) {
+    this.connectionsAccepted += 1
+    if (!this.isServing || this.connections.size >= this.settings.connectionsMax) {
       connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} })
       return connection.destroy()
     }

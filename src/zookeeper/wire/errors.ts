@@ -21,7 +21,9 @@ const codes: readonly (readonly [number, ZooKeeperErrorCode])[] = [
   [-119, 'notReadOnly'],
   [-122, 'requestTimeout'],
   // SESSIONCLOSEDREQUIRESASLAUTH
-  [-124, 'authFailed'],
+  [-124, 'authRequired'],
+  [-125, 'quotaExceeded'],
+  [-127, 'throttled'],
 ]
 
 const byNumber = new Map(codes)
@@ -30,7 +32,7 @@ const byCode = new Map([...codes].reverse().map(([number, code]) => [code, numbe
 /** Of an operation of a failed multi that comes after the one that was refused. */
 export const RUNTIME_INCONSISTENCY = -2
 
-/** A number that is not known (an inconsistency of the server, a quota, a server that throttles) is a `systemError`. */
+/** A number that is not known (such as an inconsistency of the server) is a `systemError`. */
 export function errorCodeOf(number: number): ZooKeeperErrorCode {
   return byNumber.get(number) ?? 'systemError'
 }

@@ -170,12 +170,14 @@ test('numbers of errors are those of KeeperException, and what is not known is a
     [-110, 'nodeExists'],
     [-112, 'sessionExpired'],
     [-118, 'sessionMoved'],
+    [-124, 'authRequired'],
+    [-125, 'quotaExceeded'],
+    [-127, 'throttled'],
   ] as const) {
     assert.equal(errorCodeOf(number), code)
     assert.equal(numberOf(code), number)
   }
   assert.equal(numberOf('authFailed'), -115)
-  assert.equal(errorCodeOf(-124), 'authFailed')
-  assert.equal(errorCodeOf(-125), 'systemError')
+  assert.equal(errorCodeOf(-2), 'systemError')
   assert.equal(errorCodeOf(12), 'systemError')
 })

@@ -108,8 +108,8 @@ export const groupsMutants = [
     edits: [
       {
         file: host,
-        find: 'for (const { command, answer } of waiting) answer(this.options.refuse(command))',
-        replace: "for (const it of waiting) it.answer('reply' in it ? it.reply : this.options.refuse(it.command))",
+        find: ': this.options.refuse(it.command))',
+        replace: ": 'reply' in it ? it.reply : this.options.refuse(it.command))",
       },
     ],
     hunters: [groups(50)],
@@ -121,9 +121,9 @@ export const groupsMutants = [
     edits: [
       {
         file: host,
-        find: 'this.parked.delete(to)\n      this.keep(now, parked, reply)',
+        find: 'this.parked.delete(to)\n      this.keep(now, parked, reply, decision.records.length > 0)',
         replace:
-          'this.parked.delete(to); this.keep(now, parked, reply); if (decision.records.length === 0) this.answered.at(-1).after = this.committedEnd',
+          'this.parked.delete(to); this.keep(now, parked, reply, decision.records.length > 0); if (decision.records.length === 0) this.answered.at(-1).after = this.committedEnd',
       },
     ],
     hunters: [groups(200)],

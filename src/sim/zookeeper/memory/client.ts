@@ -31,6 +31,8 @@ interface Request {
 export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   sessionId = 0n
   sessionTimeoutMs = 0
+  readonly chrootBytes = 0
+  readonly connectProblem = null
   private readonly ensemble: MemoryEnsemble
   private listener: ZooKeeperListener | null = null
   private state: 'connecting' | 'connected' | 'disconnected' | 'closed' = 'connecting'
@@ -60,6 +62,10 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
 
   get isConnected(): boolean {
     return this.state === 'connected'
+  }
+
+  get requestedTimeoutMs(): Millis {
+    return this.sessionTimeoutMs
   }
 
   get expiresAt(): Millis {
@@ -161,6 +167,11 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
 
   watch(path: string): Promise<void> {
     return this.request(() => void this.watched.push(path))
+  }
+
+  /** A persistent watch delivers every event that a standard one would. */
+  watchOnce(path: string): Promise<void> {
+    return this.watch(path)
   }
 
   /** A persistent watch tells nothing of what happened while there was no connection. */
