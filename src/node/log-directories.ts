@@ -105,7 +105,7 @@ export function lockDirectories(lock: (path: string) => void, config: ServerConf
       throw new StartProblem(
         exitCodes.directory,
         error.code === 'EAGAIN'
-          ? `${directory} is in use by another process (${lockName} names it). Stop that one, or give this node other log.dirs.`
+          ? `${directory} is in use by another process (it holds the lock on ${lockName}). Stop that one, or give this node other log.dirs.`
           : `${directory} cannot be locked: ${error.message}. It must be writable by this user.`,
       )
     }

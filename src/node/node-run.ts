@@ -67,6 +67,7 @@ export class NodeRun {
     const orderly = async (): Promise<boolean> => {
       await this.broker?.stop()
       await this.controller?.stop()
+      this.ports.disk.releaseEarlyLocks()
       return true
     }
     return Promise.race([orderly(), late])

@@ -1,5 +1,5 @@
 import { closeSync, fsyncSync, openSync, readFileSync, readlinkSync, statSync, unlinkSync, utimes, writeSync } from 'node:fs'
-import { DiskError } from '../../base/ports.ts'
+import { DiskError, type Log } from '../../base/ports.ts'
 import { wrapped } from './disk-errors.ts'
 
 /**
@@ -17,11 +17,15 @@ interface Holder {
   readonly namespace: string
 }
 
+export interface FileLock {
+  release(): void
+}
+
 const touchEveryMs = 2_000
 const silentMsMax = 10_000
 
 /** Throws DiskError EAGAIN when another live process, or this one already, holds it. */
-export function lockFile(path: string): { release(): void } {
+export function lockFile(path: string, _log?: Pick<Log, 'write'>): FileLock {
   const self = holderOf(process.pid)
   if (!createNamed(path, self)) takeOver(path, self)
   const timer = setInterval(() => {

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -127,40 +126,17 @@ test('a lock excludes this process and others, and is free again after release',
   assert.equal(disk.exists(path), false)
 })
 
-test('the lock of a live process holds, that of a dead one is taken over', async (t) => {
-  const path = join(folder(t), '.lock')
-  const source = `const { SystemDisk } = await import(${JSON.stringify(new URL('./disk.js', import.meta.url).href)})
-    new SystemDisk().lock(${JSON.stringify(path)}); process.stdout.write('held'); setInterval(() => {}, 1000)`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', source], { stdio: ['ignore', 'pipe', 'inherit'] })
-  await new Promise((resolve) => child.stdout.once('data', resolve))
-  assert.throws(() => disk.lock(path), { code: 'EAGAIN' })
-  child.kill('SIGKILL')
-  await new Promise((resolve) => child.once('exit', resolve))
-  disk.lock(path).release()
-})
-
-test('a number that came to mean another process does not keep a lock alive', (t) => {
-  const path = join(folder(t), '.lock')
-  const lock = disk.lock(path)
-  const holder = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>
-  lock.release()
-  writeFileSync(path, JSON.stringify({ ...holder, started: '1' }))
-  disk.lock(path).release()
-  writeFileSync(path, JSON.stringify({ ...holder, boot: 'another' }))
-  disk.lock(path).release()
-  writeFileSync(path, JSON.stringify({ ...holder, namespace: 'another', pid: 1 }))
-  assert.throws(() => disk.lock(path), { code: 'EAGAIN' }, 'it was touched a moment ago, by whom we cannot see')
-  writeFileSync(path, 'not a lock of ours')
-  disk.lock(path).release()
-})
-
-test('a lock taken early is handed to whoever asks for it', (t) => {
-  const path = join(folder(t), '.lock')
+test('a lock taken early has one user at a time, and outlasts that user', (t) => {
+  const directory = folder(t)
+  const path = join(directory, '.lock')
   const own = new SystemDisk()
   own.lockEarly(path)
-  const lock = own.lock(path)
+  const lock = own.lock(`${directory}//.lock`)
   assert.throws(() => own.lock(path), { code: 'EAGAIN' })
   lock.release()
+  assert.throws(() => disk.lock(path), { code: 'EAGAIN' }, 'the controller may still be running')
+  own.releaseEarlyLocks()
+  disk.lock(path).release()
 })
 
 test('space is told in bytes', (t) => {

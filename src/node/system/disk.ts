@@ -8,18 +8,20 @@ import {
   readFileSync,
   renameSync,
   rmSync,
-  statfsSync,
   statSync,
   unlinkSync,
   writeSync,
 } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import type { Disk, File } from '../../base/ports.ts'
-import { lockFile } from './directory-lock.ts'
+import { dirname, resolve } from 'node:path'
+import { type Disk, DiskError, type File, type Log } from '../../base/ports.ts'
+import { type FileLock, lockFile } from './directory-lock.ts'
+import { DirectorySync } from './directory-sync.ts'
 import { wrapped, wrappedAsync } from './disk-errors.ts'
+import { DiskSpace } from './disk-space.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeLightly, unnameLightly } from './letting-go.ts'
+import { processWarnings } from './process-warnings.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { syncSlots } from './slots.ts'
 
@@ -33,14 +35,21 @@ export class SystemDisk implements Disk {
   /** The order in which replacements were asked for, by path, and the last that was carried out: an older one never undoes a newer one. */
   private asked = 0
   private readonly replaced = new Map<string, number>()
-  private readonly early = new Map<string, { release(): void }>()
+  /** The locks of `lockEarly` by absolute path, and whether a caller of `lock` is using each. */
+  private readonly early = new Map<string, { readonly lock: FileLock; inUse: boolean }>()
   private readonly replacing = new Map<string, Promise<void>>()
 
   private readonly buffers: SendBuffers
+  private readonly log: Pick<Log, 'write'>
+  private readonly directorySync: DirectorySync
+  private readonly diskSpace: DiskSpace
 
   /** `buffers`: those of the network that sends what is read. */
-  constructor(buffers = new SendBuffers()) {
+  constructor(buffers = new SendBuffers(), log = processWarnings) {
     this.buffers = buffers
+    this.log = log
+    this.directorySync = new DirectorySync(log)
+    this.diskSpace = new DiskSpace(log)
   }
 
   bufferToSend(bytes: number): Buffer {
@@ -155,37 +164,28 @@ export class SystemDisk implements Disk {
   }
 
   syncDirectoryNow(path: string): void {
-    wrapped('sync', path, () => {
-      const directory = openSync(path, 'r')
-      try {
-        fsyncSync(directory)
-      } finally {
-        closeSync(directory)
-      }
-    })
+    wrapped('sync', path, () => this.directorySync.syncNow(path))
   }
 
-  async syncDirectory(path: string): Promise<void> {
-    await wrappedAsync('sync', path, async () => {
-      const handle = await open(path, 'r')
-      try {
-        await syncSlots.run(() => handle.sync())
-      } finally {
-        await handle.close()
-      }
-    })
+  syncDirectory(path: string): Promise<void> {
+    return wrappedAsync('sync', path, () => this.directorySync.sync(path))
   }
 
   space(path: string): { readonly free: number; readonly total: number } {
-    return wrapped('statfs', path, () => {
-      const { bavail, blocks, bsize } = statfsSync(path)
-      return { free: bavail * bsize, total: blocks * bsize }
-    })
+    return wrapped('statfs', path, () => this.diskSpace.measure(path))
   }
 
-  /** Takes a lock for whoever asks for it later with `lock`: a process locks its directories before it does anything. */
+  /**
+   * Takes a lock for the whole node, until `releaseEarlyLocks`. One caller of `lock` at a time may share it. That caller's release leaves the
+   * file locked, because the controller thread still writes to the directory after the broker has closed it.
+   */
   lockEarly(path: string): void {
-    this.early.set(path, this.lock(path))
+    this.early.set(resolve(path), { lock: lockFile(path, this.log), inUse: false })
+  }
+
+  releaseEarlyLocks(): void {
+    for (const { lock } of this.early.values()) lock.release()
+    this.early.clear()
   }
 
   bootId(): string | null {
@@ -197,13 +197,12 @@ export class SystemDisk implements Disk {
     }
   }
 
-  lock(path: string): { release(): void } {
-    const early = this.early.get(path)
-    if (early !== undefined) {
-      this.early.delete(path)
-      return early
-    }
-    return wrapped('lock', path, () => lockFile(path))
+  lock(path: string): FileLock {
+    const early = this.early.get(resolve(path))
+    if (early === undefined) return lockFile(path, this.log)
+    if (early.inUse) throw new DiskError('EAGAIN', path, 'lock')
+    early.inUse = true
+    return { release: () => void (early.inUse = false) }
   }
 }
 

@@ -14,5 +14,5 @@ export interface SystemPorts extends Ports {
 export function systemPorts(log: Log, backlog?: number): SystemPorts {
   const buffers = new SendBuffers()
   const network = new SystemNetwork(log, { buffers, ...(backlog === undefined ? {} : { backlog }) })
-  return { clock: new SystemClock(), entropy: new SystemEntropy(), disk: new SystemDisk(buffers), network, log }
+  return { clock: new SystemClock(), entropy: new SystemEntropy(), disk: new SystemDisk(buffers, log), network, log }
 }
