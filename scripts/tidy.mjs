@@ -55,6 +55,9 @@ const NODE_MODULES_ALLOWED = {
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }
 
+/** Files that read a package's WebAssembly binary, which is loading code and not I/O. */
+const WASM_LOADERS = new Set(['protocol/compression/libzstd.ts'])
+
 const problems = []
 const report = (file, line, text) => problems.push(`${relative(root, file)}${line === 0 ? '' : `:${line}`}: ${text}`)
 
@@ -99,7 +102,8 @@ for (const file of sources) {
         report(file, line, `${folder} (floor ${rules.floor}) may not import ${other} (floor ${FOLDERS[other].floor})`)
     } else if (target.startsWith('node:') && rules.colour !== 'shell' && !isTest) {
       const allowed = NODE_MODULES_ALLOWED[folder] ?? NODE_MODULES_ALLOWED[rules.colour]
-      if (!allowed.has(target)) report(file, line, `${rules.colour} code may not import ${target}: go through base/ports.ts`)
+      const loadsWasm = target === 'node:fs' && WASM_LOADERS.has(relative(src, file))
+      if (!allowed.has(target) && !loadsWasm) report(file, line, `${rules.colour} code may not import ${target}: go through base/ports.ts`)
     }
   }
   if (isTest || rules.colour === 'shell') continue

@@ -1,7 +1,9 @@
 import type { Offset, Timestamp } from '../base/units.ts'
+import { type Sliced, WorkBudget } from '../protocol/compression/work-budget.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
 import { RecordCursor } from '../protocol/records/record-cursor.ts'
-import { recordBytes } from '../protocol/records/records.ts'
+import { recordBytesInSlices } from '../protocol/records/records.ts'
+import { readSliceBytes } from './turns.ts'
 
 export interface RecordTime {
   readonly offset: Offset
@@ -9,13 +11,16 @@ export interface RecordTime {
 }
 
 /** The first record of a whole batch that `wanted` accepts. Throws MalformedError, DecompressedTooLargeError, CodecUnavailableError. */
-export function findRecord(header: BatchHeader, batch: Buffer, wanted: (record: RecordTime) => boolean): RecordTime | null {
-  const cursor = new RecordCursor(recordBytes(batch, 0, header))
+export function* findRecord(header: BatchHeader, batch: Buffer, wanted: (record: RecordTime) => boolean): Sliced<RecordTime | null> {
+  const budget = new WorkBudget(readSliceBytes)
+  const cursor = new RecordCursor(yield* recordBytesInSlices(batch, 0, header, budget))
   for (let i = 0; i < header.recordCount; i++) {
+    const recordAt = cursor.position
     cursor.next()
     const timestamp = header.timestampType === 'LogAppendTime' ? header.maxTimestamp : header.baseTimestamp + cursor.timestampDelta
     const record = { offset: header.baseOffset + cursor.offsetDelta, timestamp }
     if (wanted(record)) return record
+    if (budget.spend(cursor.position - recordAt)) yield
   }
   return null
 }

@@ -8,6 +8,7 @@ import { findRecord } from './record-times.ts'
 import { offsetBefore, positionOf } from './segments/lookup.ts'
 import { replayWindowBytes, run, scanBatches } from './segments/scan.ts'
 import type { Segment } from './segments/segment.ts'
+import { runInSlices } from './turns.ts'
 
 /** The first record at or above the log start whose timestamp is at or after `timestamp` (UnifiedLog.searchOffsetInLocalLog). */
 export function findTimestamp(log: LogState, timestamp: Timestamp): Promise<TimestampedOffset | null> {
@@ -102,6 +103,6 @@ async function searchBatch(
   const batch = Buffer.allocUnsafe(header.sizeBytes)
   const read = await log.options.shared.files.pinned(segment.logPath, (file) => file.readAsync(position, batch))
   if (read < batch.length) throw new CorruptLogError(segment.logPath, position, header.baseOffset, 'the file is shorter than the log')
-  const found = findRecord(header, batch, search.isWanted)
+  const found = await runInSlices(log.ports.clock, findRecord(header, batch, search.isWanted))
   return found === null ? null : { ...found, leaderEpoch: header.leaderEpoch }
 }

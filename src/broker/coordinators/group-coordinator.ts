@@ -7,7 +7,6 @@ import { GroupsLedger } from '../../groups/groups-ledger.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
-import { canCompressZstd } from '../../protocol/compression/compression.ts'
 import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { GroupCoordinatorPort } from '../handlers/groups/context.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
@@ -60,16 +59,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
   constructor(options: GroupCoordinatorOptions) {
     this.options = options
-    this.codec = this.codecOf(codecOf(options.config.offsetsTopicCompressionCodec))
+    this.codec = codecOf(options.config.offsetsTopicCompressionCodec)
     this.world = new BrokerGroupsWorld(options)
-  }
-
-  /** What this Node cannot write is not written: better whole than small. */
-  private codecOf(wanted: Codec): Codec {
-    if (wanted !== 'zstd' || canCompressZstd) return wanted
-    const text = 'offsets.topic.compression.codec is zstd, which needs Node 22.15: offsets are written without compression'
-    this.options.log.write('warn', 'no-zstd', text)
-    return 'none'
   }
 
   start(): void {

@@ -1,18 +1,13 @@
 import type { Clock, Log } from '../../base/ports.ts'
 import { DiskError } from '../../base/ports.ts'
-import { nextTurn } from '../../log/turns.ts'
+import { nextTurn, runInSlices } from '../../log/turns.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { abandon, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { kept, largeFrames } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import {
-  type BatchAccepted,
-  type BatchRefused,
-  checkInPieces,
-  checkProducedBatch,
-  type ProduceRules,
-} from '../../protocol/records/leader-checks.ts'
+import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../protocol/records/leader-checks.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../server/handlers.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import type { HostedPartitions } from '../hosted-partitions.ts'
@@ -56,6 +51,8 @@ const acksLeader = 1
 /** KIP-951. */
 const firstVersionWithHints = 10
 const adminClientId = '__admin_client'
+/** Codec work up to this multiple of a request's size is ordinary, and does not count against later requests. */
+const ordinaryWorkRatio = 16
 
 /**
  * Produce (0), versions 3–13. Appends each batch in the turn in which it arrives, but for long ones; with acks=all the answer waits until all in-sync
@@ -65,18 +62,21 @@ const adminClientId = '__admin_client'
 export function produceHandler(around: ProduceSurroundings): Handler<'produce'> {
   const queues = new AppendQueues()
   const long = around.longAppends
+  // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
+  const budget = new WorkBudget(long.fromBytes)
   return (request, context) => {
-    const waits = !queues.isEmpty && partitionsOf(around, request).some((it) => queues.has(it))
-    if (waits || recordBytesOf(request) >= long.fromBytes) return produceInTurns(around, request, context, queues, long)
     const work = new ProduceWork(around, request, context)
-    work.appendAll()
+    const bytes = recordBytesOf(request)
+    const waits = !queues.isEmpty && partitionsOf(around, request).some((it) => queues.has(it))
+    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInTurns(work, request, context, queues, long)
+    budget.refund(bytes * ordinaryWorkRatio)
     return work.answer()
   }
 }
 
 /** Others have their turn between its parts, but nothing that comes later over the same connection; while it is written, nothing for the same partition. */
 async function produceInTurns(
-  around: ProduceSurroundings,
+  work: ProduceWork,
   request: RequestOf<'produce'>,
   context: RequestContext,
   queues: AppendQueues,
@@ -84,9 +84,8 @@ async function produceInTurns(
 ): Promise<ResponseDraftOf<'produce'> | typeof noResponse> {
   const goOn = context.connection.holdRequests()
   const own = withOwnRecords(request)
-  const work = new ProduceWork(around, own, context)
   try {
-    await work.appendInTurns(queues, long.pieceBytes)
+    await work.appendInTurns(own, queues, long.pieceBytes)
   } finally {
     releaseRecords(own)
     goOn()
@@ -141,25 +140,31 @@ class ProduceWork {
     this.hints = new LeaderHints(() => around.image, context.connection.listenerName, { leaders: isTold, endpoints: isTold })
   }
 
-  appendAll(): void {
+  /** Appends batches without yielding. Returns false if the budget ran out; `appendInTurns` then starts over with the unfinished batch. */
+  appendWithin(budget: WorkBudget): boolean {
     for (const topic of this.request.topicData) {
       const name = nameOf(topic, this.around.image)
       const results = this.begin(topic)
       for (const data of topic.partitionData) {
-        const admitted = this.admit(topic, name, data)
+        const admitted = this.admit(topic, name, data, budget)
+        if (admitted === null) return false
         this.note(results, data.index, (settle) => ('partition' in admitted ? this.write(admitted, settle) : admitted))
       }
     }
+    return true
   }
 
-  /** As `appendAll`, with a turn for each mebibyte or so; waits where others append to the same partition in this way. */
-  async appendInTurns(queues: AppendQueues, pieceBytes: number): Promise<void> {
+  /**
+   * Appends the batches that have no result yet, yielding after each `pieceBytes` of work. Waits for other such appends to the same partition.
+   * `own` is the request with records that stay valid across yields.
+   */
+  async appendInTurns(own: RequestOf<'produce'>, queues: AppendQueues, pieceBytes: number): Promise<void> {
     const { clock, image } = this.around
     this.unfinished += 1
-    for (const topic of this.request.topicData) {
+    for (const [index, topic] of own.topicData.entries()) {
       const name = nameOf(topic, image)
-      const results = this.begin(topic)
-      for (const data of topic.partitionData) {
+      const results = this.topics[index]?.partitionResponses ?? this.begin(topic)
+      for (const data of topic.partitionData.slice(results.length)) {
         const admitted = await this.admitInTurns(topic, name, data, pieceBytes)
         if ('partition' in admitted) await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, results, pieceBytes))
         else this.note(results, data.index, () => admitted)
@@ -209,9 +214,15 @@ class ProduceWork {
     return { responses: this.topics, throttleTimeMs: 0, nodeEndpoints: this.hints.endpoints() }
   }
 
-  private admit(topic: TopicRequest, name: string, data: PartitionRequest): Admitted | PartitionResult {
+  /** Returns null if the validation needs more than one slice. */
+  private admit(topic: TopicRequest, name: string, data: PartitionRequest, budget: WorkBudget): Admitted | PartitionResult | null {
     const place = this.placeOf(topic, name, data.index)
-    return 'partition' in place ? judged(place, checkProducedBatch(data.records ?? noRecords, place.rules)) : place
+    if (!('partition' in place)) return place
+    const check = checkInPieces(data.records ?? noRecords, place.rules, Infinity, budget)
+    const step = check.next()
+    if (step.done === true) return judged(place, step.value)
+    abandon(check)
+    return null
   }
 
   private async admitInTurns(
@@ -223,9 +234,7 @@ class ProduceWork {
     const place = this.placeOf(topic, name, data.index)
     if (!('partition' in place)) return place
     const check = checkInPieces(data.records ?? noRecords, place.rules, pieceBytes)
-    let step = check.next()
-    for (; step.done !== true; step = check.next()) await nextTurn(this.around.clock)
-    return judged(place, step.value)
+    return judged(place, await runInSlices(this.around.clock, check))
   }
 
   private placeOf(topic: TopicRequest, name: string, index: number): Place | PartitionResult {

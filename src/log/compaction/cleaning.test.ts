@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { canCompressZstd } from '../../protocol/compression/compression.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { readAll } from '../../sim/log-world.ts'
@@ -131,34 +130,22 @@ test('an empty batch has no time that anybody could look for', async () => {
   assert.deepEqual(await (await world.open()).offsetOfMaxTimestamp(), { timestamp: start, offset: 0, leaderEpoch: 0 })
 })
 
-test('a batch is compressed in its own codec, or in gzip where this Node cannot write that', async () => {
+test('a batch is compressed in its own codec', async () => {
   const world = compactedWorld()
   const log = await world.open()
-  const codecs = ['gzip', 'snappy', 'lz4', ...(canCompressZstd ? (['zstd'] as const) : [])] as const
+  const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
   for (const codec of codecs) append(log, [`${codec}=1`, 'same=1'], { codec })
-  if (!canCompressZstd) log.appendAsFollower(zstdBatch(log.logEndOffset), 0)
   append(log, ['same=2'])
   log.roll(start)
   const done = await clean(world, log)
   const seen = await batchesSeen(log)
-  const kept = canCompressZstd ? codecs : [...codecs, 'gzip']
   assert.deepEqual(
     seen.map((it) => it.codec),
-    [...kept, 'none'],
+    [...codecs, 'none'],
   )
-  assert.equal(done.batchesInSubstituteCodec, canCompressZstd ? 0 : 1)
+  assert.equal(done.batchesInSubstituteCodec, 0)
   assert.equal((await recordsOf(log)).length, 5)
 })
-
-/** Records x=1 and same=1, compressed by zstd. */
-const zstdBatchBase64 =
-  'AAAAAAAAAAAAAABTAAAAAAJtoksXAAQAAAABAAAAAAAPQkAAAAAAAA9CQP//////////////////AAAAAii1L/0EWKkAABAAAAACeAIxABYAAAIIc2FtZQIxACjpojM='
-
-function zstdBatch(offset: number): Buffer {
-  const batch = Buffer.from(zstdBatchBase64, 'base64')
-  batch.writeBigInt64BE(BigInt(offset), 0)
-  return batch
-}
 
 test('the last batch of a producer stays, empty, for its sequence; the one before it goes', async () => {
   const world = compactedWorld()

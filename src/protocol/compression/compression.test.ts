@@ -5,11 +5,10 @@ import { Prng } from '../../base/prng.ts'
 import { randomBytes } from '../../sim/wire/random-message.ts'
 import { LargeFrames } from '../large-frames.ts'
 import { MalformedError } from '../reader.ts'
-import { canCompressZstd, CodecUnavailableError, compress, decompress, DecompressedTooLargeError } from './compression.ts'
-import { xxh32, xxh64Low } from './xxhash.ts'
-import { zstdDecode } from './zstd-decoder.ts'
+import { compress, decompress, DecompressedTooLargeError } from './compression.ts'
+import { xxh32 } from './xxhash.ts'
 
-const codecs = ['gzip', 'snappy', 'lz4', ...(canCompressZstd ? (['zstd'] as const) : [])] as const
+const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
 const limit = 10_000_000
 
 function inputs(): Buffer[] {
@@ -126,8 +125,6 @@ test('what repeats at any distance and over any length comes back from lz4 as it
 test('the checksums inside of frames are the published ones', () => {
   assert.equal(xxh32(Buffer.alloc(0)), 0x02cc5d05)
   assert.equal(xxh32(Buffer.from('abc')), 0x32d153ff)
-  assert.equal(xxh64Low(Buffer.alloc(0)), 0x51d8e999)
-  assert.equal(xxh64Low(Buffer.from('abc')), 0xad770999)
 })
 
 /** 400 lines of JSON, compressed by zstd-jni at level 19 with a content checksum. */
@@ -140,35 +137,35 @@ function linesOfJava(): string {
   return Array.from({ length: 400 }, (_, i) => `{"id":${(i * 7919 * i) % 100_003},"name":"user-${i % 17}","ok":${i % 3 === 0}}\n`).join('')
 }
 
-test('zstd is decoded without help', () => {
-  assert.equal(zstdDecode(ZSTD_BY_JAVA, limit).toString(), linesOfJava())
-  assert.equal(zstdDecode(Buffer.concat([ZSTD_BY_JAVA, ZSTD_BY_JAVA]), limit).length, 2 * linesOfJava().length)
+test('zstd frames written by Java are decoded', () => {
+  assert.equal(decompress('zstd', ZSTD_BY_JAVA, limit).toString(), linesOfJava())
+  assert.equal(decompress('zstd', Buffer.concat([ZSTD_BY_JAVA, ZSTD_BY_JAVA]), limit).length, 2 * linesOfJava().length)
 })
 
 test('zstd skips skippable frames and reads raw and repeated blocks', () => {
   const skippable = Buffer.from('502a4d1803000000aabbcc', 'hex')
   // a frame of 7 bytes that says so: a raw block of four letters, and one of a letter three times
   const frame = Buffer.from('28b52ffd2007200000616263641b000078', 'hex')
-  assert.equal(zstdDecode(Buffer.concat([skippable, frame, skippable]), 7).toString(), 'abcdxxx')
-  assert.throws(() => zstdDecode(frame, 6), DecompressedTooLargeError)
+  assert.equal(decompress('zstd', Buffer.concat([skippable, frame, skippable]), 7).toString(), 'abcdxxx')
+  assert.throws(() => decompress('zstd', frame, 6), DecompressedTooLargeError)
 })
 
 test('zstd content that is not as its checksum says is refused', () => {
   const wrong = Buffer.from(ZSTD_BY_JAVA)
   wrong[wrong.length - 1] = (wrong[wrong.length - 1] ?? 0) ^ 1
-  assert.throws(() => zstdDecode(wrong, limit), /checksum/)
+  assert.throws(() => decompress('zstd', wrong, limit), /checksum/)
 })
 
 test('zstd is held to the limit before and while it is decoded', () => {
-  assert.throws(() => zstdDecode(ZSTD_BY_JAVA, linesOfJava().length - 1), DecompressedTooLargeError)
-  assert.equal(zstdDecode(ZSTD_BY_JAVA, linesOfJava().length).length, linesOfJava().length)
+  assert.throws(() => decompress('zstd', ZSTD_BY_JAVA, linesOfJava().length - 1), DecompressedTooLargeError)
+  assert.equal(decompress('zstd', ZSTD_BY_JAVA, linesOfJava().length).length, linesOfJava().length)
   // 200 blocks of 128 KiB each, repeated: 800 bytes that claim 26 MB
   const header = Buffer.from('28b52ffd0058', 'hex')
   const block = Buffer.from([0x02, 0x00, 0x10, 0x61])
   const last = Buffer.from([0x03, 0x00, 0x10, 0x61])
   const bomb = Buffer.concat([header, ...Array.from({ length: 199 }, () => block), last])
-  assert.throws(() => zstdDecode(bomb, limit), DecompressedTooLargeError)
-  assert.equal(zstdDecode(bomb, 30_000_000).length, 200 * 131_072)
+  assert.throws(() => decompress('zstd', bomb, limit), DecompressedTooLargeError)
+  assert.equal(decompress('zstd', bomb, 30_000_000).length, 200 * 131_072)
 })
 
 test('bent zstd ends in the one exception of the wire, or in some bytes', () => {
@@ -177,14 +174,9 @@ test('bent zstd ends in the one exception of the wire, or in some bytes', () => 
     const bent = Buffer.from(ZSTD_BY_JAVA)
     for (let k = prng.below(3); k >= 0; k -= 1) bent[prng.below(k === 0 ? 60 : bent.length)] = prng.below(256)
     try {
-      assert.ok(zstdDecode(prng.chance(0.2) ? bent.subarray(0, prng.below(bent.length)) : bent, limit).length <= limit)
+      assert.ok(decompress('zstd', prng.chance(0.2) ? bent.subarray(0, prng.below(bent.length)) : bent, limit).length <= limit)
     } catch (error) {
       assert.ok(error instanceof MalformedError || error instanceof DecompressedTooLargeError, String(error))
     }
   }
-})
-
-test('a Node that cannot compress with zstd says so', () => {
-  if (canCompressZstd) assert.equal(decompress('zstd', compress('zstd', Buffer.from('abc')), 3).toString(), 'abc')
-  else assert.throws(() => compress('zstd', Buffer.from('abc')), CodecUnavailableError)
 })

@@ -7,11 +7,27 @@ const wordBytes = 4
 /** Bytes beyond what a block holds, and beyond its end, that are touched: the last word of a stretch is copied whole. */
 export const slackBytes = wordBytes - 1
 
-/** The bytes that a compressed block holds: literals and matches are counted, not copied. The block ends with literals, exactly at its end. */
-export function blockLength(bytes: Buffer, from: number, end: number): number {
+/** The literals before a match must be followed by an offset, a token and five last literals (LZ4 block format, "End of block conditions"). */
+const bytesAfterLiteralsMin = 8
+/** liblz4 skips that check for fewer than 15 literals that start at least this far from the end of the block. */
+const uncheckedTailBytes = 17
+/** The extra bytes of a match length must be followed by at least this many bytes. */
+const bytesAfterMatchLengthMin = 4
+/** A match starts at least 12 bytes, and ends at least 5 bytes, before the frame's maximum block size. */
+const matchStartMarginBytes = 12
+const matchEndMarginBytes = 5
+
+/**
+ * Returns the decompressed length of a block without decoding it. With `strict`, it also applies the end-of-block rules as
+ * LZ4_decompress_safe does, which Kafka and most consumers decode with.
+ */
+export function blockLength(bytes: Buffer, from: number, end: number, blockBytesMax: number, strict: boolean): number {
   let out = 0
   let at = from
   let endsWithLiterals = false
+  let matchIsTooLate = false
+  let lastMatchStart = 0
+  let lastMatchEnd = 0
   while (at < end) {
     const token = bytes[at] as number
     at += 1
@@ -23,16 +39,26 @@ export function blockLength(bytes: Buffer, from: number, end: number): number {
     at += literals
     endsWithLiterals = at === end
     if (at >= end) break
+    if (end - at < bytesAfterLiteralsMin && (literals >= 15 || end - at + literals < uncheckedTailBytes)) matchIsTooLate = true
     at += 2
     let match = token & 0x0f
     if (match === 15) {
       for (let more = 255; more === 255 && at < end; at += 1) match += more = bytes[at] as number
+      if (end - at < bytesAfterMatchLengthMin) matchIsTooLate = true
     }
+    lastMatchStart = out
     out += match + matchBytesMin
+    lastMatchEnd = out
   }
   if (at !== end) throw new MalformedError('lz4: a block runs over its end')
   // Decoders of others refuse it, and no encoder writes it
   if (!endsWithLiterals) throw new MalformedError('lz4: a block that ends with a match')
+  if (out > blockBytesMax) throw new MalformedError(`lz4: a block decompresses to ${out} bytes, but the frame allows ${blockBytesMax}`)
+  if (
+    strict &&
+    (matchIsTooLate || lastMatchStart > blockBytesMax - matchStartMarginBytes || lastMatchEnd > blockBytesMax - matchEndMarginBytes)
+  )
+    throw new MalformedError('lz4: the last match is too close to the end of its block')
   return out
 }
 

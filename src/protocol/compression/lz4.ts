@@ -1,12 +1,13 @@
 import { MalformedError } from '../reader.ts'
 import { blockLength, decodeBlock, slackBytes } from './lz4-block.ts'
 import { nativePackage } from './native-package.ts'
-import { DecompressedTooLargeError } from './outcomes.ts'
+import type { Output } from './output.ts'
+import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 import { xxh32 } from './xxhash.ts'
 
 /**
- * LZ4 frames. What the blocks hold is added up before any is decoded, so that memory is taken once and never by a claim. As Kafka's
- * Lz4BlockInputStream, frames with dependent blocks or a dictionary are refused: Java's consumers could not read them.
+ * LZ4 frames, read as Kafka's Lz4BlockInputStream reads them. Dependent blocks, dictionaries and reserved bits are refused. The content
+ * size, the content checksum and any bytes after the first frame are ignored.
  *
  * Only what compresses is a package's; it puts the length of the plain bytes in front of a block.
  */
@@ -25,6 +26,7 @@ const contentSizeBit = 0x08
 const contentChecksumBit = 0x04
 const reservedBit = 0x02
 const dictionaryBit = 0x01
+const reservedBlockDescriptorBits = 0x8f
 const descriptorAt = 4
 const descriptorBytes = 2
 const rawBlockBit = 0x8000_0000
@@ -39,44 +41,57 @@ interface Frame {
   readonly blockBytesMax: number
   readonly hasBlockChecksums: boolean
   readonly hasContentChecksum: boolean
-  /** -1: not said. */
-  readonly contentBytes: number
 }
 
-interface Block {
-  readonly at: number
-  readonly end: number
-  readonly isRaw: boolean
+/** Without `strict`, reserved bits, empty blocks and violations of the end-of-block rules are tolerated. */
+export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
+  const frame = frameHeader(bytes, strict)
+  const checksumBytes = frame.hasBlockChecksums ? 4 : 0
+  let at = frame.at
+  for (;;) {
+    const size = bytes.readUInt32LE(at)
+    at += 4
+    const length = size % rawBlockBit
+    // Kafka also takes an empty raw block for the end mark.
+    if (length === 0 && (size === 0 || strict || bytes.length - at <= 4)) break
+    const end = at + length
+    if (length > frame.blockBytesMax)
+      throw new MalformedError(`lz4: a block has ${length} bytes, but the frame allows ${frame.blockBytesMax}`)
+    // The next block size or the end mark must follow. It also provides the slack that decodeBlock reads.
+    if (end + checksumBytes + 4 > bytes.length) throw truncated()
+    if (frame.hasBlockChecksums && bytes.readUInt32LE(end) !== xxh32(bytes.subarray(at, end)))
+      throw new MalformedError('lz4: the checksum of a block is wrong')
+    const outAt = out.length
+    if (size >= rawBlockBit) out.append(bytes, at, end)
+    else {
+      const target = out.extend(blockLength(bytes, at, end, frame.blockBytesMax, strict), slackBytes)
+      if (target !== null) decodeBlock(bytes, at, end, target, outAt)
+    }
+    at = end + checksumBytes
+    if (budget.spend(callCostBytes + length + out.length - outAt)) yield
+  }
+  if (frame.hasContentChecksum && bytes.length - at < 4) throw truncated()
 }
 
-/** `allocate` gives the memory for what comes out. */
-export function lz4Decompress(bytes: Buffer, maxBytes: number, allocate: (bytes: number) => Buffer = Buffer.allocUnsafe): Buffer {
-  const frame = frameHeader(bytes)
-  const blocks: Block[] = []
-  const { end, outBytes } = findBlocks(bytes, frame, maxBytes, blocks)
-  if (frame.contentBytes >= 0 && frame.contentBytes !== outBytes) throw new MalformedError('lz4: a frame that is not as long as it says')
-  const room = allocate(outBytes + slackBytes)
-  let outAt = 0
-  for (const { at, end: blockEnd, isRaw } of blocks)
-    outAt = isRaw ? outAt + bytes.copy(room, outAt, at, blockEnd) : decodeBlock(bytes, at, blockEnd, room, outAt)
-  const out = room.subarray(0, outBytes)
-  if (frame.hasContentChecksum && bytes.readUInt32LE(end) !== xxh32(out))
-    throw new MalformedError('lz4: the checksum of the content is wrong')
-  return out
+function truncated(): MalformedError {
+  return new MalformedError('lz4: the frame is truncated')
 }
 
-function frameHeader(bytes: Buffer): Frame {
+function frameHeader(bytes: Buffer, strict: boolean): Frame {
   if (bytes.length < WRITTEN_HEADER.length || bytes.readUInt32LE(0) !== FRAME_MAGIC) throw new MalformedError('lz4: not a frame')
   const flags = bytes.readUInt8(descriptorAt)
   if ((flags & versionMask) !== VERSION_1 || (flags & reservedBit) !== 0) throw new MalformedError(`lz4: a frame with flags ${flags}`)
   if ((flags & independentBit) === 0 || (flags & dictionaryBit) !== 0) {
     throw new MalformedError('lz4: frames of dependent blocks, or with a dictionary, are not part of the protocol')
   }
-  const sizeCode = (bytes.readUInt8(descriptorAt + 1) >> 4) & 0x07
+  const blockDescriptor = bytes.readUInt8(descriptorAt + 1)
+  if (strict && (blockDescriptor & reservedBlockDescriptorBits) !== 0)
+    throw new MalformedError('lz4: reserved bits are set in the frame header')
+  const sizeCode = (blockDescriptor >> 4) & 0x07
   if (sizeCode < 4) throw new MalformedError(`lz4: block size code ${sizeCode}`)
   const hasContentSize = (flags & contentSizeBit) !== 0
   const checksumAt = descriptorAt + descriptorBytes + (hasContentSize ? 8 : 0)
-  if (bytes.length <= checksumAt) throw new MalformedError('lz4: the frame is cut off')
+  if (bytes.length < checksumAt + 1 + 4) throw truncated()
   if (bytes.readUInt8(checksumAt) !== ((xxh32(bytes.subarray(descriptorAt, checksumAt)) >>> 8) & 0xff)) {
     throw new MalformedError('lz4: the checksum of the header is wrong')
   }
@@ -85,39 +100,10 @@ function frameHeader(bytes: Buffer): Frame {
     blockBytesMax: 2 ** (8 + 2 * sizeCode),
     hasBlockChecksums: (flags & blockChecksumBit) !== 0,
     hasContentChecksum: (flags & contentChecksumBit) !== 0,
-    contentBytes: hasContentSize ? bytes.readUInt32LE(descriptorAt + 2) + bytes.readUInt32LE(descriptorAt + 6) * 2 ** 32 : -1,
   }
 }
 
-/** Finds the blocks and adds up what comes out of them. `end` is where the checksum of the content would stand. */
-function findBlocks(bytes: Buffer, frame: Frame, maxBytes: number, into: Block[]): { readonly end: number; readonly outBytes: number } {
-  const { blockBytesMax, hasBlockChecksums } = frame
-  const trailer = hasBlockChecksums ? 4 : 0
-  let outBytes = 0
-  let at = frame.at
-  for (;;) {
-    if (bytes.length - at < 4) throw new MalformedError('lz4: the frame is cut off')
-    const size = bytes.readUInt32LE(at)
-    at += 4
-    if (size === 0) break
-    const isRaw = size >= rawBlockBit
-    const length = isRaw ? size - rawBlockBit : size
-    if (length > blockBytesMax || length + trailer > bytes.length - at) throw new MalformedError(`lz4: a block of ${length} bytes`)
-    const end = at + length
-    const produced = isRaw ? length : blockLength(bytes, at, end)
-    if (produced > blockBytesMax) throw new MalformedError(`lz4: a block that holds ${produced} bytes`)
-    outBytes += produced
-    if (outBytes > maxBytes) throw new DecompressedTooLargeError('lz4', maxBytes)
-    if (hasBlockChecksums && bytes.readUInt32LE(end) !== xxh32(bytes.subarray(at, end)))
-      throw new MalformedError('lz4: the checksum of a block is wrong')
-    into.push({ at, end, isRaw })
-    at = end + trailer
-  }
-  if (frame.hasContentChecksum && bytes.length - at < 4) throw new MalformedError('lz4: the frame is cut off')
-  return { end: at, outBytes }
-}
-
-export function lz4Compress(bytes: Buffer): Buffer {
+export function* lz4Compress(bytes: Buffer, budget: WorkBudget): Sliced<Buffer> {
   const { compressSync } = lz4()
   const out: Buffer[] = [WRITTEN_HEADER]
   for (let at = 0; at < bytes.length; at += writtenBlockBytes) {
@@ -127,6 +113,7 @@ export function lz4Compress(bytes: Buffer): Buffer {
     const isRaw = packed.length >= plain.length
     size.writeUInt32LE(isRaw ? plain.length + rawBlockBit : packed.length)
     out.push(size, isRaw ? plain : packed)
+    if (budget.spend(plain.length)) yield
   }
   out.push(Buffer.alloc(4))
   return Buffer.concat(out)

@@ -2,11 +2,11 @@
 export class DecompressedTooLargeError extends Error {
   override readonly name = 'DecompressedTooLargeError'
   constructor(codec: string, maxBytes: number) {
-    super(`more than ${maxBytes} bytes come out of these ${codec} data`)
+    super(`The ${codec} data decompress to more than the limit of ${maxBytes} bytes`)
   }
 }
 
-/** This process cannot do it with this codec: a native package has no binary for the platform, or Node is too old. */
+/** The codec's library cannot be loaded on this platform, or is out of memory. */
 export class CodecUnavailableError extends Error {
   override readonly name = 'CodecUnavailableError'
 }

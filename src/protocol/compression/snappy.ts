@@ -1,6 +1,7 @@
 import { MalformedError } from '../reader.ts'
 import { nativePackage } from './native-package.ts'
-import { DecompressedTooLargeError } from './outcomes.ts'
+import type { Output } from './output.ts'
+import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
 /**
  * Java clients write the stream of snappy-java ("xerial"): a magic, two version numbers, then blocks, each preceded by its compressed length.
@@ -22,42 +23,47 @@ const blockBytes = 32_768
 /** The densest element of a block copies 64 bytes and takes three. */
 const RATIO_MAX = 22
 
-export function snappyDecompress(bytes: Buffer, maxBytes: number): Buffer {
-  if (!startsStream(bytes, 0)) return block(bytes, maxBytes)
-  const out: Buffer[] = []
-  let outBytes = 0
-  for (let at = streamHeaderBytes; at < bytes.length;) {
-    if (bytes.length - at < 4) throw new MalformedError('snappy: a block without its length')
-    const length = bytes.readInt32BE(at)
-    if (length === MAGIC_HEAD && startsStream(bytes, at)) {
-      at += streamHeaderBytes
-      continue
-    }
-    at += 4
-    if (length < 0 || length > bytes.length - at)
-      throw new MalformedError(`snappy: a block of ${length} bytes, ${bytes.length - at} are there`)
-    const part = block(bytes.subarray(at, at + length), maxBytes - outBytes)
-    out.push(part)
-    outBytes += part.length
-    at += length
+export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
+  if (!startsStream(bytes, 0)) {
+    if (budget.spend(decodeBlock(bytes, out))) yield
+    return
   }
-  return out.length === 1 && out[0] !== undefined ? out[0] : Buffer.concat(out, outBytes)
+  // SnappyInputStream ends without an error at an incomplete length, and at a second stream header with a wrong magic.
+  for (let at = streamHeaderBytes; bytes.length - at >= 4;) {
+    const length = bytes.readInt32BE(at)
+    let workBytes = callCostBytes
+    if (length === MAGIC_HEAD && bytes.length - at >= streamHeaderBytes) {
+      if (!startsStream(bytes, at)) return
+      at += streamHeaderBytes
+    } else {
+      at += 4
+      if (length < 0 || length > bytes.length - at)
+        throw new MalformedError(`snappy: a block of ${length} bytes, ${bytes.length - at} are there`)
+      workBytes = decodeBlock(bytes.subarray(at, at + length), out)
+      at += length
+    }
+    if (budget.spend(workBytes)) yield
+  }
 }
 
 function startsStream(bytes: Buffer, at: number): boolean {
   return bytes.length - at >= streamHeaderBytes && bytes.compare(MAGIC, 0, MAGIC.length, at, at + MAGIC.length) === 0
 }
 
-function block(bytes: Buffer, maxBytes: number): Buffer {
+/** Returns the work done, in bytes. The package decodes a block in one call, whose output is at most RATIO_MAX times its input. */
+function decodeBlock(bytes: Buffer, out: Output): number {
   const length = uncompressedLength(bytes)
   if (length > bytes.length * RATIO_MAX) throw new MalformedError(`snappy: ${length} bytes cannot come out of ${bytes.length}`)
-  if (length > maxBytes) throw new DecompressedTooLargeError('snappy', maxBytes)
+  const outAt = out.length
+  const target = out.extend(length)
+  if (target === null) return callCostBytes
   const { uncompressSync } = snappy()
   try {
-    return uncompressSync(bytes, { asBuffer: true, copyOutputData: true })
+    uncompressSync(bytes, { asBuffer: true, copyOutputData: true }).copy(target, outAt)
   } catch (error) {
     throw new MalformedError(`snappy: ${error instanceof Error ? error.message : String(error)}`)
   }
+  return callCostBytes + bytes.length + length
 }
 
 /** A block starts with the length of what it holds, as a varint. */
@@ -72,7 +78,7 @@ function uncompressedLength(bytes: Buffer): number {
   throw new MalformedError('snappy: no length')
 }
 
-export function snappyCompress(bytes: Buffer): Buffer {
+export function* snappyCompress(bytes: Buffer, budget: WorkBudget): Sliced<Buffer> {
   const { compressSync } = snappy()
   const header = Buffer.alloc(streamHeaderBytes)
   MAGIC.copy(header)
@@ -84,6 +90,7 @@ export function snappyCompress(bytes: Buffer): Buffer {
     const length = Buffer.alloc(4)
     length.writeInt32BE(part.length)
     out.push(length, part)
+    if (budget.spend(Math.min(blockBytes, bytes.length - at))) yield
   }
   return Buffer.concat(out)
 }

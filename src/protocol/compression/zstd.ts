@@ -1,35 +1,56 @@
-import * as zlib from 'node:zlib'
 import { MalformedError } from '../reader.ts'
-import { CodecUnavailableError, DecompressedTooLargeError } from './outcomes.ts'
-import { zstdDecode } from './zstd-decoder.ts'
+import { ZstdCompressor, ZstdDecoder } from './libzstd.ts'
+import type { Output } from './output.ts'
+import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
-/** What `node:zlib` has from Node 22.15 and 23.8 on. */
-interface ZlibWithZstd {
-  readonly zstdDecompressSync?: (bytes: Buffer, options: { readonly maxOutputLength: number }) => Buffer
-  readonly zstdCompressSync?: (bytes: Buffer, options: { readonly params: Readonly<Record<number, number>> }) => Buffer
-  readonly constants: { readonly ZSTD_c_compressionLevel?: number }
-}
-
-const { zstdDecompressSync, zstdCompressSync, constants } = zlib as unknown as ZlibWithZstd
 /** As Kafka's default of `compression.zstd.level`. */
 const defaultLevel = 3
+/** The compressor cannot pause, so larger inputs are compressed at no more than the default level. High levels take seconds per megabyte. */
+const highLevelBytesMax = 1_048_576
+/** A compressed byte counts as this much work, because blocks can rebuild their entropy tables without producing output. */
+const inputWeight = 4
+const compressWeight = 4
+/** WebAssembly memory never shrinks, so an instance that has used more than this is not reused. */
+const reusedMemoryBytesMax = 33_554_432
 
-export const canCompressZstd = zstdCompressSync !== undefined
+let idleDecoder: ZstdDecoder | undefined
+let idleCompressor: ZstdCompressor | undefined
 
-export function zstdDecompress(bytes: Buffer, maxBytes: number): Buffer {
-  if (zstdDecompressSync === undefined) return zstdDecode(bytes, maxBytes)
+/**
+ * Decodes all frames with ZSTD_decompressStream, as Kafka does. Without `strict`, truncation and invalid bytes after a complete frame end the
+ * output instead of failing.
+ */
+export function* zstdDecompress(bytes: Buffer, out: Output, budget: WorkBudget, strict: boolean): Sliced<void> {
+  const decoder = idleDecoder ?? new ZstdDecoder()
+  idleDecoder = undefined
+  decoder.reset()
+  let hasCompleteFrame = false
   try {
-    return zstdDecompressSync(bytes, { maxOutputLength: Math.max(1, maxBytes) })
+    for (let at = 0; at < bytes.length || !decoder.isAtFrameEnd; at += decoder.consumedBytes) {
+      const chunk = decoder.step(bytes, at)
+      if (chunk.length === 0 && decoder.consumedBytes === 0 && !decoder.isAtFrameEnd) {
+        if (strict) throw new MalformedError('zstd: the data are truncated')
+        return
+      }
+      hasCompleteFrame ||= decoder.isAtFrameEnd
+      out.append(chunk, 0, chunk.length)
+      if (budget.spend(callCostBytes + inputWeight * decoder.consumedBytes + chunk.length)) yield
+    }
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw new DecompressedTooLargeError('zstd', maxBytes)
-    throw new MalformedError(`zstd: ${error instanceof Error ? error.message : String(error)}`)
+    if (strict || !hasCompleteFrame || !(error instanceof MalformedError)) throw error
+  } finally {
+    // The decoder touches no more of its window than it has produced.
+    if (out.length <= reusedMemoryBytesMax) idleDecoder = decoder
   }
 }
 
-export function zstdCompress(bytes: Buffer, level = defaultLevel): Buffer {
-  const levelKey = constants.ZSTD_c_compressionLevel
-  if (zstdCompressSync === undefined || levelKey === undefined) {
-    throw new CodecUnavailableError('this version of Node cannot compress with zstd: Node 22.15 or later can')
-  }
-  return zstdCompressSync(bytes, { params: { [levelKey]: level } })
+/** Writes a single frame, because some clients read only the first frame of a batch. */
+export function* zstdCompress(bytes: Buffer, budget: WorkBudget, level = defaultLevel): Sliced<Buffer> {
+  // Yields first, so that a long call does not add to the work of the current slice.
+  if (budget.spend(compressWeight * bytes.length)) yield
+  const compressor = idleCompressor ?? new ZstdCompressor()
+  idleCompressor = undefined
+  const frame = compressor.compress(bytes, bytes.length > highLevelBytesMax ? Math.min(level, defaultLevel) : level)
+  if (compressor.memoryBytes <= reusedMemoryBytesMax) idleCompressor = compressor
+  return frame
 }

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import { canCompressZstd } from '../compression/compression.ts'
 import { type ErrorName, errorName } from '../errors.ts'
 import { buildBatch, type NewRecord } from './batch-builder.ts'
 import {
@@ -17,6 +16,7 @@ import {
   magicAtByte,
   maxTimestampAtByte,
   producerIdAtByte,
+  readBatchHeader,
   recordCountAtByte,
   recordsLogOverhead,
   stampCrc,
@@ -270,25 +270,16 @@ test('the size that counts is that in which the topic stores the batch', () => {
   accepted(batch, { compressionType: 'uncompressed', maxMessageBytes: 20_000 })
 })
 
-test(
-  'a topic that wants zstd of a Node that has none refuses with the reason',
-  { skip: canCompressZstd && 'this Node can compress with zstd' },
-  () => {
-    const { error, message } = refusal(buildBatch({}, records), { compressionType: 'zstd' })
-    assert.equal(errorName(error), 'UNSUPPORTED_COMPRESSION_TYPE')
-    assert.match(message, /Node 22/)
-  },
-)
-
-test('a batch that would fill memory is too large', () => {
-  const bomb = buildBatch({ codec: 'gzip' }, [{ value: Buffer.alloc(decompressedBytesMaxOf(1_048_588)), timestamp: now }])
-  assert.ok(bomb.length < 50_000)
-  refused(bomb, 'MESSAGE_TOO_LARGE')
+test('a zstd topic stores batches of every codec as zstd', () => {
+  for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
+    const batch = buildBatch({ codec }, records)
+    const stored = accepted(batch, { compressionType: 'zstd' })
+    assert.equal(readBatchHeader(stored, 0).codec, 'zstd')
+    assert.deepEqual(decodeRecords(stored), decodeRecords(batch))
+  }
 })
 
-test('what a batch may decompress to follows the topic, within bounds', () => {
-  assert.equal(decompressedBytesMaxOf(100), 16_777_216)
-  assert.equal(decompressedBytesMaxOf(2_097_152), 33_554_432)
-  assert.equal(decompressedBytesMaxOf(50_000_000), 67_108_864)
-  assert.equal(decompressedBytesMaxOf(100_000_000), 100_000_000)
+test('a batch may decompress to 256 MiB, or to max.message.bytes if that is more', () => {
+  assert.equal(decompressedBytesMaxOf(100), 268_435_456)
+  assert.equal(decompressedBytesMaxOf(1_000_000_000), 1_000_000_000)
 })

@@ -1,10 +1,10 @@
-import { assert } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { putExactInt64 } from '../../base/int64.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../compression/outcomes.ts'
-import { compress } from '../compression/compression.ts'
+import { compressInSlices, decompressInSlices } from '../compression/compression.ts'
+import { runToEnd, type Sliced, unlimitedBudget, WorkBudget } from '../compression/work-budget.ts'
 import { ErrorCode } from '../errors.ts'
-import { MalformedError } from '../reader.ts'
+import { MalformedError, Reader } from '../reader.ts'
 import {
   attributesAtByte,
   batchHeaderBytes,
@@ -23,7 +23,6 @@ import {
 } from './batch-header.ts'
 import { BatchSums } from './batch-sums.ts'
 import { checkRecords, type RecordError, type RecordRules, type RecordsSound } from './record-checks.ts'
-import { recordBytes } from './records.ts'
 import { renumberRecords } from './renumber-records.ts'
 
 export interface ProduceRules extends RecordRules {
@@ -51,21 +50,16 @@ export interface BatchAccepted {
 const NO_PRODUCER_ID = -1
 /** The first version of Produce in which a batch may be compressed with zstd (KIP-110). */
 const zstdVersionMin = 7
-/**
- * A compressed batch may hold so many times what an uncompressed one may weigh, within these bounds: memory and time that one small request
- * can cost are limited. A producer that is told MESSAGE_TOO_LARGE splits its batch and sends the parts.
- */
-const decompressedRatioMax = 16
-const decompressedFloorBytes = 16_777_216
-const decompressedCeilingBytes = 67_108_864
+/** Bounds the memory and CPU time of one batch. Kafka has no such limit; the largest batches reported in real use are half this size. */
+const decompressedBytesMax = 268_435_456
+const varintBytesMax = 5
 
 /** What is decompressed is only looked through, and then its memory is free for the next batch. */
 const looked = new BufferPool({ largestBytes: 4_194_304, keptBytesMax: 8_388_608 })
 
 /** What the records of one batch may decompress to on a topic with this `max.message.bytes`. */
 export function decompressedBytesMaxOf(maxMessageBytes: number): number {
-  const scaled = Math.min(decompressedCeilingBytes, Math.max(decompressedFloorBytes, maxMessageBytes * decompressedRatioMax))
-  return Math.max(scaled, maxMessageBytes)
+  return Math.max(decompressedBytesMax, maxMessageBytes)
 }
 
 /**
@@ -75,17 +69,19 @@ export function decompressedBytesMaxOf(maxMessageBytes: number): number {
  * new batch. Stamping offset, leader epoch and the time of appending is the log's part.
  */
 export function checkProducedBatch(records: Buffer, rules: ProduceRules): BatchRefused | BatchAccepted {
-  const step = checkInPieces(records, rules, Infinity).next()
-  assert(step.done === true, 'a check of infinite pieces has one step')
-  return step.value
+  return runToEnd(checkInPieces(records, rules, Infinity, unlimitedBudget))
 }
 
-/** As `checkProducedBatch`, for a batch that is too long for one turn: yields after each `pieceBytes` that were looked at. */
+/**
+ * As `checkProducedBatch`, but yields after each `pieceBytes` of checksummed or validated bytes, and whenever decompressing or compressing
+ * uses up `budget`.
+ */
 export function* checkInPieces(
   records: Buffer,
   rules: ProduceRules,
   pieceBytes: number,
-): Generator<undefined, BatchRefused | BatchAccepted> {
+  budget = new WorkBudget(pieceBytes),
+): Sliced<BatchRefused | BatchAccepted> {
   try {
     const header = oneBatch(records, rules.apiVersion)
     if ('error' in header) return header
@@ -94,7 +90,7 @@ export function* checkInPieces(
     const sums = new BatchSums(records)
     for (let until = pieceBytes; until < records.length && sums.upTo(until); until += pieceBytes) yield
     if (!sums.upTo(records.length)) return refuse('CORRUPT_MESSAGE', 'Record batch is corrupt: its CRC-32C is not that of its bytes')
-    return checkHeader(header, rules) ?? (yield* checkContent(records, header, rules, pieceBytes))
+    return checkHeader(header, rules) ?? (yield* checkContent(records, header, rules, pieceBytes, budget))
   } catch (error) {
     if (error instanceof MalformedError) return refuse('INVALID_RECORD', `The batch cannot be read: ${error.message}`)
     if (error instanceof CodecUnavailableError) return refuse('UNSUPPORTED_COMPRESSION_TYPE', error.message)
@@ -193,45 +189,37 @@ function* checkContent(
   header: BatchHeader,
   rules: ProduceRules,
   pieceBytes: number,
-): Generator<undefined, BatchRefused | BatchAccepted> {
+  budget: WorkBudget,
+): Sliced<BatchRefused | BatchAccepted> {
   const taken: Buffer[] = []
-  const take = (bytes: number): Buffer => {
+  const allocate = (bytes: number): Buffer => {
     const block = looked.take(bytes)
     taken.push(block)
-    return block.subarray(0, bytes)
+    return block
   }
   try {
-    const plain = recordBytes(records, 0, header, decompressedBytesMaxOf(rules.maxMessageBytes), take)
+    let plain = records.subarray(batchHeaderBytes)
+    if (header.codec !== 'none') {
+      const maxBytes = decompressedBytesMaxOf(rules.maxMessageBytes)
+      const checkPrefix = (prefix: Buffer): void => checkFirstRecordLength(prefix, header.codec, maxBytes)
+      plain = yield* decompressInSlices(header.codec, plain, { maxBytes, strict: true, allocate, checkPrefix }, budget)
+    }
     const found = yield* checkRecords(header, plain, rules, pieceBytes)
-    return 'error' in found ? found : accepted(records, header, plain, found, rules)
+    if ('error' in found) return found
+    const codec = wantedCodec(header, rules)
+    if (found.offsetsAreConsecutive && codec === header.codec) return { records, header: putRight(records, header, found, rules) }
+    return yield* rewrite(records, plain, found, codec, rules, budget)
   } finally {
     for (const block of taken) looked.giveBack(block)
   }
 }
 
-/** As this topic stores it. */
-function accepted(
-  records: Buffer,
-  header: BatchHeader,
-  plain: Buffer,
-  found: RecordsSound,
-  rules: ProduceRules,
-): BatchRefused | BatchAccepted {
-  const rewritten = rewrite(records, header, plain, found, wantedCodec(header, rules), rules)
-  if (rewritten === null) return { records, header: putRight(records, header, found, rules) }
-  if (rewritten.length > rules.maxMessageBytes) {
-    return refuse(
-      'MESSAGE_TOO_LARGE',
-      `The record batch is of ${rewritten.length} bytes as this topic stores it, which exceeds the maximum configured value of ${rules.maxMessageBytes}`,
-    )
-  }
-  if (rewritten.length > rules.segmentBytes) {
-    return refuse(
-      'RECORD_LIST_TOO_LARGE',
-      `The record batch is of ${rewritten.length} bytes as this topic stores it, which exceeds the maximum segment size of ${rules.segmentBytes}`,
-    )
-  }
-  return { records: rewritten, header: readBatchHeader(rewritten, 0) }
+/** Refuses a decompression bomb early if it does not start with a record, or starts with a record that exceeds the limit. */
+function checkFirstRecordLength(prefix: Buffer, codec: Codec, maxBytes: number): void {
+  if (prefix.length < varintBytesMax) return
+  const length = new Reader(prefix).varint()
+  if (length <= 0) throw new MalformedError(`the first record has a length of ${length} bytes`)
+  if (length > maxBytes) throw new DecompressedTooLargeError(codec, maxBytes)
 }
 
 function wantedCodec(header: BatchHeader, rules: ProduceRules): Codec {
@@ -239,19 +227,35 @@ function wantedCodec(header: BatchHeader, rules: ProduceRules): Codec {
   return rules.compressionType === 'uncompressed' ? 'none' : rules.compressionType
 }
 
-/** A new batch where the topic compresses otherwise or the records' offsets do not count up; null when the bytes can stay. */
-function rewrite(
+/** Builds a new batch, for a topic that uses another codec or for records whose offset deltas are not consecutive. */
+function* rewrite(
   records: Buffer,
-  header: BatchHeader,
   plain: Buffer,
   found: RecordsSound,
   codec: Codec,
   rules: ProduceRules,
-): Buffer | null {
-  if (found.offsetsAreConsecutive && codec === header.codec) return null
-  const packed = repack(records, found.offsetsAreConsecutive ? plain : renumberRecords(plain), codec, rules.compressionLevel)
-  putRight(packed, readBatchHeader(packed, 0), found, rules)
-  return packed
+  budget: WorkBudget,
+): Sliced<BatchRefused | BatchAccepted> {
+  const numbered = found.offsetsAreConsecutive ? plain : yield* renumberRecords(plain, budget)
+  const compressed = yield* compressInSlices(codec, numbered, budget, rules.compressionLevel)
+  const sizeBytes = batchHeaderBytes + compressed.length
+  if (sizeBytes > rules.maxMessageBytes) {
+    return refuse(
+      'MESSAGE_TOO_LARGE',
+      `The record batch is of ${sizeBytes} bytes as this topic stores it, which exceeds the maximum configured value of ${rules.maxMessageBytes}`,
+    )
+  }
+  if (sizeBytes > rules.segmentBytes) {
+    return refuse(
+      'RECORD_LIST_TOO_LARGE',
+      `The record batch is of ${sizeBytes} bytes as this topic stores it, which exceeds the maximum segment size of ${rules.segmentBytes}`,
+    )
+  }
+  const batch = Buffer.concat([records.subarray(0, batchHeaderBytes), compressed])
+  batch.writeInt32BE(sizeBytes - recordsLogOverhead, lengthAtByte)
+  batch.writeInt16BE((batch.readInt16BE(attributesAtByte) & ~codecMask) | codecBits(codec), attributesAtByte)
+  stampCrc(batch, 0, sizeBytes)
+  return { records: batch, header: putRight(batch, readBatchHeader(batch, 0), found, rules) }
 }
 
 /** The header's largest timestamp is a claim; lookups by time depend on it. */
@@ -260,20 +264,4 @@ function putRight(records: Buffer, header: BatchHeader, found: RecordsSound, rul
   putExactInt64(records, maxTimestampAtByte, found.maxTimestamp)
   stampCrc(records, 0, header.sizeBytes)
   return readBatchHeader(records, 0)
-}
-
-/**
- * The same batch with its records compressed by another codec. `batch` is one whole batch.
- * @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
- */
-export function recompress(batch: Buffer, codec: Codec, level?: number): Buffer {
-  return repack(batch, recordBytes(batch, 0, readBatchHeader(batch, 0)), codec, level)
-}
-
-function repack(batch: Buffer, plain: Buffer, codec: Codec, level: number | undefined): Buffer {
-  const packed = Buffer.concat([batch.subarray(0, batchHeaderBytes), compress(codec, plain, level)])
-  packed.writeInt32BE(packed.length - recordsLogOverhead, lengthAtByte)
-  packed.writeInt16BE((packed.readInt16BE(attributesAtByte) & ~codecMask) | codecBits(codec), attributesAtByte)
-  stampCrc(packed, 0, packed.length)
-  return packed
 }

@@ -3,7 +3,7 @@ import type { Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../errors.ts'
 import { MalformedError } from '../reader.ts'
 import type { BatchHeader } from './batch-header.ts'
-import { RecordCursor } from './record-cursor.ts'
+import { checkedHeadersMax, RecordCursor } from './record-cursor.ts'
 
 /** What a leader asks of each record (org.apache.kafka.storage.internals.log.LogValidator). */
 export interface RecordRules {
@@ -79,6 +79,8 @@ class RecordsWalk {
   /** The next record, and where it begins. */
   private next = 0
   private at = 0
+  /** The unchecked headers of the previous record, if it has more than `checkedHeadersMax`. */
+  private headers: { readonly cursor: RecordCursor; left: number } | null = null
   private readonly rules: RecordRules
   private readonly errors: RecordError[] = []
   private errorCount = 0
@@ -92,6 +94,7 @@ class RecordsWalk {
 
   /** Goes on with the records that begin before that byte; says whether these were all. @throws MalformedError */
   isOver(until: number): boolean {
+    if (!this.checkHeaders(until)) return false
     const { rules, plain } = this
     const { recordCount, exactBaseTimestamp } = this.header
     const wantsKey = rules.compacted
@@ -100,7 +103,7 @@ class RecordsWalk {
     const cursor = new RecordCursor(plain, this.at)
     let greatest = this.maxTimestamp
     let i = this.next
-    for (; i < recordCount && cursor.position < until; i += 1) {
+    for (; i < recordCount && cursor.position < until && cursor.headerCount <= checkedHeadersMax; i += 1) {
       cursor.next()
       if (cursor.offsetDelta !== i) this.offsetsAreConsecutive = false
       const timestamp = cursor.timestamp(exactBaseTimestamp)
@@ -111,8 +114,23 @@ class RecordsWalk {
     this.maxTimestamp = greatest
     this.next = i
     this.at = cursor.position
+    if (cursor.headerCount > checkedHeadersMax) {
+      this.headers = { cursor: new RecordCursor(plain.subarray(0, cursor.position), cursor.headersAt), left: cursor.headerCount }
+      return false
+    }
     if (i < recordCount) return false
     if (!cursor.atEnd) throw new MalformedError(`${plain.length - cursor.position} bytes after the last of ${recordCount} records`)
+    return true
+  }
+
+  /** Checks the pending headers that begin before `until`. Returns true if none is left. @throws MalformedError */
+  private checkHeaders(until: number): boolean {
+    const { headers } = this
+    if (headers === null) return true
+    for (; headers.left > 0 && headers.cursor.position < until; headers.left -= 1) headers.cursor.skipHeader()
+    if (headers.left > 0) return false
+    if (!headers.cursor.atEnd) throw new MalformedError('there are bytes after the last header of a record')
+    this.headers = null
     return true
   }
 

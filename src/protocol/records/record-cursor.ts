@@ -6,6 +6,8 @@ const recordBodyBytesMin = 6
 const INT32_BITS_LAST_BYTE = 0x0f
 /** What the numbers before a key may take. */
 const plainBytesMin = 16
+/** `next` skips the headers of a record that has more than this, so that one call takes bounded time. */
+export const checkedHeadersMax = 65_536
 
 /**
  * Walks the (uncompressed) records of a batch one by one without making an object of each:
@@ -127,11 +129,13 @@ export class RecordCursor {
     this.headerCount = this.varint()
     this.headersAt = this.at
     if (this.headerCount < 0 || this.headerCount > this.end - this.at) throw new MalformedError(`a record with ${this.headerCount} headers`)
-    for (let i = 0; i < this.headerCount; i += 1) this.skipHeader()
+    if (this.headerCount > checkedHeadersMax) this.at = this.end
+    else for (let i = 0; i < this.headerCount; i += 1) this.skipHeader()
     if (this.at !== this.end) throw new MalformedError(`${this.end - this.at} bytes after the last field of a record`)
   }
 
-  private skipHeader(): void {
+  /** Public for checking the headers that `next` skipped, with a cursor that starts at `headersAt`. @throws MalformedError */
+  skipHeader(): void {
     this.skipBytes(false)
     this.skipBytes(true)
   }

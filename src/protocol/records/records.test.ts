@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { canCompressZstd, DecompressedTooLargeError } from '../compression/compression.ts'
+import { DecompressedTooLargeError } from '../compression/compression.ts'
 import { MalformedError } from '../reader.ts'
 import { BatchBuilder, buildBatch, type NewRecord } from './batch-builder.ts'
 import { batchCrcIsValid, type Codec, readBatchHeader, recordCountAtByte } from './batch-header.ts'
 import { decodeRecords } from './records.ts'
 
-const codecs: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', ...(canCompressZstd ? (['zstd'] as const) : [])]
+const codecs: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 
 const samples: readonly NewRecord[] = [
   { key: Buffer.from('k'), value: Buffer.from('v'), timestamp: 1_700_000_000_000 },

@@ -1,5 +1,6 @@
 import type { Offset, Timestamp } from '../../base/units.ts'
-import { decompress } from '../compression/compression.ts'
+import { decompressInSlices } from '../compression/compression.ts'
+import { runToEnd, type Sliced, unlimitedBudget, type WorkBudget } from '../compression/work-budget.ts'
 import { MalformedError, Reader } from '../reader.ts'
 import { batchHeaderBytes, type BatchHeader, readBatchHeader } from './batch-header.ts'
 import { RecordCursor } from './record-cursor.ts'
@@ -19,8 +20,8 @@ export interface DecodedRecord {
   readonly headers: readonly RecordHeader[]
 }
 
-/** What a batch decompresses to unless the caller says otherwise. */
-export const decompressedBytesMax = 67_108_864
+/** The limit for stored batches. No leader accepts more, whatever `max.message.bytes` was when the batch was produced. */
+const decompressedBytesMax = 2 ** 31 - 1
 
 /**
  * The records of the batch at `at`, which must be whole. The checksum is the caller's matter.
@@ -31,17 +32,22 @@ export function decodeRecords(bytes: Buffer, at = 0, maxBytes: number = decompre
   return recordsOf(header, recordBytes(bytes, at, header, maxBytes))
 }
 
-/** The records' bytes, decompressed; `allocate` as for `decompress`. */
-export function recordBytes(
+/** The decompressed records of a stored batch. Throws as `decodeRecords`. */
+export function recordBytes(bytes: Buffer, at: number, header: BatchHeader, maxBytes: number = decompressedBytesMax): Buffer {
+  return runToEnd(recordBytesInSlices(bytes, at, header, unlimitedBudget, maxBytes))
+}
+
+/** As `recordBytes`, for callers that can pause. */
+export function recordBytesInSlices(
   bytes: Buffer,
   at: number,
   header: BatchHeader,
+  budget: WorkBudget,
   maxBytes: number = decompressedBytesMax,
-  allocate?: (bytes: number) => Buffer,
-): Buffer {
+): Sliced<Buffer> {
   const end = at + header.sizeBytes
   if (end > bytes.length) throw new MalformedError(`a batch of ${header.sizeBytes} bytes, ${bytes.length - at} are there`)
-  return decompress(header.codec, bytes.subarray(at + batchHeaderBytes, end), maxBytes, allocate)
+  return decompressInSlices(header.codec, bytes.subarray(at + batchHeaderBytes, end), { maxBytes, strict: false }, budget)
 }
 
 /** As decodeRecords, of records that have been decompressed. */

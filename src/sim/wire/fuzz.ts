@@ -3,7 +3,6 @@ import { Prng } from '../../base/prng.ts'
 import { type Api, apiByKey, apis } from '../../protocol/apis.ts'
 import { codec, decode, encode } from '../../protocol/codec.ts'
 import { DecompressedTooLargeError } from '../../protocol/compression/compression.ts'
-import { zstdDecode } from '../../protocol/compression/zstd-decoder.ts'
 import { frameSizeBytes, readRequestHeader, readResponse, writeRequest, writeResponse } from '../../protocol/frames.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import {
@@ -185,12 +184,9 @@ const fuzzBatch: Target = {
   read(prng, bytes) {
     orMalformed(() => [...batchHeaders(bytes)])
     orMalformedOrLarge(() => decodeRecords(bytes, 0, decompressedMax).forEach((record) => orMalformed(() => readControlRecord(record))))
-    orMalformedOrLarge(() =>
-      zstdDecode(Buffer.concat([Buffer.from('28b52ffd0058', 'hex'), bytes.subarray(batchHeaderBytes)]), decompressedMax),
-    )
     const outcome = checkProducedBatch(Buffer.from(bytes), {
       ...rules,
-      compressionType: prng.pick(['producer', 'producer', 'uncompressed', 'gzip', 'lz4']),
+      compressionType: prng.pick(['producer', 'producer', 'uncompressed', 'gzip', 'lz4', 'zstd']),
     })
     if ('error' in outcome) return false
     assert(batchCrcIsValid(outcome.records, 0, outcome.records.length), 'an accepted batch has a sound checksum')

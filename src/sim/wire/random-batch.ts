@@ -3,7 +3,7 @@ import { buildBatch, type NewRecord } from '../../protocol/records/batch-builder
 import type { Codec } from '../../protocol/records/batch-header.ts'
 import { randomBytes } from './random-message.ts'
 
-const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4']
+const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 
 function randomRecord(prng: Prng): NewRecord {
   const part = (): Buffer | null => (prng.chance(0.2) ? null : randomBytes(prng, prng.pick([0, 1, 10, 127, 128, 500])))
@@ -11,7 +11,7 @@ function randomRecord(prng: Prng): NewRecord {
   return { key: part(), value: part(), timestamp: 1_700_000_000_000 + prng.below(10_000) - 5_000, headers }
 }
 
-/** A batch as a producer might send it; zstd only where this Node can write it, so it is left out. */
+/** A batch as a producer might send it. */
 export function randomBatch(prng: Prng): Buffer {
   const idempotent = prng.chance(0.5)
   const records = Array.from({ length: prng.between(1, 12) }, () => randomRecord(prng))
