@@ -88,3 +88,27 @@ test('dynamic roll settings that server.properties would reject are rejected', a
   assert.equal(await set('log.roll.jitter.ms', '-1'), ErrorCode.INVALID_REQUEST)
   assert.equal(await set('log.roll.ms', longMax), ErrorCode.NONE)
 })
+
+test('a new member can join a new group however often offsets are checked for expiry', async () => {
+  const { world } = await setUp({
+    'offsets.retention.check.interval.ms': '1',
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': '1',
+  })
+  await ask(world, 1, apis.findCoordinator, { coordinatorKeys: ['g'] })
+  await world.clock.advance(500)
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(0) }]
+  const join = (memberId: string) =>
+    ask(world, 1, apis.joinGroup, {
+      groupId: 'g',
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 10_000,
+      memberId,
+      protocolType: 'test',
+      protocols,
+    })
+  const first = await join('')
+  assert.equal(first.errorCode, ErrorCode.MEMBER_ID_REQUIRED)
+  await world.clock.advance(20)
+  assert.equal((await join(first.memberId)).errorCode, ErrorCode.NONE)
+})

@@ -16,3 +16,9 @@ test('a follower waits for longer where nothing happens, in whole milliseconds a
   assert.deepEqual(waitsWith({ 'replica.lag.time.max.ms': '4999' }), [500, 999])
   assert.deepEqual(waitsWith({ 'replica.lag.time.max.ms': '600' }), [500, 500])
 })
+
+test('the waits of a follower stay between zero and the largest int32', () => {
+  assert.deepEqual(waitsWith({ 'replica.fetch.wait.max.ms': '-5000' }), [0, 0])
+  const longest = { 'replica.fetch.wait.max.ms': '2147483647', 'replica.socket.timeout.ms': '2147483647' }
+  assert.deepEqual(waitsWith({ ...longest, 'replica.lag.time.max.ms': '9223372036854775807' }), [2 ** 31 - 1, 2 ** 31 - 1])
+})

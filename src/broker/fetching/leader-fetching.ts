@@ -1,4 +1,5 @@
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
+import { intMax } from '../../config/config-key.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import { AppendQueues } from '../producing/long-appends.ts'
@@ -16,10 +17,12 @@ const restWaits = 4
 const lagPart = ({ replicaLagTimeMaxMs }: ServerConfig): Millis => Math.floor(replicaLagTimeMaxMs / 5)
 
 export function fetchingOptionsOf(config: ServerConfig): FetchLoopOptions {
+  // The request carries its wait as an int32, and the request timeout is added to it.
+  const maxWaitMs = Math.max(0, config.replicaFetchWaitMaxMs)
   return {
     replicaId: config.nodeId,
-    maxWaitMs: config.replicaFetchWaitMaxMs,
-    restWaitMs: Math.max(config.replicaFetchWaitMaxMs, Math.min(restWaits * config.replicaFetchWaitMaxMs, lagPart(config))),
+    maxWaitMs,
+    restWaitMs: Math.max(maxWaitMs, Math.min(restWaits * maxWaitMs, lagPart(config), intMax)),
     minBytes: config.replicaFetchMinBytes,
     maxBytes: config.replicaFetchResponseMaxBytes,
     partitionMaxBytes: config.replicaFetchMaxBytes,

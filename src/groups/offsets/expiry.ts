@@ -1,4 +1,5 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
+import { ClassicGroup } from '../classic/classic-group.ts'
 import type { ExpiryBasis, Group } from '../group.ts'
 import type { GroupRecord } from '../records/fact.ts'
 import type { GroupsState } from '../state.ts'
@@ -45,7 +46,9 @@ function expireGroup(state: GroupsState, turn: Turn, room: BatchRoom, group: Gro
     if (!isExpired) continue
     if (!write(turn, room, [offsetTombstone(groupId, topic, partition)])) return false
   }
-  return left || !group.isEmpty || write(turn, room, group.tombstones())
+  // Deleting the group between the two JoinGroup requests of a new member would invalidate its id, every time if the check interval is short.
+  const hasPendingMembers = group instanceof ClassicGroup && group.members.pendingJoin.size > 0
+  return left || !group.isEmpty || hasPendingMembers || write(turn, room, group.tombstones())
 }
 
 interface OffsetVerdict {
