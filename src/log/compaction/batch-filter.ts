@@ -22,8 +22,8 @@ import {
 } from '../../protocol/records/batch-header.ts'
 import { RecordCursor } from '../../protocol/records/record-cursor.ts'
 import { recordBytes } from '../../protocol/records/records.ts'
-import { Writer } from '../../protocol/writer.ts'
 import type { OffsetMap } from './offset-map.ts'
+import { canRebase, maxTimestampOf, rebased, type RecordSpan, timestampsOf } from './record-timestamps.ts'
 
 /** The rules of one cleaning for all records. */
 export interface RecordFilterRules {
@@ -55,13 +55,6 @@ export type BatchFate =
 const substituteCodec: Codec = 'gzip'
 const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
 
-/** A record that stays: bytes [from, to) of the batch's records, and where in it the timestamp's delta lies. */
-interface KeptRecord {
-  readonly from: number
-  readonly to: number
-  readonly timestamp: Timestamp
-}
-
 /**
  * Goes through one whole batch and says what becomes of it (MemoryRecords.filterTo, Cleaner.shouldRetainRecord). A record stays when no later one
  * has its key; without a value it goes once the batch's delete horizon is past; without a key it goes, for nothing could ever supersede it.
@@ -78,10 +71,9 @@ export class BatchFilter {
   private readonly rules: RecordFilterRules
   private readonly plain: Buffer
   private readonly cursor: RecordCursor
-  private readonly kept: KeptRecord[] = []
+  private readonly kept: RecordSpan[] = []
   private looked = 0
   private tombstones = false
-  private timestampsAreExact = true
 
   constructor(header: BatchHeader, batch: Buffer, findings: BatchFindings, rules: RecordFilterRules) {
     this.header = header
@@ -102,8 +94,7 @@ export class BatchFilter {
       cursor.next()
       if (!this.stays()) continue
       if (cursor.valueLength < 0) this.tombstones = true
-      if (!Number.isSafeInteger(cursor.timestampDelta)) this.timestampsAreExact = false
-      this.kept.push({ from, to: cursor.position, timestamp: header.baseTimestamp + cursor.timestampDelta })
+      this.kept.push({ from, to: cursor.position, timestampDelta: cursor.timestampDelta })
     }
     return this.looked >= header.recordCount
   }
@@ -116,12 +107,21 @@ export class BatchFilter {
       if (header.recordCount === 0 && (findings.leave === 'sequence' || header.producerId < 0)) return { kind: 'kept' }
       return { kind: 'rewritten', batch: this.emptyBatch(), header: 'empty', codec: 'none' }
     }
-    const newHorizon =
-      (this.tombstones || findings.markerOfEmptyTransaction) && !header.hasDeleteHorizon && this.timestampsAreExact
-        ? this.rules.now + this.rules.deleteRetentionMs
-        : null
-    if (newHorizon === null && kept.length === header.recordCount) return { kind: 'kept' }
-    return this.rewritten(newHorizon)
+    const horizon = this.newDeleteHorizon()
+    if (horizon === null && kept.length === header.recordCount) return { kind: 'kept' }
+    const timestamps = timestampsOf(this.plain, kept, this.batch.readBigInt64BE(baseTimestampAtByte))
+    if (horizon === null || canRebase(timestamps, horizon)) return this.rewritten(timestamps, horizon)
+    return kept.length === header.recordCount ? { kind: 'kept' } : this.rewritten(timestamps, null)
+  }
+
+  /**
+   * Null if the batch needs no delete horizon, or if delete.retention.ms is so large that it means "forever". Tombstones stay while their batch has
+   * no horizon, so a smaller setting still takes effect in a later cleaning.
+   */
+  private newDeleteHorizon(): Timestamp | null {
+    if (this.header.hasDeleteHorizon || !(this.tombstones || this.findings.markerOfEmptyTransaction)) return null
+    const horizon = this.rules.now + this.rules.deleteRetentionMs
+    return Number.isSafeInteger(horizon) ? horizon : null
   }
 
   private stays(): boolean {
@@ -134,15 +134,15 @@ export class BatchFilter {
     return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp
   }
 
-  private rewritten(newHorizon: Timestamp | null): BatchFate {
+  private rewritten(timestamps: readonly bigint[], newHorizon: Timestamp | null): BatchFate {
     const { header, kept } = this
-    const plain = newHorizon === null ? this.keptBytes() : this.keptBytesFrom(newHorizon)
+    const plain = newHorizon === null ? this.keptBytes() : rebased(this.plain, kept, timestamps, newHorizon)
     const { codec, bytes } = compressed(header.codec, plain)
     const horizonBit = newHorizon === null ? 0 : deleteHorizonBit
     const batch = this.batchAround([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
     batch.writeInt32BE(kept.length, recordCountAtByte)
     if (newHorizon !== null) writeInt64At(batch, baseTimestampAtByte, newHorizon)
-    if (header.timestampType === 'CreateTime' && this.timestampsAreExact) writeInt64At(batch, maxTimestampAtByte, greatest(kept))
+    if (header.timestampType === 'CreateTime') batch.writeBigInt64BE(maxTimestampOf(timestamps), maxTimestampAtByte)
     stampCrc(batch, 0, batch.length)
     return { kind: 'rewritten', batch, header: 'records', codec }
   }
@@ -176,40 +176,6 @@ export class BatchFilter {
   private keptBytes(): Buffer {
     return Buffer.concat(this.kept.map(({ from, to }) => this.plain.subarray(from, to)))
   }
-
-  /** The same records with timestamps that count from another instant. */
-  private keptBytesFrom(base: Timestamp): Buffer {
-    const out = new Writer(this.plain.length)
-    for (const record of this.kept) {
-      const { attributesAt, deltaEnd } = deltaOf(this.plain, record.from)
-      const head = new Writer(16)
-      head.uint8(this.plain[attributesAt] ?? 0)
-      head.varlong(record.timestamp - base)
-      const tail = this.plain.subarray(deltaEnd, record.to)
-      out.varint(head.size + tail.length)
-      for (const part of head.finish()) out.raw(part)
-      out.raw(tail)
-    }
-    return out.toBuffer()
-  }
-}
-
-/** Where in a record, which begins with its length, its attributes lie, and where its timestamp delta ends. */
-function deltaOf(plain: Buffer, from: number): { readonly attributesAt: number; readonly deltaEnd: number } {
-  const attributesAt = varintEnd(plain, from)
-  return { attributesAt, deltaEnd: varintEnd(plain, attributesAt + 1) }
-}
-
-function varintEnd(bytes: Buffer, from: number): number {
-  let at = from
-  while ((bytes[at] ?? 0) >= 0x80) at += 1
-  return at + 1
-}
-
-function greatest(kept: readonly KeptRecord[]): Timestamp {
-  let max = -1
-  for (const { timestamp } of kept) if (timestamp > max) max = timestamp
-  return max
 }
 
 function compressed(own: Codec, plain: Buffer): { readonly codec: Codec; readonly bytes: Buffer } {

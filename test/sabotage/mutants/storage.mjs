@@ -198,8 +198,8 @@ export const storageMutants = [
     edits: [
       {
         file: filter,
-        find: '? this.rules.now + this.rules.deleteRetentionMs',
-        replace: '? header.maxTimestamp + this.rules.deleteRetentionMs',
+        find: 'horizon = this.rules.now + this.rules.deleteRetentionMs',
+        replace: 'horizon = this.header.maxTimestamp + this.rules.deleteRetentionMs',
       },
     ],
     hunters: compaction,
