@@ -10,6 +10,20 @@ export interface Ports {
   readonly disk: Disk
   readonly network: Network
   readonly log: Log
+  /** Absent where descriptors are unlimited. */
+  readonly connectionBudget?: ConnectionBudget
+}
+
+/** A `node` connection leads to or comes from another broker, a controller or ZooKeeper. */
+export type ConnectionKind = 'client' | 'node'
+
+/** The part of the process's file descriptors that connections may use, shared by all its listeners and threads. */
+export interface ConnectionBudget {
+  /** Connections per listener that may wait beyond the client limit until their first request shows whether they come from a node. */
+  readonly unidentifiedMax: number
+  /** Null if one more connection fits; otherwise the limit and the remedy, for the log. */
+  refusal(kind: ConnectionKind): string | null
+  add(kind: ConnectionKind, change: 1 | -1): void
 }
 
 export interface Timer {
@@ -66,10 +80,24 @@ export function isOutOfFiles(error: unknown): error is DiskError & { readonly co
 }
 
 /**
+ * Controls what a Disk does on EMFILE and ENFILE. It always closes cached files and retries first. If that does not help, `open`, `list`
+ * and `readSmall` throw, having changed nothing, and all other calls wait for a descriptor.
+ */
+export interface Descriptors {
+  /** Registers a cache. `release` closes some unused files, and returns false if it has none. */
+  onShortage(release: () => boolean): void
+  /** Throws EMFILE or ENFILE, naming `path`, unless a few descriptors are free. Use it before `waitingIfShort` to fail instead of blocking. */
+  checkAvailable(path: string): void
+  /** Runs synchronous work that must not stop halfway. Within it, every call blocks the thread until it gets its descriptor. */
+  waitingIfShort<T>(work: () => T): T
+}
+
+/**
  * A file system. Calls without a Promise complete in the page cache within the turn; those with one go through the thread pool.
  * All of them throw (or reject with) DiskError.
  */
 export interface Disk {
+  readonly descriptors: Descriptors
   /** Opens for reading and writing. */
   open(path: string, options: { readonly create: boolean }): File
   exists(path: string): boolean

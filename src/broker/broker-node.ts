@@ -1,5 +1,5 @@
 import { ContainedErrors } from '../base/containment.ts'
-import { DiskError, isOutOfSpace, type Ports } from '../base/ports.ts'
+import { DiskError, isOutOfFiles, isOutOfSpace, type Ports } from '../base/ports.ts'
 import { NO_UUID, type Offset, type Uuid } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
@@ -338,6 +338,8 @@ export class BrokerNode {
 
   private onDiskError(partition: HostedPartition, error: DiskError): void {
     if (isOutOfSpace(error)) return this.space.refused(partition.directory)
+    // The disk port logs this at a bounded rate, with the remedy.
+    if (isOutOfFiles(error)) return
     this.ports.log.write('error', 'append-failed', `${partition.name}: ${error.message}`)
   }
 

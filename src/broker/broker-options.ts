@@ -16,7 +16,7 @@ export interface BrokerNodeOptions {
   /** So many records of the metadata are decoded in one turn. */
   readonly metadataPerTurn?: number
   /** Files of partitions that are open at once. */
-  readonly openFilesMax?: number
+  readonly openFilesMax?: () => number
   /** What answers take together (`MemoryBudget`). */
   readonly answerBytesMax?: number
 }

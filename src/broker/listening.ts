@@ -23,5 +23,13 @@ export async function openListeners(
     memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, answerBytesMax),
     connectionLimits: () => connectionLimitsOf(settings()),
   } as const
-  return Promise.all(own.map((it) => serve(ports, { host: it.host, port: it.port, listenerName: it.name, ...shared }, table)))
+  return Promise.all(
+    own.map((it) =>
+      serve(
+        ports,
+        { host: it.host, port: it.port, listenerName: it.name, isInterBroker: it.name === config.interBrokerListenerName, ...shared },
+        table,
+      ),
+    ),
+  )
 }

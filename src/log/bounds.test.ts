@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { DiskError } from '../base/ports.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { asRead, LogWorld, makeBatch, readAll, StillClock } from '../sim/log-world.ts'
 import { OpenFiles } from './open-files.ts'
@@ -40,46 +39,28 @@ async function nextTurns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await nextTurn(new StillClock())
 }
 
-/** As if the process could open only so many files at once. */
-function scarce(disk: MemoryDisk, filesMax: number): { free: number } {
-  const left = { free: filesMax }
-  const open = disk.open.bind(disk)
-  disk.open = (path, options) => {
-    if (left.free === 0) throw new DiskError('EMFILE', path, 'open')
-    const file = open(path, options)
-    left.free -= 1
-    const close = file.close.bind(file)
-    file.close = () => {
-      left.free += 1
-      close()
-    }
-    return file
-  }
-  return left
-}
-
 test('where the system has no more files to give, those of logs make room, and only what has none is refused', () => {
   const disk = new MemoryDisk()
-  const left = scarce(disk, 10)
+  disk.openFilesMax = 10
   const files = new OpenFiles(disk, 100)
   for (let i = 0; i < 30; i += 1) files.use(`file-${i}`, true)
-  assert.equal(files.size, 10)
+  assert.ok(files.size > 0 && files.size <= 10)
   files.closeAll()
-  left.free = 0
+  disk.openFilesMax = 0
   assert.throws(() => files.use('a'), /EMFILE/)
 })
 
 test('they make room for other files too: a log is cut and flushed though they hold all that there are', async () => {
   const disk = new MemoryDisk()
-  const left = scarce(disk, 100)
   const world = new LogWorld({}, disk)
   const files = new OpenFiles(disk, 100)
   const tail = new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, disk)
   const log = await world.open({ shared: { files, tail } })
   for (let i = 0; i < 30; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
   const holdAll = (): void => {
+    disk.openFilesMax = Infinity
     for (let i = 0; i < 20; i++) files.use(`held-${i}`, true)
-    left.free = 0
+    disk.openFilesMax = disk.openFiles
   }
   holdAll()
   log.truncateTo(12)
@@ -89,7 +70,7 @@ test('they make room for other files too: a log is cut and flushed though they h
   const flushed = log.flush().catch(() => undefined)
   await Promise.race([flushed, nextTurns(100)])
   log.abandon()
-  assert.equal(log.flushedOffset, 13)
+  assert.deepEqual([log.flushedOffset, disk.descriptorWaits], [13, 0])
 })
 
 test('what a compaction or a deletion left is settled at the next start', async () => {

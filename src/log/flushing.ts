@@ -30,15 +30,15 @@ export function flush(log: LogState, scope: FlushScope): Promise<void> {
 }
 
 async function flushWithFiles(log: LogState, scope: FlushScope): Promise<void> {
-  for (;;) {
+  for (let attempt = 0; ; attempt++) {
     try {
-      return await flushAlone(log, scope)
+      return await log.options.shared.files.flushSlots.run(() => flushAlone(log, scope))
     } catch (error) {
       if (!isOutOfFiles(error) || log.failure !== null) throw error
     }
-    log.ports.log.write('warn', 'flush-waits-for-files', `${log.directory}: no more files can be opened; raise the limit (ulimit -n)`)
+    if (attempt === 0)
+      log.ports.log.write('warn', 'flush-waits-for-files', `${log.directory}: no more files can be opened; raise the limit (ulimit -n)`)
     await new Promise<void>((resolve) => void log.ports.clock.after(filesPauseMs, resolve))
-    log.options.shared.files.makeRoom()
   }
 }
 

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
-import { DiskError, isOutOfSpace } from '../base/ports.ts'
-import { type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
+import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
+import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { DirectoryIdentity } from './checkpoints.ts'
 import { placed } from './checkpointed-offsets.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
@@ -8,7 +8,7 @@ import { DirectoryCheckpoints } from './directory/checkpoint-files.ts'
 import type { HighWatermarkOf, LogDirectoryOptions, OpenedLogs } from './directory/directory-options.ts'
 import { renamedPath, safeTopicName } from './directory-names.ts'
 import type { LogConfig } from './log-config.ts'
-import { type LogPorts, NONE_STORED } from './options.ts'
+import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.ts'
 import { FutureLogs } from './directory/future-logs.ts'
 import { identityFileName, readIdentity, settleIdentity } from './directory/identity.ts'
 import { flushRolledOf, saveEpochsOf, sideBySide } from './directory/each-log.ts'
@@ -21,6 +21,7 @@ import { type CorruptLog, findPartitions, type FoundLog, StrayLogs } from './dir
 export type { DirectoryIdentity } from './checkpoints.ts'
 
 const lockName = '.lock'
+const openRetryMs: Millis = 200
 
 /**
  * One entry of `log.dirs`: who may use it (lock, meta.properties), the partitions in it, and the checkpoints that speak of all of them.
@@ -140,8 +141,11 @@ export class LogDirectory {
     configOf: (topic: string) => LogConfig,
     onOpened: (done: number, all: number) => void = () => undefined,
   ): Promise<OpenedLogs> {
+    const { descriptors } = this.ports.disk
     await this.trust.guard(this.readMarks())
-    const found = await this.trust.guard(Promise.resolve().then(() => findPartitions(this.ports, this.path, this.doomed)))
+    const found = await this.trust.guard(
+      Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.doomed))),
+    )
     const failed = await openEach(this.ports, found, {
       concurrency: this.options.openConcurrency,
       isAbandoned: () => this.abandoned,
@@ -332,7 +336,7 @@ export class LogDirectory {
   /** How far a log is clean, durably when this resolves. Rejects with DiskError. */
   async noteCleaned(log: PartitionLog): Promise<void> {
     if (log.cleanedOffset === null || !this.isOpen(log)) return
-    await this.trust.guard(this.cleaned.raise(placed(log, log.cleanedOffset)), true)
+    await this.trust.guard(this.cleaned.raise(placed(log, log.cleanedOffset)))
   }
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
@@ -358,7 +362,7 @@ export class LogDirectory {
     clean: boolean,
   ): Promise<PartitionLog> {
     const name = partitionName(topic, partition)
-    const opening = PartitionLog.open(this.ports, {
+    const options: PartitionLogOptions = {
       directory,
       topic,
       partition,
@@ -377,24 +381,39 @@ export class LogDirectory {
       cleanedOffset: this.cleaned.offsetOf(name),
       beforeLowering: (recoveryPoint) => this.trust.guardNow(() => this.stored.lowerRecoveryPoint(name, recoveryPoint)),
       beforeUncleaning: (offset) => this.cleaned.lower(name, offset),
-    })
+    }
     // A disk that fails here fails for all (LogManager.handleIOException): left unopened, the replica would be missed by nobody
-    const log = await this.trust.guard(opening)
+    const log = await this.trust.guard(this.openWithRetries(options))
     if (this.abandoned) log.abandon()
     return log
+  }
+
+  /** An attempt that ran out of descriptors leaves the files as a crash during recovery would, so the next one does not assume a clean shutdown. */
+  private async openWithRetries(options: PartitionLogOptions): Promise<PartitionLog> {
+    for (let { cleanShutdown } = options; ; cleanShutdown = false) {
+      try {
+        return await PartitionLog.open(this.ports, { ...options, cleanShutdown })
+      } catch (error) {
+        if (!isOutOfFiles(error)) throw error
+        await new Promise<void>((resolve) => void this.ports.clock.after(openRetryMs, resolve))
+        if (this.abandoned || this.failure !== null) throw error
+      }
+    }
   }
 
   private async writeCheckpointsNow(highWatermarkOf: HighWatermarkOf): Promise<void> {
     this.trust.check()
     await saveEpochsOf(this.ports, this.live(), this.isOpen)
     this.trust.check()
-    await this.trust.guard(this.stored.write(this.live(), highWatermarkOf), true)
+    await this.trust.guard(this.stored.write(this.live(), highWatermarkOf))
   }
 
   private async readMarks(): Promise<void> {
     const { disk } = this.ports
-    this.stored.load()
-    this.cleaned.load()
+    disk.descriptors.waitingIfShort(() => {
+      this.stored.load()
+      this.cleaned.load()
+    })
     const { clean } = await this.marks.take()
     if (clean) await this.trust.guard(disk.syncDirectory(this.path))
   }

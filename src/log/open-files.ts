@@ -1,5 +1,6 @@
-import { type Disk, type File, isOutOfFiles } from '../base/ports.ts'
+import type { Disk, File } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
+import { Slots } from './descriptors/slots.ts'
 
 interface OpenFile {
   readonly file: File
@@ -9,23 +10,30 @@ interface OpenFile {
 /** So many files may be held at once in one turn, by whoever reads or writes. */
 const heldMax = 4
 
-/** So many are closed to make room: what a truncation opens here again, and one more that it writes. */
-const spareFiles = 8
+/** Files closed at a time when the process is out of descriptors; the surplus leaves room to accept a connection. */
+const releasedFiles = 8
+const slotsMin = 4
 
 /**
  * The files a process keeps open for its logs, at most `openFilesMax` of them, and fewer when the system has no more to give: the one unused for
  * longest is closed first.
- * A file in use across a turn is pinned; pinned files do not count as closable, so the limit may be passed by their number.
+ * A file in use across a turn is pinned; pinned files do not count as closable, so reads and flushes, of which thousands can start at once, wait for a slot.
  */
 export class OpenFiles {
+  readonly readSlots: Slots
+  readonly flushSlots: Slots
   private readonly disk: Disk
-  private readonly openFilesMax: number
+  private readonly openFilesMax: () => number
   /** In order of use: a Map iterates in insertion order. */
   private readonly open = new TurnoverMap<string, OpenFile>()
 
-  constructor(disk: Disk, openFilesMax: number) {
+  constructor(disk: Disk, openFilesMax: number | (() => number)) {
     this.disk = disk
-    this.openFilesMax = openFilesMax
+    this.openFilesMax = typeof openFilesMax === 'number' ? () => openFilesMax : openFilesMax
+    const slots = Math.max(slotsMin, Math.floor(this.openFilesMax() / 4))
+    this.readSlots = new Slots(slots)
+    this.flushSlots = new Slots(slots)
+    disk.descriptors.onShortage(() => this.release())
   }
 
   get size(): number {
@@ -62,11 +70,6 @@ export class OpenFiles {
     if (entry.pins === 0) entry.file.close()
   }
 
-  /** Others are about to open files of their own for a log: where the system has no more to give, those that are not in use here make room. */
-  makeRoom(): void {
-    for (let closed = 0; closed < spareFiles && this.closeOne(); closed += 1);
-  }
-
   closeAll(): void {
     for (const path of [...this.open.keys()]) this.forget(path)
   }
@@ -78,20 +81,24 @@ export class OpenFiles {
       this.open.set(path, known)
       return known
     }
-    while (this.open.size >= this.openFilesMax && this.closeOne());
-    const entry = { file: this.opened(path, create), pins: 0 }
+    const max = this.openFilesMax()
+    while (this.open.size >= max && this.closeOne());
+    const entry = { file: this.disk.open(path, { create }), pins: 0 }
     this.open.set(path, entry)
     return entry
   }
 
-  private opened(path: string, create: boolean): File {
-    for (;;) {
-      try {
-        return this.disk.open(path, { create })
-      } catch (error) {
-        if (!isOutOfFiles(error) || this.open.size <= heldMax || !this.closeOne()) throw error
-      }
+  /** Closes the least recently used files, except those that a caller may hold in this turn. False: there are none. */
+  private release(): boolean {
+    const unused: string[] = []
+    let left = this.open.size - heldMax
+    for (const [path, { pins }] of this.open) {
+      if (left <= 0 || unused.length === releasedFiles) break
+      left -= 1
+      if (pins === 0) unused.push(path)
     }
+    for (const path of unused) this.forget(path)
+    return unused.length > 0
   }
 
   /** False: all are pinned. */

@@ -61,8 +61,7 @@ export class PartitionLog {
   /** Recovers what a crash left (rejects with CorruptLogError, DiskError). Yields, so that many may open at once. */
   static async open(ports: LogPorts, options: PartitionLogOptions): Promise<PartitionLog> {
     const isNew = !ports.disk.exists(options.directory)
-    if (isNew) ports.disk.makeDirectory(options.directory)
-    const topicId = settleTopicId(ports, options, isNew)
+    const topicId = isNew ? createDirectory(ports, options) : settleTopicId(ports, options, false)
     return new PartitionLog(new LogState(ports, options, await recoverLog(ports, options, isNew)), topicId)
   }
 
@@ -209,12 +208,19 @@ export class PartitionLog {
 
   /** Cuts all at and above `offset`; only epochs that begin there when the log ends before it. A DiskError is final: see `failure`. */
   truncateTo(offset: Offset): void {
-    this.state.guarded(() => this.state.wholly(() => truncateTo(this.state, offset)))
+    if (offset < this.state.end) this.state.ports.disk.descriptors.checkAvailable(this.directory)
+    this.truncate(() => truncateTo(this.state, offset))
   }
 
   /** Drops everything; the log is empty and starts at `offset`. A DiskError is final: see `failure`. */
   truncateFullyAndStartAt(offset: Offset): void {
-    this.state.guarded(() => this.state.wholly(() => truncateFullyAndStartAt(this.state, offset)))
+    this.state.ports.disk.descriptors.checkAvailable(this.directory)
+    this.truncate(() => truncateFullyAndStartAt(this.state, offset))
+  }
+
+  private truncate(work: () => void): void {
+    const { state } = this
+    state.guarded(() => state.wholly(() => state.ports.disk.descriptors.waitingIfShort(work)))
   }
 
   /** LeaderEpochFileCache.endOffsetFor */
@@ -300,7 +306,7 @@ export class PartitionLog {
 
   /** As flush, blocking: for the metadata quorum. */
   flushNow(): void {
-    flushNow(this.state)
+    this.state.ports.disk.descriptors.waitingIfShort(() => flushNow(this.state))
   }
 
   /** Brings leader-epoch-checkpoint up to date without waiting for the disk; not for a log that never held anything. */
@@ -402,4 +408,12 @@ export class PartitionLog {
     this.state.tail.clear()
     for (const segment of this.state.segments) segment.close()
   }
+}
+
+/** A directory without its partition.metadata would be taken for another topic's, so a lack of descriptors must not separate the two. */
+function createDirectory(ports: LogPorts, options: PartitionLogOptions): Uuid | null {
+  const { disk } = ports
+  disk.descriptors.checkAvailable(options.directory)
+  disk.makeDirectory(options.directory)
+  return disk.descriptors.waitingIfShort(() => settleTopicId(ports, options, true))
 }

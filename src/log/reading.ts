@@ -26,10 +26,12 @@ async function readFromFiles(log: LogState, bounds: ReadBounds): Promise<ReadOut
     const segment = log.segments[i]
     if (segment === undefined) return emptyRead(bounds.offset)
     const { generation } = log
-    const found = await trustedRead(log, segment, i, bounds).catch((error: unknown) => {
-      if (log.generation === generation) throw log.noted(error)
-      return null
-    })
+    const found = await log.options.shared.files.readSlots
+      .run(async () => (log.generation === generation ? trustedRead(log, segment, i, bounds) : null))
+      .catch((error: unknown) => {
+        if (log.generation === generation) throw log.noted(error)
+        return null
+      })
     // What was read may have been cut or deleted meanwhile: what is true now decides.
     if (found === null || log.generation !== generation) return read(log, bounds)
     if (found.exhausted) continue

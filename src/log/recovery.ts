@@ -1,4 +1,4 @@
-import { DiskError } from '../base/ports.ts'
+import { DiskError, isOutOfFiles } from '../base/ports.ts'
 import { NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
@@ -297,7 +297,7 @@ async function cutTail(recovery: Recovery, segment: Segment, position: number, p
   try {
     await options.shared.files.pinned(segment.logPath, (file) => file.sync())
   } catch (error) {
-    if (error instanceof DiskError) options.onFailure?.(error)
+    if (error instanceof DiskError && !isOutOfFiles(error)) options.onFailure?.(error)
     throw error
   }
 }

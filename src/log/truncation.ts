@@ -29,7 +29,6 @@ export function truncateTo(log: LogState, offset: Offset): void {
   // Where the log will end must be certain before anything goes: compaction leaves gaps, and a batch that the cut would divide goes as a whole
   const cut = log.segments[log.segmentIndexFor(offset - 1)]
   const certain = cut === undefined ? offset : Math.min(offset, endBelow(cut, offset))
-  log.options.shared.files.makeRoom()
   lowerDurable(log, Math.max(0, certain - 1))
   lowerCleaned(log, cut?.baseOffset ?? 0)
   settleReplaced(log)
@@ -71,7 +70,6 @@ function startSegment(log: LogState, offset: Offset): void {
  * A death half-way leaves a log that ends below what was durable, or that has no segment at all: the stored recovery point must not call that a loss.
  */
 export function truncateFullyAndStartAt(log: LogState, offset: Offset): void {
-  log.options.shared.files.makeRoom()
   lowerDurable(log, 0)
   lowerCleaned(log, offset)
   settleReplaced(log)

@@ -8,6 +8,8 @@ export interface ThreadStart {
   readonly config: ServerConfig
   /** Of the metadata log directory. */
   readonly identity: DirectoryIdentity
+  /** `DescriptorBudget.counters` of the process. */
+  readonly descriptorCounters: Int32Array
 }
 
 /** What the controller's thread tells the main thread. */
@@ -20,6 +22,8 @@ export type FromController =
       readonly fields: Readonly<Record<string, string | number | boolean | null>>
     }
   | { readonly kind: 'started' }
+  /** The main thread holds the cached log files, so only it can close them. */
+  | { readonly kind: 'out-of-descriptors' }
   | { readonly kind: 'stopped' }
   | ({ readonly kind: 'failed' } & Failure)
 

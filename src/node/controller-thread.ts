@@ -6,7 +6,8 @@ import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
 import { makeController } from './parts.ts'
 import { collectNowAndThen } from './system/collecting.ts'
-import { systemPorts } from './system/ports.ts'
+import { DescriptorBudget } from '../server/descriptor-budget.ts'
+import { nodePorts } from './system/ports.ts'
 
 /** Entry of the controller's thread: it has an event loop of its own, so that elections and heartbeats never wait behind data. */
 const parent = parentPort
@@ -15,7 +16,13 @@ assert(parent !== null, 'the controller runs in a thread')
 const start = workerData as ThreadStart
 const say = (message: FromController): void => parent.postMessage(message)
 const log: Log = { write: (level, event, message, fields) => say({ kind: 'log', level, event, message, fields: fields ?? {} }) }
-const ports = systemPorts(log, start.config.socketListenBacklogSize)
+const ports = nodePorts(log, new DescriptorBudget(start.descriptorCounters), start.config.socketListenBacklogSize)
+// The quorum cannot skip a write to its log or its state. While this thread waits, the other voters elect a new leader.
+ports.disk.descriptors.alwaysWait()
+ports.disk.descriptors.onShortage(() => {
+  say({ kind: 'out-of-descriptors' })
+  return false
+})
 
 async function run(): Promise<void> {
   const controller = await makeController(ports, start)

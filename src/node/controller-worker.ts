@@ -1,15 +1,15 @@
 import { Worker } from 'node:worker_threads'
-import type { Log } from '../base/ports.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
 import type { NodePart } from './parts.ts'
+import type { NodePorts } from './system/ports.ts'
 
 /** Megabytes. The controller's heap holds the cluster's metadata; a small young generation keeps an idle node small. */
 const heapLimits = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: 512 }
 
 /** The controller in its thread, seen from the main thread. */
 export class ControllerWorker implements NodePart {
-  private readonly log: Log
+  private readonly ports: Pick<NodePorts, 'log' | 'disk'>
   private readonly data: ThreadStart
   private worker: Worker | null = null
   private onStarted: () => void = () => {}
@@ -18,8 +18,8 @@ export class ControllerWorker implements NodePart {
   private stopping = false
 
   /** `onFailed`: the thread died, or could not go on, after it had started. */
-  constructor(log: Log, data: ThreadStart, onFailed: (error: Error) => void) {
-    this.log = log
+  constructor(ports: Pick<NodePorts, 'log' | 'disk'>, data: ThreadStart, onFailed: (error: Error) => void) {
+    this.ports = ports
     this.data = data
     this.onFailed = onFailed
   }
@@ -63,9 +63,11 @@ export class ControllerWorker implements NodePart {
   private onMessage(message: FromController): void {
     switch (message.kind) {
       case 'log':
-        return this.log.write(message.level, message.event, message.message, message.fields)
+        return this.ports.log.write(message.level, message.event, message.message, message.fields)
       case 'started':
         return this.onStarted()
+      case 'out-of-descriptors':
+        return void this.ports.disk.descriptors.release()
       case 'stopped':
         return this.onStopped()
       case 'failed':

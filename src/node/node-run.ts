@@ -3,23 +3,27 @@ import type { Millis } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { insisting } from '../log/ballast/ballasted-disk.ts'
+import { beforeLoadingPackages } from '../protocol/compression/native-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
+import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkDirectories, type Identities, isOfManyClosed, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import { makeBroker, type NodePart } from './parts.ts'
 import { collectNowAndThen } from './system/collecting.ts'
+import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { holdOptimizing } from './system/optimizing.ts'
-import { type SystemPorts, systemPorts } from './system/ports.ts'
+import { type NodePorts, nodePorts } from './system/ports.ts'
 
 /** An orderly stop that has not come to its end by then is broken off. */
 const stopMsMax: Millis = 20_000
+/** Below this limit, Node.js and its threads leave too few descriptors to open a log. */
+const descriptorLimitMin = 64
 
 /** One node of a cluster in this process, with the roles that its configuration names. */
 export class NodeRun {
-  private readonly log: Log
-  private readonly ports: SystemPorts
+  private readonly ports: NodePorts
   private readonly config: ServerConfig
   private readonly propertiesPath: string
   private readonly onFailed: (error: Error) => void
@@ -29,8 +33,7 @@ export class NodeRun {
 
   /** `onFailed`: a part that had started cannot go on. */
   constructor(log: Log, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
-    this.log = log
-    this.ports = systemPorts(log, config.socketListenBacklogSize)
+    this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config.socketListenBacklogSize)
     this.config = config
     this.propertiesPath = propertiesPath
     this.onFailed = onFailed
@@ -39,7 +42,10 @@ export class NodeRun {
   /** Resolves when all roles serve. Rejects with StartProblem, NetworkError, DiskError. */
   async start(): Promise<void> {
     const { config, ports } = this
-    const identities = checkDirectories(ports.disk, config, this.propertiesPath)
+    const { descriptors } = ports.disk
+    checkDescriptorLimit(ports.log, ports.connectionBudget)
+    beforeLoadingPackages((name) => descriptors.waitingIfShort(() => descriptors.checkAvailable(name)))
+    const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
     watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
@@ -78,7 +84,11 @@ export class NodeRun {
     if (!config.processRoles.includes('controller')) return
     const identity = identities.get(config.metadataLogDir)
     if (identity === undefined) throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} is not formatted.`)
-    this.controller = new ControllerWorker(this.log, { config, identity }, this.onFailed)
+    this.controller = new ControllerWorker(
+      this.ports,
+      { config, identity, descriptorCounters: this.ports.connectionBudget.counters },
+      this.onFailed,
+    )
     await this.controller.start()
   }
 
@@ -89,4 +99,19 @@ export class NodeRun {
     this.broker = broker
     if (this.stopping === null) await broker.start()
   }
+}
+
+function checkDescriptorLimit(log: Log, { limit, shares }: DescriptorBudget): void {
+  if (limit < descriptorLimitMin) {
+    throw new StartProblem(
+      exitCodes.directory,
+      `The file descriptor limit of ${limit} is too low to run a node. Raise it to 1024 or more (ulimit -n, or LimitNOFILE with systemd).`,
+    )
+  }
+  log.write(
+    'info',
+    'file-descriptor-budget',
+    `The file descriptor limit of ${limit} allows ${shares.clients} client connections and ${shares.logFiles} open log files.`,
+    { limit, ...shares },
+  )
 }

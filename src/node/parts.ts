@@ -1,9 +1,10 @@
-import { readFileSync } from 'node:fs'
 import type { Ports } from '../base/ports.ts'
+import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { PortsWithEnsemble } from '../quorum/zookeeper/for-node.ts'
 import type { ThreadStart } from './controller-messages.ts'
 import { holdOptimizing } from './system/optimizing.ts'
+import type { NodePorts } from './system/ports.ts'
 
 /** A broker or a controller. */
 export interface NodePart {
@@ -28,25 +29,20 @@ export async function makeController(ports: Ports, start: ThreadStart): Promise<
 }
 
 /** `onFatal`: the broker cannot go on. @throws DirectoryProblem */
-export async function makeBroker(ports: Ports, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
+export async function makeBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
   const [{ BrokerNode }, { DeputyWorker }] = await Promise.all([import('../broker/broker-node.ts'), import('./deputy/deputy-worker.ts')])
   const { zookeeper } = config
-  const options = { onFatal, deputy: new DeputyWorker(ports, config), onBurst: holdOptimizing, ...openFilesMax() }
-  if (zookeeper === null) return new BrokerNode(ports, config, options)
-  const [{ observerFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
-  return new BrokerNode(ports, config, { ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
-}
-
-/** Half of what this process may have open is for logs; connections need the other half. Nothing where the system does not say. */
-function openFilesMax(): { openFilesMax?: number } {
-  let limits
-  try {
-    limits = readFileSync('/proc/self/limits', 'utf8')
-  } catch {
-    return {}
+  const options = {
+    onFatal,
+    deputy: new DeputyWorker(ports, config),
+    onBurst: holdOptimizing,
+    openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
-  const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? []
-  return soft === undefined ? {} : { openFilesMax: Math.floor(Number(soft) / 2) }
+  // A log directory whose meta.properties cannot be opened would count as failed.
+  const create = (all: BrokerNodeOptions): NodePart => ports.disk.descriptors.waitingIfShort(() => new BrokerNode(ports, config, all))
+  if (zookeeper === null) return create(options)
+  const [{ observerFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
+  return create({ ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
 }
 
 /** Rejects with StartProblem when what TLS needs cannot be read. */

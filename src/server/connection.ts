@@ -6,6 +6,7 @@ import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { MalformedError } from '../protocol/reader.ts'
+import type { Admission } from './admission.ts'
 import { dispatch, RefusedRequest } from './dispatch.ts'
 import type { AnswerMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
@@ -19,6 +20,7 @@ export interface ConnectionHost {
   readonly listenerName: string
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
+  readonly admission: Admission
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
   readonly turn: TurnBudget
@@ -77,6 +79,7 @@ export class ServerConnection implements ConnectionContext {
   /** Requests that must not be overtaken. */
   private holding = 0
   private exempt = false
+  private hasSentRequest = false
   private pausedAt: Millis | null = null
   private incompleteSince: Millis = 0
   private chargedIncomplete = 0
@@ -232,6 +235,8 @@ export class ServerConnection implements ConnectionContext {
 
   private take(frame: Buffer): void {
     this.releaseIncomplete()
+    if (!this.hasSentRequest && !this.host.admission.onFirstRequest(this, frame)) return
+    this.hasSentRequest = true
     const slot: Slot = {
       apiKey: frame.length >= 2 ? frame.readInt16BE(0) : -1,
       requestBytes: frame.length,

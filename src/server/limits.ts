@@ -2,7 +2,7 @@ import type { Millis } from '../base/units.ts'
 
 /** Who may connect. */
 export interface ConnectionLimits {
-  /** `max.connections` of this listener; one more is closed at once. */
+  /** `max.connections` of this listener; it counts clients only (see `Admission`). */
   readonly connectionsMax: number
   /** `max.connections.per.ip` */
   readonly connectionsPerIpMax: number

@@ -2,6 +2,7 @@ import { ContainedErrors } from '../base/containment.ts'
 import type { Connection, Listener, LogLevel, Ports, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
+import { Admission } from './admission.ts'
 import { type ConnectionHost, ServerConnection } from './connection.ts'
 import type { HandlerTable } from './handlers.ts'
 import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limits.ts'
@@ -9,7 +10,7 @@ import { MemoryBudget } from './memory-budget.ts'
 import { RequestMetrics } from './request-metrics.ts'
 import { TurnBudget } from './turn-budget.ts'
 
-export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log'>
+export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log' | 'connectionBudget'>
 
 export interface ServeOptions {
   readonly host: string
@@ -17,6 +18,8 @@ export interface ServeOptions {
   readonly port: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
+  /** Other brokers connect here. They always do on a controller listener. */
+  readonly isInterBroker?: boolean
   readonly limits?: Partial<ServerLimits>
   /** Asked at each new connection, where they may change while the listener is open; otherwise `limits` has them. */
   readonly connectionLimits?: () => ConnectionLimits
@@ -56,7 +59,7 @@ class ListeningServer implements Server, ConnectionHost {
   readonly listenerName: string
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
-  private readonly connectionLimits: () => ConnectionLimits
+  readonly admission: Admission
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
   readonly turn: TurnBudget
@@ -66,7 +69,6 @@ class ListeningServer implements Server, ConnectionHost {
   private readonly address: { readonly host: string; readonly port: number }
   private listener: Listener | null = null
   private readonly connections = new Set<ServerConnection>()
-  private readonly perIp = new Map<string, number>()
   private nextId = 1
   private due: ServerConnection[] = []
   private checkTimer: Timer | null = null
@@ -80,7 +82,12 @@ class ListeningServer implements Server, ConnectionHost {
     this.listenerName = options.listenerName
     this.listenerKind = options.listenerKind
     this.limits = { ...defaultLimits, ...options.limits }
-    this.connectionLimits = options.connectionLimits ?? (() => this.limits)
+    this.admission = new Admission(ports, {
+      listenerName: options.listenerName,
+      acceptsNodes: options.isInterBroker === true || options.listenerKind === 'controller',
+      limits: options.connectionLimits ?? (() => this.limits),
+      onRefused: () => void (this.metrics.connectionsRefused += 1),
+    })
     this.handlers = handlers
     this.memory = options.memory ?? new MemoryBudget()
     this.turn = new TurnBudget(ports.clock, this.limits.turnMsMax)
@@ -110,37 +117,22 @@ class ListeningServer implements Server, ConnectionHost {
   }
 
   private take(connection: Connection): void {
-    const refusal = this.refusal(connection.remoteHost)
-    if (refusal !== null) {
-      this.metrics.connectionsRefused += 1
-      this.report(
-        'warn',
-        'connection-refused',
-        `Closed a new connection from ${connection.remoteHost} on ${this.listenerName}: ${refusal}.`,
-      )
-      connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} })
-      connection.destroy()
-      return
-    }
-    this.metrics.connectionsOpened += 1
-    this.perIp.set(connection.remoteHost, (this.perIp.get(connection.remoteHost) ?? 0) + 1)
-    this.connections.add(new ServerConnection(this, connection, this.nextId))
-    this.nextId += 1
+    if (this.closing === null && this.admission.admit(connection.remoteHost, () => this.adopt(connection))) return
+    connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} })
+    connection.destroy()
   }
 
-  private refusal(remoteHost: string): string | null {
-    const { connectionsMax, connectionsPerIpMax, connectionsPerIpOverrides } = this.connectionLimits()
-    if (this.closing !== null) return 'the listener is closing'
-    if (this.connections.size >= connectionsMax) return `${connectionsMax} are open (max.connections)`
-    const fromThere = connectionsPerIpOverrides.get(remoteHost) ?? connectionsPerIpMax
-    return (this.perIp.get(remoteHost) ?? 0) >= fromThere ? `${fromThere} are open from there (max.connections.per.ip)` : null
+  private adopt(connection: Connection): ServerConnection {
+    const adopted = new ServerConnection(this, connection, this.nextId)
+    this.nextId += 1
+    this.metrics.connectionsOpened += 1
+    this.connections.add(adopted)
+    return adopted
   }
 
   onClosed(connection: ServerConnection): void {
     if (!this.connections.delete(connection)) return
-    const left = (this.perIp.get(connection.clientHost) ?? 1) - 1
-    if (left === 0) this.perIp.delete(connection.clientHost)
-    else this.perIp.set(connection.clientHost, left)
+    this.admission.onClosed(connection)
     if (this.connections.size === 0) this.onEmpty?.()
   }
 

@@ -20,6 +20,7 @@ import { type DecodedRecord, decodeRecords } from '../protocol/records/records.t
 import { writeBootstrap } from '../quorum/bootstrap.ts'
 import { ControllerNode } from '../quorum/controller-node.ts'
 import { observerFor, quorumFor } from '../quorum/zookeeper/for-node.ts'
+import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
@@ -78,6 +79,8 @@ export interface WorldSurroundings {
   readonly survivesCrashes?: boolean
   /** For tests that inject a bug on purpose. Otherwise an error that a node contains ends the simulation. */
   readonly allowsContainedErrors?: boolean
+  /** The file descriptor limit that the listeners of each node share; unlimited when left out. */
+  readonly descriptorLimit?: number
   readonly longAppends?: LongAppendOptions
   readonly metadataPerTurn?: number
   readonly answerBytesMax?: number
@@ -178,7 +181,11 @@ export class ClusterWorld {
       const delay = node.diskDelayMs()
       return delay === 0 ? Promise.resolve() : new Promise((resolve) => void process.after(delay, resolve))
     }
-    const ports = process.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) })
+    const { descriptorLimit } = this.surroundings
+    const ports: Ports = {
+      ...process.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) }),
+      ...(descriptorLimit === undefined ? {} : { connectionBudget: DescriptorBudget.create(() => descriptorLimit) }),
+    }
     const { zookeeper } = node.config
     const life: NodeLife = {
       process,

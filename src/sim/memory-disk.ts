@@ -2,6 +2,7 @@ import { assert } from '../base/assert.ts'
 import type { Disk, File } from '../base/ports.ts'
 import { DiskError } from '../base/ports.ts'
 import type { Prng } from '../base/prng.ts'
+import { DescriptorShortage } from '../log/descriptors/descriptor-shortage.ts'
 import { MemoryDirectory, type Node } from './memory-directory.ts'
 import { MemoryFile, sectorBytes } from './memory-file.ts'
 
@@ -29,6 +30,15 @@ export class MemoryDisk implements Disk {
   readFault: (path: string) => string | null = () => null
   /** Asked before every write of an open file: where it lands instead; 'nowhere' although the disk says that it has written it; null: where it should. */
   misdirect: (path: string, position: number, content: Buffer) => Misdirection | null = () => null
+  /** Asked whenever a call needs a descriptor: EMFILE or ENFILE makes that attempt fail. */
+  descriptorFault: (path: string) => string | null = () => null
+  /** Files that `open` may keep open at once. */
+  openFilesMax = Infinity
+  openFiles = 0
+  /** Calls that had to wait for a descriptor. Simulated time cannot pass inside a call, so the attempt after a wait always succeeds. */
+  descriptorWaits = 0
+  private hasWaited = false
+  descriptors = this.newDescriptors()
   /** Changes made so far: what `crashAfter` counts. */
   changes = 0
   /** Calls made so far, by name: for tests of what something costs. */
@@ -74,6 +84,8 @@ export class MemoryDisk implements Disk {
   kill(): void {
     this.generation += 1
     this.locks.clear()
+    this.openFiles = 0
+    this.descriptors = this.newDescriptors()
     this.crashAt = Infinity
     this.tornSectors = 0
   }
@@ -87,6 +99,7 @@ export class MemoryDisk implements Disk {
 
   open(path: string, options: { readonly create: boolean }): File {
     this.count('open')
+    this.needDescriptors(path)
     const [directory, name] = this.parent(path)
     let node = directory.entries.get(name)
     if (node === undefined) {
@@ -97,6 +110,7 @@ export class MemoryDisk implements Disk {
       node = file
     }
     if (!(node instanceof MemoryFile)) throw new DiskError('EISDIR', path, 'open')
+    this.openFiles += 1
     return this.handle(path, node)
   }
 
@@ -107,6 +121,7 @@ export class MemoryDisk implements Disk {
 
   list(path: string): readonly string[] {
     this.count('list')
+    this.needDescriptors(path)
     return [...this.directory(path).entries.keys()].sort()
   }
 
@@ -168,6 +183,7 @@ export class MemoryDisk implements Disk {
 
   readSmall(path: string): Buffer {
     this.count('readSmall')
+    this.needDescriptors(path)
     const node = this.find(path)
     if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', path, 'read')
     const code = this.readFault(path)
@@ -184,10 +200,14 @@ export class MemoryDisk implements Disk {
 
   replaceSmallSync(path: string, content: Buffer | string): void {
     const temporary = `${path}.tmp`
-    const file = this.open(temporary, { create: true })
-    file.truncate(0)
-    file.write(0, [Buffer.from(content)])
-    file.syncNow()
+    const file = this.descriptors.waitingIfShort(() => this.open(temporary, { create: true }))
+    try {
+      file.truncate(0)
+      file.write(0, [Buffer.from(content)])
+      file.syncNow()
+    } finally {
+      file.close()
+    }
     this.rename(temporary, path)
     this.syncDirectoryNow(parentPath(path))
   }
@@ -232,6 +252,32 @@ export class MemoryDisk implements Disk {
 
   bootId(): string {
     return `boot ${this.boots}`
+  }
+
+  private newDescriptors(): DescriptorShortage {
+    const wait = (): void => {
+      this.descriptorWaits += 1
+      this.hasWaited = true
+    }
+    return new DescriptorShortage({
+      probe: (path, count) => this.tryDescriptors(path, count),
+      releaseSpares: () => false,
+      report: () => {},
+      sleepNow: wait,
+      sleep: () => Promise.resolve(wait()),
+    })
+  }
+
+  private needDescriptors(path: string): void {
+    this.descriptors.retry(() => this.tryDescriptors(path, 1))
+  }
+
+  private tryDescriptors(path: string, count: number): void {
+    const { hasWaited } = this
+    this.hasWaited = false
+    if (hasWaited) return
+    const code = this.openFiles + count > this.openFilesMax ? 'EMFILE' : this.descriptorFault(path)
+    if (code !== null) throw new DiskError(code, path, 'open')
   }
 
   private handle(path: string, node: MemoryFile): File {
@@ -293,6 +339,7 @@ export class MemoryDisk implements Disk {
       },
       syncNow,
       close: () => {
+        if (!closed && this.generation === opened) this.openFiles -= 1
         closed = true
       },
     }

@@ -1,5 +1,5 @@
 import { asFatal } from '../../base/containment.ts'
-import { DiskError, isOutOfSpace, type Log } from '../../base/ports.ts'
+import { DiskError, isOutOfFiles, isOutOfSpace, type Log } from '../../base/ports.ts'
 import type { Millis, Offset, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
@@ -27,6 +27,7 @@ export interface MoveSurroundings {
   retry(move: ReplicaMove, backoffMs: Millis): void
 }
 
+const outOfFilesBackoffMs: Millis = 1_000
 /** Read and appended in one step. */
 const stepBytes = 1024 * 1024
 /** Copied at most within the turn in which the copy takes the place of the log. */
@@ -235,11 +236,15 @@ export class ReplicaMove {
 
   private onError(error: unknown): void {
     if (isOutOfSpace(error)) return this.around.refused(this.target)
+    if (isOutOfFiles(error)) return this.restart(error.message, outOfFilesBackoffMs)
     if (error instanceof DiskError || error instanceof CorruptLogError || error instanceof CopyError) return this.giveUp(error.message)
-    const backoffMs = this.around.failures.onError(this.partition, error)
+    this.restart('the move hit an unexpected error', this.around.failures.onError(this.partition, error))
+  }
+
+  /** The copy may differ from the log after an error, so it is discarded. */
+  private restart(why: string, backoffMs: Millis): void {
     if (this.state !== 'copying') return
-    // The copy may differ from the log after an unexpected error, so it is discarded.
-    this.giveUp('the move hit an unexpected error and will start again')
+    this.giveUp(`${why}; it will start again`)
     this.around.retry(this, backoffMs)
   }
 }

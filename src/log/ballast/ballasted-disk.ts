@@ -97,6 +97,10 @@ export class BallastedDisk implements Disk {
     return this.disk.lock(path)
   }
 
+  get descriptors(): Disk['descriptors'] {
+    return this.disk.descriptors
+  }
+
   bootId(): string | null {
     return this.disk.bootId()
   }

@@ -42,7 +42,8 @@ export class ShutdownMarks {
   async take(): Promise<EarlierRun> {
     const { disk } = this.ports
     const clean = disk.exists(this.cleanPath)
-    this.earlier = { clean, brokerEpoch: clean ? parseCleanShutdown(disk.readSmall(this.cleanPath).toString()) : this.runningEpoch() }
+    const readEpoch = (): number => (clean ? parseCleanShutdown(disk.readSmall(this.cleanPath).toString()) : this.runningEpoch())
+    this.earlier = { clean, brokerEpoch: disk.descriptors.waitingIfShort(readEpoch) }
     // Who dies before it has registered again has lost nothing either
     if (clean) await this.noteRunning(this.earlier.brokerEpoch)
     disk.remove(this.cleanPath)

@@ -51,7 +51,8 @@ export class StrayLogs {
   private rename(name: string, kind: '-delete' | '-stray'): string {
     const directory = `${this.path}/${name}`
     // The attempt to open it has left files open, and another log will have their names
-    for (const file of this.ports.disk.list(directory)) this.files.forget(`${directory}/${file}`)
+    const { disk } = this.ports
+    for (const file of disk.descriptors.waitingIfShort(() => disk.list(directory))) this.files.forget(`${directory}/${file}`)
     const path = setAsideOnDisk(this.ports, directory, kind)
     this.corrupt.delete(name)
     this.closed.delete(name)
@@ -94,7 +95,8 @@ export function findPartitions({ disk, log }: LogPorts, directory: string, doome
 /** Whether any of these log directories has a partition; one that cannot be read may have. */
 export function holdPartitions(disk: Disk, directories: readonly string[]): boolean {
   try {
-    return directories.some((it) => disk.list(it).some((name) => name !== metadataTopicDirectory && parsePartitionName(name) !== null))
+    const list = (path: string): readonly string[] => disk.descriptors.waitingIfShort(() => disk.list(path))
+    return directories.some((it) => list(it).some((name) => name !== metadataTopicDirectory && parsePartitionName(name) !== null))
   } catch (error) {
     if (error instanceof DiskError) return true
     throw error

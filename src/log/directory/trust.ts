@@ -29,14 +29,14 @@ export class Trust {
   }
 
   /**
-   * A failed sync of a file that speaks of all logs is as final as that of a log; one that there was no room for is as it was. `isRepeated`: the work is done
-   * again at some time, and may go without until then where no more files can be opened. What is not opened for that reason would be missed by nobody.
+   * A failed sync of a file that speaks of all logs is as final as that of a log; one that there was no room for is as it was. A lack of
+   * file descriptors says nothing about the disk.
    */
-  async guard<T>(work: Promise<T>, isRepeated = false): Promise<T> {
+  async guard<T>(work: Promise<T>): Promise<T> {
     try {
       return await work
     } catch (error) {
-      const isAsItWas = (isOutOfSpace(error) && error.path !== this.path) || (isRepeated && isOutOfFiles(error))
+      const isAsItWas = (isOutOfSpace(error) && error.path !== this.path) || isOutOfFiles(error)
       if (error instanceof DiskError && !isAsItWas) this.lose(error)
       throw error
     }

@@ -1,5 +1,5 @@
 import type { Disk } from '../../base/ports.ts'
-import { DiskError } from '../../base/ports.ts'
+import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { type ProducerBatch, producerBatchesMax, type ProducerEntry } from './producer-state.ts'
@@ -123,7 +123,7 @@ export class ProducerSnapshots {
       try {
         return { offset: newest, entries: decodeProducers(this.disk.readSmall(this.path(newest))) }
       } catch (error) {
-        if (!(error instanceof SnapshotError) && !(error instanceof DiskError)) throw error
+        if (!isUnreadable(error)) throw error
         this.removeWhere((known) => known === newest)
       }
     }
@@ -145,7 +145,7 @@ export class ProducerSnapshots {
       decodeProducers(this.disk.readSmall(this.path(offset)))
       return true
     } catch (error) {
-      if (!(error instanceof SnapshotError) && !(error instanceof DiskError)) throw error
+      if (!isUnreadable(error)) throw error
       return false
     }
   }
@@ -176,4 +176,9 @@ export class ProducerSnapshots {
   private path(offset: Offset): string {
     return `${this.directory}/${segmentName(offset)}${segmentSuffix.snapshot}`
   }
+}
+
+/** A lack of file descriptors says nothing about the snapshot. */
+function isUnreadable(error: unknown): boolean {
+  return error instanceof SnapshotError || (error instanceof DiskError && !isOutOfFiles(error))
 }

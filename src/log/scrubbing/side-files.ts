@@ -1,4 +1,4 @@
-import { DiskError } from '../../base/ports.ts'
+import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Uuid } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../checkpoints.ts'
 import type { LogState } from '../log-state.ts'
@@ -30,7 +30,7 @@ function read(log: LogState, path: string): string | null {
   try {
     return log.ports.disk.readSmall(path).toString()
   } catch (error) {
-    if (!(error instanceof DiskError)) throw error
+    if (!(error instanceof DiskError) || isOutOfFiles(error)) throw error
     return null
   }
 }

@@ -2,10 +2,13 @@ import { Worker } from 'node:worker_threads'
 import type { Ports } from '../../base/ports.ts'
 import type { Brief, DeputyTimes } from '../../broker/membership/deputy.ts'
 import { signOfLife } from '../../broker/membership/self.ts'
+import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
 import { diskActivity } from '../system/disk-activity.ts'
 import { WriteLoad } from './write-load.ts'
+
+const restartBackoffMs: Millis = 10_000
 
 export interface DeputyStart extends DeputyTimes {
   /** `diskActivity.calls` of the broker's thread. */
@@ -17,21 +20,21 @@ export type ToDeputy = Brief | null
 
 /** The deputy in its thread, seen from the broker's. The thread begins with the first heavy load, sleeps while there is none, and ends with the process. */
 export class DeputyWorker {
-  private readonly ports: Pick<Ports, 'clock' | 'log'>
+  private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
   private readonly config: ServerConfig
   private readonly load = new WriteLoad()
   private worker: Worker | null = null
   private isBriefed = false
-  private hasFailed = false
+  private restartAt: Millis = 0
 
-  constructor(ports: Pick<Ports, 'clock' | 'log'>, config: ServerConfig) {
+  constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log'>, config: ServerConfig) {
     this.ports = ports
     this.config = config
   }
 
   onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void {
     const { nodeId, logDirStallMaxMs } = this.config
-    if (logDirStallMaxMs === 0 || this.hasFailed) return
+    if (logDirStallMaxMs === 0 || this.ports.clock.mono() < this.restartAt) return
     if (this.load.isHeavy(this.ports.clock.mono(), diskActivity.bytesWritten) && controller !== null)
       this.tell({ host: controller.host, port: controller.port, frame: signOfLife(nodeId, brokerEpoch) })
     else if (this.isBriefed) this.tell(null)
@@ -49,6 +52,7 @@ export class DeputyWorker {
 
   private start(): Worker {
     const { brokerHeartbeatIntervalMs: intervalMs, logDirStallMaxMs: stallMsMax } = this.config
+    this.ports.disk.descriptors.checkAvailable('a thread')
     const worker = new Worker(new URL('./deputy-thread.js', import.meta.url), {
       workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies DeputyStart,
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
@@ -58,13 +62,15 @@ export class DeputyWorker {
     return worker
   }
 
-  /** The system may have no thread to give. A broker can do without this one. */
+  /** The system may have no thread or file descriptor to give. A broker can do without this thread until the next attempt. */
   private onFailed(error: unknown): void {
-    this.hasFailed = true
+    this.worker = null
+    this.isBriefed = false
+    this.restartAt = this.ports.clock.mono() + restartBackoffMs
     this.ports.log.write(
       'warn',
       'deputy-failed',
-      `No thread sends heartbeats while this broker waits for its disk (${String(error)}): a busy disk may have it fenced. Check the limits on threads and memory, and restart it when convenient.`,
+      `No thread sends heartbeats while this broker waits for its disk (${String(error)}): a busy disk may have it fenced. Check the limits on threads, memory and open files. The broker will try to start the thread again.`,
     )
   }
 }

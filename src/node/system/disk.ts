@@ -15,6 +15,8 @@ import {
 import { open } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Disk, DiskError, type File, type Log } from '../../base/ports.ts'
+import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
+import { systemDescriptors } from './descriptors.ts'
 import { type FileLock, lockFile } from './directory-lock.ts'
 import { DirectorySync } from './directory-sync.ts'
 import { wrapped, wrappedAsync } from './disk-errors.ts'
@@ -23,7 +25,7 @@ import { SystemFile } from './file.ts'
 import { removeTreeLightly, unnameLightly } from './letting-go.ts'
 import { processWarnings } from './process-warnings.ts'
 import { SendBuffers } from './send-buffers.ts'
-import { syncSlots } from './slots.ts'
+import { openSlots, syncSlots } from './slots.ts'
 
 const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
@@ -32,6 +34,7 @@ const bootIdPath = '/proc/sys/kernel/random/boot_id'
  * (a thread-pool hop costs more than the call).
  */
 export class SystemDisk implements Disk {
+  readonly descriptors: DescriptorShortage
   /** The order in which replacements were asked for, by path, and the last that was carried out: an older one never undoes a newer one. */
   private asked = 0
   private readonly replaced = new Map<string, number>()
@@ -45,7 +48,8 @@ export class SystemDisk implements Disk {
   private readonly diskSpace: DiskSpace
 
   /** `buffers`: those of the network that sends what is read. */
-  constructor(buffers = new SendBuffers(), log = processWarnings) {
+  constructor(buffers = new SendBuffers(), log = processWarnings, descriptors = systemDescriptors()) {
+    this.descriptors = descriptors
     this.buffers = buffers
     this.log = log
     this.directorySync = new DirectorySync(log)
@@ -61,7 +65,7 @@ export class SystemDisk implements Disk {
   }
 
   open(path: string, options: { readonly create: boolean }): File {
-    return new SystemFile(path, options.create)
+    return this.descriptors.retry(() => new SystemFile(path, options.create))
   }
 
   exists(path: string): boolean {
@@ -69,7 +73,7 @@ export class SystemDisk implements Disk {
   }
 
   list(path: string): readonly string[] {
-    return wrapped('list', path, () => readdirSync(path).sort())
+    return this.opening('list', path, () => readdirSync(path).sort())
   }
 
   isDirectory(path: string): boolean {
@@ -99,15 +103,15 @@ export class SystemDisk implements Disk {
   }
 
   removeTree(path: string): void {
-    wrapped('remove', path, () => rmSync(path, { recursive: true, force: true }))
+    this.openingOrWaiting('remove', path, () => rmSync(path, { recursive: true, force: true }))
   }
 
   discardTree(path: string): Promise<void> {
-    return wrappedAsync('remove', path, () => removeTreeLightly(path))
+    return this.descriptors.retryAsync(() => wrappedAsync('remove', path, () => removeTreeLightly(path)))
   }
 
   readSmall(path: string): Buffer {
-    return wrapped('read', path, () => readFileSync(path))
+    return this.opening('read', path, () => readFileSync(path))
   }
 
   /** Replacements of one file are carried out one after the other. */
@@ -131,7 +135,7 @@ export class SystemDisk implements Disk {
 
   private async replace(path: string, content: Buffer | string, order: number): Promise<void> {
     const temporary = `${path}.tmp`
-    await wrappedAsync('replace', path, async () => {
+    await this.openingAsync('replace', path, async () => {
       const handle = await open(temporary, 'w')
       try {
         await handle.writeFile(content)
@@ -150,7 +154,7 @@ export class SystemDisk implements Disk {
     if (this.replacing.has(path)) this.replaced.set(path, this.asked)
     // Not the name that a replacement under way may be using.
     const temporary = `${path}.now.tmp`
-    wrapped('replace', path, () => {
+    this.openingOrWaiting('replace', path, () => {
       const fd = openSync(temporary, 'w')
       try {
         writeAll(fd, typeof content === 'string' ? Buffer.from(content) : content)
@@ -164,11 +168,11 @@ export class SystemDisk implements Disk {
   }
 
   syncDirectoryNow(path: string): void {
-    wrapped('sync', path, () => this.directorySync.syncNow(path))
+    this.openingOrWaiting('sync', path, () => this.directorySync.syncNow(path))
   }
 
   syncDirectory(path: string): Promise<void> {
-    return wrappedAsync('sync', path, () => this.directorySync.sync(path))
+    return this.openingAsync('sync', path, () => this.directorySync.sync(path))
   }
 
   space(path: string): { readonly free: number; readonly total: number } {
@@ -180,7 +184,7 @@ export class SystemDisk implements Disk {
    * file locked, because the controller thread still writes to the directory after the broker has closed it.
    */
   lockEarly(path: string): void {
-    this.early.set(resolve(path), { lock: lockFile(path, this.log), inUse: false })
+    this.early.set(resolve(path), { lock: this.takeLock(path), inUse: false })
   }
 
   releaseEarlyLocks(): void {
@@ -190,7 +194,7 @@ export class SystemDisk implements Disk {
 
   bootId(): string | null {
     try {
-      return readFileSync(bootIdPath, 'latin1').trim()
+      return this.openingOrWaiting('read', bootIdPath, () => readFileSync(bootIdPath, 'latin1')).trim()
     } catch {
       // Not a Linux: every restart without a clean shutdown counts as one that may have lost something
       return null
@@ -199,10 +203,27 @@ export class SystemDisk implements Disk {
 
   lock(path: string): FileLock {
     const early = this.early.get(resolve(path))
-    if (early === undefined) return lockFile(path, this.log)
+    if (early === undefined) return this.takeLock(path)
     if (early.inUse) throw new DiskError('EAGAIN', path, 'lock')
     early.inUse = true
     return { release: () => void (early.inUse = false) }
+  }
+
+  private takeLock(path: string): FileLock {
+    return this.openingOrWaiting('lock', path, () => lockFile(path, this.log))
+  }
+
+  /** For calls that need a descriptor. `run` must be safe to repeat. */
+  private opening<T>(action: string, path: string, run: () => T): T {
+    return this.descriptors.retry(() => wrapped(action, path, run))
+  }
+
+  private openingOrWaiting<T>(action: string, path: string, run: () => T): T {
+    return this.descriptors.waitingIfShort(() => this.opening(action, path, run))
+  }
+
+  private openingAsync(action: string, path: string, run: () => Promise<void>): Promise<void> {
+    return openSlots.run(() => this.descriptors.retryAsync(() => wrappedAsync(action, path, run)))
   }
 }
 

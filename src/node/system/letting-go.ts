@@ -1,7 +1,8 @@
 import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
+import { Slots } from '../../log/descriptors/slots.ts'
 import { wrapped } from './disk-errors.ts'
-import { Slots, syncSlots } from './slots.ts'
+import { syncSlots } from './slots.ts'
 
 /**
  * A file gives its blocks back when its name and its last descriptor are gone, in the call that takes the last of them. That takes a second for a segment of 1 GiB; and as long for
@@ -14,6 +15,12 @@ const largeBytes = 4 * 1024 * 1024
 
 const oneAtATime = new Slots(1)
 let waiting = 0
+let descriptorsMax = Infinity
+
+/** Bounds the descriptors that this thread holds for deleted files. Beyond the bound, a file is closed in the calling thread. */
+export function limitDeletedFiles(count: number): void {
+  descriptorsMax = count
+}
 
 /** `unname` takes the name from what is at `path`, by a removal or by a rename onto it; a descriptor holds the file meanwhile. Throws what `unname` throws. */
 export function unnameLightly(path: string, unname: () => void): void {
@@ -28,7 +35,8 @@ export function unnameLightly(path: string, unname: () => void): void {
 /** Closes a descriptor, in the thread pool where it may be the last of a file without a name. */
 export function closeLightly(fd: number): void {
   const { nlink, size } = fstatSync(fd)
-  if (nlink > 0 || size === 0 || (waiting >= waitingMax && size < largeBytes)) return closeSync(fd)
+  const max = size < largeBytes ? Math.min(waitingMax, descriptorsMax / 2) : descriptorsMax
+  if (nlink > 0 || size === 0 || waiting >= max) return closeSync(fd)
   waiting += 1
   void inPool(() => closed(fd)).then(() => (waiting -= 1))
 }

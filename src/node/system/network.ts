@@ -1,12 +1,15 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
-import { type Connection, type Listener, type Log, type Network, NetworkError } from '../../base/ports.ts'
+import { type Connection, type ConnectionBudget, type Listener, type Log, type Network, NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
 import { Receiving } from './receiving.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { type Receiver, SocketConnection } from './socket-connection.ts'
 
 const smallBytesMax = 1_024
+const outOfDescriptorsCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE'])
+const lookupFailedCodes: ReadonlySet<string> = new Set(['ENOTFOUND', 'EAI_AGAIN', 'EBUSY'])
 /** A peer whose machine has gone is noticed by the kernel in the end, also when nothing is sent. */
 const keepAliveAfterMs: Millis = 10_000
 /**
@@ -15,31 +18,42 @@ const keepAliveAfterMs: Millis = 10_000
  */
 export const dialledKeepAliveAfterMs: Millis = 1_000
 
+export interface SystemNetworkOptions {
+  readonly backlog?: number
+  readonly buffers?: SendBuffers
+  /** Outgoing connections are counted in it, but never refused. */
+  readonly budget?: ConnectionBudget
+  readonly descriptors?: DescriptorShortage
+}
+
 /** TCP by node:net. All connections receive in one buffer (`Receiving`), and what they have sent is used again (`SendBuffers`). */
 export class SystemNetwork implements Network {
   private readonly log: Log
   private readonly backlog: number
   private readonly buffers: SendBuffers
+  private readonly budget: ConnectionBudget | undefined
+  private readonly descriptors: DescriptorShortage | undefined
   private readonly receiving = new Receiving()
 
   /** `buffers`: those of the disk whose reads are sent. */
-  constructor(
-    log: Log,
-    { backlog = 511, buffers = new SendBuffers() }: { readonly backlog?: number; readonly buffers?: SendBuffers } = {},
-  ) {
+  constructor(log: Log, { backlog = 511, buffers = new SendBuffers(), budget, descriptors }: SystemNetworkOptions = {}) {
     this.log = log
     this.backlog = backlog
     this.buffers = buffers
+    this.budget = budget
+    this.descriptors = descriptors
   }
 
   dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
     return new Promise((resolve, reject) => {
       const onread = this.receiving.optionsOf(() => socket)
       const socket: Socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: dialledKeepAliveAfterMs, onread })
+      this.budget?.add('node', 1)
+      socket.once('close', () => this.budget?.add('node', -1))
       const refuse = (error: Error): void => {
         clearTimeout(timer)
         socket.destroy()
-        reject(networkError(error, `dial ${host}:${port}`))
+        reject(this.maybeFreeDescriptors(networkError(error, `dial ${host}:${port}`)))
       }
       const timer = setTimeout(
         () => refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${options.timeoutMs} ms`)),
@@ -68,9 +82,11 @@ export class SystemNetwork implements Network {
       })
       server.once('error', (error) => reject(networkError(error, `listen ${host}:${port}`)))
       server.listen({ ...(host === '' ? {} : { host }), port, backlog: this.backlog, exclusive: true }, () => {
-        server.on('error', (error) =>
-          this.log.write('error', 'accept-failed', `Taking a connection on port ${port} failed: ${error.message}.`),
-        )
+        server.on('error', (error) => {
+          const failure = this.maybeFreeDescriptors(networkError(error, `accept on port ${port}`))
+          if (!outOfDescriptorsCodes.has(failure.code))
+            this.log.write('error', 'accept-failed', `Taking a connection on port ${port} failed: ${error.message}.`)
+        })
         const address = server.address()
         assert(address !== null && typeof address === 'object', 'a TCP server has an address')
         // Does not wait for the connections that are open: they are not the listener's.
@@ -81,6 +97,12 @@ export class SystemNetwork implements Network {
         resolve({ host: address.address, port: address.port, close })
       })
     })
+  }
+
+  /** Lets the next attempt succeed. A host name lookup without descriptors fails with codes of its own, so those are checked too. */
+  private maybeFreeDescriptors(error: NetworkError): NetworkError {
+    if (outOfDescriptorsCodes.has(error.code) || lookupFailedCodes.has(error.code)) this.descriptors?.tryToFree('a socket')
+    return error
   }
 }
 

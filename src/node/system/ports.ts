@@ -1,7 +1,10 @@
 import type { Log, Ports } from '../../base/ports.ts'
+import type { DescriptorBudget } from '../../server/descriptor-budget.ts'
 import { SystemClock } from './clock.ts'
+import { systemDescriptors } from './descriptors.ts'
 import { SystemDisk } from './disk.ts'
 import { SystemEntropy } from './entropy.ts'
+import { limitDeletedFiles } from './letting-go.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
 
@@ -10,9 +13,28 @@ export interface SystemPorts extends Ports {
   readonly disk: SystemDisk
 }
 
-/** The operating system. Each thread has ports of its own. `backlog`: connections that the system keeps waiting for each listener. */
-export function systemPorts(log: Log, backlog?: number): SystemPorts {
+export interface NodePorts extends SystemPorts {
+  readonly connectionBudget: DescriptorBudget
+}
+
+/** The operating system, for command-line tools. */
+export function systemPorts(log: Log): SystemPorts {
   const buffers = new SendBuffers()
-  const network = new SystemNetwork(log, { buffers, ...(backlog === undefined ? {} : { backlog }) })
+  const network = new SystemNetwork(log, { buffers })
   return { clock: new SystemClock(), entropy: new SystemEntropy(), disk: new SystemDisk(buffers, log), network, log }
+}
+
+/** The operating system, for one thread of a node. `backlog`: connections that the system keeps waiting for each listener. */
+export function nodePorts(log: Log, budget: DescriptorBudget, backlog: number): NodePorts {
+  const buffers = new SendBuffers()
+  const descriptors = systemDescriptors({ log, budget })
+  limitDeletedFiles(budget.shares.deletedFiles)
+  return {
+    clock: new SystemClock(),
+    entropy: new SystemEntropy(),
+    disk: new SystemDisk(buffers, log, descriptors),
+    network: new SystemNetwork(log, { buffers, backlog, budget, descriptors }),
+    log,
+    connectionBudget: budget,
+  }
 }

@@ -3,11 +3,19 @@ import { CodecUnavailableError } from './outcomes.ts'
 
 const requireFromHere = createRequire(import.meta.url)
 
+let beforeLoading: (name: string) => void = () => {}
+
+/** `prepare` must make sure that file descriptors are free: Node.js remembers a package.json that it could not open as missing. */
+export function beforeLoadingPackages(prepare: (name: string) => void): void {
+  beforeLoading = prepare
+}
+
 /** Loads a package with native code when it is first called: most brokers never look inside a compressed batch of each codec. */
 export function nativePackage<T>(name: string): () => T {
   let loaded: T | undefined
   return () => {
     if (loaded === undefined) {
+      beforeLoading(name)
       try {
         loaded = requireFromHere(name) as T
       } catch (error) {

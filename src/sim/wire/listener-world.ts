@@ -1,4 +1,4 @@
-import type { Connection, LogLevel } from '../../base/ports.ts'
+import type { Connection, ConnectionBudget, LogLevel } from '../../base/ports.ts'
 import { apis } from '../../protocol/apis.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
 import { writeRequest } from '../../protocol/frames.ts'
@@ -26,7 +26,7 @@ export class World {
 
   readonly log = { write: (level: LogLevel, event: string, message: string) => void this.lines.push({ level, event, message }) }
 
-  async serve(handlers: Handlers, options: Partial<ServeOptions> = {}) {
+  async serve(handlers: Handlers, options: Partial<ServeOptions> = {}, connectionBudget?: ConnectionBudget) {
     const table: HandlerTable = handlerTable({
       apiVersions: apiVersionsHandler(
         options.listenerKind ?? 'broker',
@@ -36,14 +36,14 @@ export class World {
       ...handlers,
     })
     return serve(
-      { clock: this.clock, network: this.network, log: this.log },
+      { clock: this.clock, network: this.network, log: this.log, ...(connectionBudget === undefined ? {} : { connectionBudget }) },
       { host: 'b', port: 9092, listenerName: 'PLAINTEXT', listenerKind: 'broker', ...options },
       table,
     )
   }
 
-  async client(): Promise<TestClient> {
-    const dialled = this.network.dial('b', 9092, { timeoutMs: 1000 })
+  async client(port = 9092): Promise<TestClient> {
+    const dialled = this.network.dial('b', port, { timeoutMs: 1000 })
     await this.clock.settle()
     return new TestClient(await dialled)
   }

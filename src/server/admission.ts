@@ -1,0 +1,156 @@
+import type { ConnectionBudget, ConnectionKind, Ports, Timer } from '../base/ports.ts'
+import type { Millis } from '../base/units.ts'
+import type { ConnectionLimits } from './limits.ts'
+
+export interface AdmittedConnection {
+  readonly clientHost: string
+  destroy(): void
+}
+
+export interface AdmissionOptions {
+  readonly listenerName: string
+  /** Other nodes connect here: the inter-broker listener and the controller listeners. */
+  readonly acceptsNodes: boolean
+  readonly limits: () => ConnectionLimits
+  /** Called for each refused connection. */
+  readonly onRefused: () => void
+}
+
+/** A node sends its first request as soon as it has connected. */
+const identifyMsMax: Millis = 1_000
+const unidentifiedMaxWithoutBudget = 32
+const reportIntervalMs: Millis = 10_000
+
+/** Client ids that brokers and controllers use with each other. Kafka's replica fetchers append the number of their thread. */
+const nodeClientId =
+  /^(broker-\d+(-fetcher(-\d+)?|-space|-deputy)?|raft-client--?\d+|metadata--?\d+|controller-\d+-registration|controller-search)$/
+const clientIdAt = 8
+const nodeClientIdBytesMax = 64
+
+type Standing = { readonly kind: ConnectionKind } | { readonly kind: 'unidentified'; readonly refusal: string; readonly deadline: Timer }
+
+/**
+ * Decides which connections one listener keeps. Clients are limited by `max.connections` and by the descriptor budget of the process. Other
+ * nodes must get through when clients have reached either limit, but only the first request shows who has connected:
+ *
+ *   accepted → client         a client slot is free
+ *   accepted → unidentified   no client slot is free, and nodes use this listener
+ *   client, unidentified → node    the first request has the client id of a node
+ *   unidentified → closed     any other first request, none within `identifyMsMax`, or newer unidentified connections need the slot
+ *
+ * Closing the oldest unidentified connection means that silent clients cannot keep a node out.
+ */
+export class Admission {
+  private readonly ports: Pick<Ports, 'clock' | 'log'>
+  private readonly budget: ConnectionBudget | undefined
+  private readonly options: AdmissionOptions
+  private readonly standings = new Map<AdmittedConnection, Standing>()
+  /** Oldest first. */
+  private readonly unidentified = new Set<AdmittedConnection>()
+  private readonly perIp = new Map<string, number>()
+  private clients = 0
+  private reportedAt: Millis = -Infinity
+  private unreported = 0
+
+  constructor(ports: Pick<Ports, 'clock' | 'log' | 'connectionBudget'>, options: AdmissionOptions) {
+    this.ports = ports
+    this.budget = ports.connectionBudget
+    this.options = options
+  }
+
+  /** Calls `open` if the connection may stay. False: the caller must close it. */
+  admit(remoteHost: string, open: () => AdmittedConnection): boolean {
+    const { connectionsMax, connectionsPerIpMax, connectionsPerIpOverrides } = this.options.limits()
+    const ipMax = connectionsPerIpOverrides.get(remoteHost) ?? connectionsPerIpMax
+    const fromIp = this.perIp.get(remoteHost) ?? 0
+    if (fromIp >= ipMax) return this.refuse(remoteHost, `${ipMax} are open from there (max.connections.per.ip)`)
+    const refusal =
+      this.clients >= connectionsMax ? `${connectionsMax} are open (max.connections)` : (this.budget?.refusal('client') ?? null)
+    if (refusal !== null && !this.maybeFreeUnidentifiedSlot()) return this.refuse(remoteHost, refusal)
+    const connection = open()
+    this.perIp.set(remoteHost, (this.perIp.get(remoteHost) ?? 0) + 1)
+    if (refusal === null) this.enter(connection, { kind: 'client' })
+    else
+      this.enter(connection, {
+        kind: 'unidentified',
+        refusal,
+        deadline: this.ports.clock.after(identifyMsMax, () => this.evict(connection)),
+      })
+    return true
+  }
+
+  /** `frame` is the first request, without its size. False: the connection has been closed. */
+  onFirstRequest(connection: AdmittedConnection, frame: Buffer): boolean {
+    const standing = this.standings.get(connection)
+    if (standing === undefined || !this.options.acceptsNodes) return true
+    if (isFromNode(frame)) {
+      this.leave(connection)
+      this.enter(connection, { kind: 'node' })
+      return true
+    }
+    if (standing.kind === 'unidentified') this.evict(connection)
+    return standing.kind !== 'unidentified'
+  }
+
+  onClosed(connection: AdmittedConnection): void {
+    this.leave(connection)
+    const left = (this.perIp.get(connection.clientHost) ?? 1) - 1
+    if (left === 0) this.perIp.delete(connection.clientHost)
+    else this.perIp.set(connection.clientHost, left)
+  }
+
+  private maybeFreeUnidentifiedSlot(): boolean {
+    if (!this.options.acceptsNodes) return false
+    const [oldest] = this.unidentified
+    if (oldest !== undefined && this.unidentified.size >= (this.budget?.unidentifiedMax ?? unidentifiedMaxWithoutBudget)) this.evict(oldest)
+    return (this.budget?.refusal('node') ?? null) === null
+  }
+
+  private evict(connection: AdmittedConnection): void {
+    const standing = this.standings.get(connection)
+    if (standing?.kind !== 'unidentified') return
+    this.refuse(connection.clientHost, standing.refusal)
+    connection.destroy()
+  }
+
+  private enter(connection: AdmittedConnection, standing: Standing): void {
+    this.standings.set(connection, standing)
+    if (standing.kind === 'client') this.clients += 1
+    if (standing.kind === 'unidentified') this.unidentified.add(connection)
+    this.budget?.add(standing.kind === 'client' ? 'client' : 'node', 1)
+  }
+
+  private leave(connection: AdmittedConnection): void {
+    const standing = this.standings.get(connection)
+    if (standing === undefined) return
+    this.standings.delete(connection)
+    if (standing.kind === 'client') this.clients -= 1
+    if (standing.kind === 'unidentified') standing.deadline.cancel()
+    this.unidentified.delete(connection)
+    this.budget?.add(standing.kind === 'client' ? 'client' : 'node', -1)
+  }
+
+  private refuse(remoteHost: string, reason: string): false {
+    const { listenerName: listener, onRefused } = this.options
+    onRefused()
+    const now = this.ports.clock.mono()
+    if (now - this.reportedAt < reportIntervalMs) {
+      this.unreported += 1
+      return false
+    }
+    const others = this.unreported === 0 ? '' : ` ${this.unreported} more were refused since the last such line.`
+    this.ports.log.write('warn', 'connection-refused', `Closed a new connection from ${remoteHost} on ${listener}: ${reason}.${others}`, {
+      listener,
+    })
+    this.reportedAt = now
+    this.unreported = 0
+    return false
+  }
+}
+
+/** In every version of the request header, the client id is a string with an int16 length. */
+function isFromNode(frame: Buffer): boolean {
+  const start = clientIdAt + 2
+  const length = frame.length < start ? -1 : frame.readInt16BE(clientIdAt)
+  return length > 0 && length <= nodeClientIdBytesMax && nodeClientId.test(frame.toString('latin1', start, start + length))
+}
