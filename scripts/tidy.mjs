@@ -2,7 +2,7 @@
 // links in docs, files that nobody imports. Prints every breach with its place; exits 1 when there is one.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { dirname, join, relative, resolve } from 'node:path'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 import { missingPlatforms } from './lock.mjs'
 import { root } from './prepare.mjs'
 
@@ -81,7 +81,7 @@ function withoutComments(text) {
 
 for (const file of sources) {
   const isTest = file.endsWith('.test.ts')
-  const folder = relative(src, file).split('/')[0]
+  const folder = relative(src, file).split(sep)[0]
   const rules = FOLDERS[folder]
   if (rules === undefined) {
     report(file, 0, `folder src/${folder} has no floor: add it to scripts/tidy.mjs and the architecture page`)
@@ -94,8 +94,8 @@ for (const file of sources) {
     if (target.startsWith('.')) {
       const path = resolve(dirname(file), target)
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
-      if (!path.startsWith(`${src}/`) || isTest) continue
-      const other = relative(src, path).split('/')[0]
+      if (!path.startsWith(src + sep) || isTest) continue
+      const other = relative(src, path).split(sep)[0]
       if (other === folder || FOLDERS[other] === undefined) continue
       const lower = FOLDERS[other].floor < rules.floor
       if (!lower && !(rules.sees ?? []).includes(other))
@@ -120,7 +120,7 @@ for (const file of sources) {
 // Files that nobody imports, but for what is started by name
 const ENTRIES = new Set(['cli/main.ts', 'node/server-main.ts', 'node/controller-thread.ts', 'client/cluster-client.ts'])
 for (const file of sources) {
-  const name = relative(src, file)
+  const name = relative(src, file).replaceAll(sep, '/')
   if (file.endsWith('.test.ts') || ENTRIES.has(name) || name.startsWith('sim/') || imported.has(file)) continue
   report(file, 0, 'no file imports this one: delete it, or name it in ENTRIES of scripts/tidy.mjs')
 }
@@ -128,7 +128,7 @@ for (const file of sources) {
 // A configuration that nobody reads would be described as if it had an effect
 const configFile = join(src, 'config', 'server-config.ts')
 const ofServer = /interface ServerConfig .*?\n}/s.exec(readFileSync(configFile, 'utf8'))?.[0] ?? ''
-const readers = sources.filter((file) => !file.endsWith('.test.ts') && !relative(src, file).startsWith('config/'))
+const readers = sources.filter((file) => !file.endsWith('.test.ts') && !relative(src, file).startsWith(`config${sep}`))
 const read = new Set(readers.flatMap((file) => withoutComments(readFileSync(file, 'utf8')).match(/\w+/g)))
 for (const [, field] of ofServer.matchAll(/^ {2}readonly (\w+)/gm)) {
   if (!read.has(field))

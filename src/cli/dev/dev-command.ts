@@ -4,7 +4,7 @@ import { agreementOf, agreementPorts, connectOf } from './agreement.ts'
 import { keyHelp, type KeyCommand, takeKeys } from './keys.ts'
 import { formatOf, layOut, type Layout, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
-import { NodeProcess } from './node-process.ts'
+import { hasSignals, NodeProcess } from './node-process.ts'
 import { checkPortsAreFree } from './ports-free.ts'
 import { Story } from './story.ts'
 
@@ -179,6 +179,7 @@ class DevCluster {
         this.story.note(`kill -9 node ${id}`)
         return node.kill()
       case 'pause':
+        if (!hasSignals()) return this.story.note('pausing a node is not supported on Windows')
         if (node.state === 'paused') {
           this.story.note(`node ${id} goes on`)
           return node.resume()

@@ -50,6 +50,7 @@ export class NodeProcess {
       env: { ...process.env, ODRADEK_EVENTS: 'ipc' },
       // A group of its own: a Ctrl-C in the terminal reaches this process only, which then stops the nodes in order.
       detached: true,
+      windowsHide: true,
     })
     closeSync(log)
     this.child = child
@@ -81,7 +82,7 @@ export class NodeProcess {
   }
 
   pause(): void {
-    if (this.child === null || this.state === 'paused') return
+    if (this.child === null || this.state === 'paused' || !hasSignals()) return
     this.child.kill('SIGSTOP')
     this.state = 'paused'
   }
@@ -96,10 +97,19 @@ export class NodeProcess {
   async stop(): Promise<void> {
     if (this.child !== null) {
       const paused = this.state === 'paused'
+      // On Windows every signal kills at once. A running node also shuts down gracefully when its IPC channel closes.
+      const disconnects = !hasSignals() && this.state === 'running' && this.child.connected
+      const isStopping = !hasSignals() && this.state === 'stopping'
       this.state = 'stopping'
-      this.child.kill('SIGTERM')
+      if (disconnects) this.child.disconnect()
+      else if (!isStopping) this.child.kill('SIGTERM')
       if (paused) this.child.kill('SIGCONT')
     }
     await this.exited
   }
+}
+
+/** Windows has no SIGSTOP, and no SIGTERM that a process can handle. */
+export function hasSignals(): boolean {
+  return process.platform !== 'win32'
 }
