@@ -6,6 +6,7 @@ import { formatEpochs } from './checkpoints.ts'
 import type { BatchSums } from '../protocol/records/batch-sums.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { LogConfig } from './log-config.ts'
+import { explainUnreadable, OldFormatError } from './old-format.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import type { ProducerSnapshots } from './producers/producer-snapshots.ts'
@@ -81,6 +82,7 @@ export class LogState {
   readonly mending = new Set<Offset>()
   /** What a start found that cannot be. */
   readonly doubt: CorruptLogError | null
+  private hasWarnedOfOldFormat = false
   private savedEpochs: number
 
   constructor(ports: LogPorts, options: PartitionLogOptions, recovered: RecoveredLog) {
@@ -189,9 +191,19 @@ export class LogState {
   }
 
   /** Rot that was come across is told of, on its way to whoever came across it. */
-  noted<T>(error: T): T {
-    if (error instanceof CorruptLogError && !this.closed) this.options.onRot?.(error)
-    return error
+  noted<T>(error: T): T | CorruptLogError | DiskError {
+    if (!(error instanceof CorruptLogError) || this.closed) return error
+    const cause = explainUnreadable(this.options.shared.files, error)
+    if (cause instanceof OldFormatError) this.warnOfOldFormat(cause)
+    else if (cause instanceof CorruptLogError) this.options.onRot?.(cause)
+    return cause
+  }
+
+  /** Once per log: a consumer repeats its fetch many times a second. */
+  private warnOfOldFormat(error: OldFormatError): void {
+    if (this.hasWarnedOfOldFormat) return
+    this.hasWarnedOfOldFormat = true
+    this.ports.log.write('warn', 'message-format-unsupported', error.message)
   }
 
   /** For what a failed sync rejects with. */

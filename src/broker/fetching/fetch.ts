@@ -1,5 +1,6 @@
 import { type Clock, DiskError } from '../../base/ports.ts'
 import { type Millis, NEVER, type Offset } from '../../base/units.ts'
+import { OldFormatError } from '../../log/old-format.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -308,6 +309,7 @@ class FetchWork implements FetchWaiter, Sleeper {
     // The disk failed, what is on it is rotten, or the log was deleted while it was read
     const failed = (error: unknown): Found => {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+      if (error instanceof OldFormatError) return found(asked, withoutRecords(asked.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
       // Where another replica will lead in a moment a consumer finds there what is rotten here; else it must not wait for it
       const isFinal = error instanceof CorruptLogError && !isFollower(this.fetcher) && hosted.replica.isr.length <= 1
       const storageError = this.apiVersion < firstVersionWithStorageError ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR

@@ -1,5 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
+import { OldFormatError } from '../../log/old-format.ts'
 import { CorruptLogError, type TimestampedOffset } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
@@ -87,6 +88,7 @@ class OffsetLook {
       return await this.offsetOf(partition, request)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+      if (error instanceof OldFormatError) return failed(request, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
       this.broker.log.write('error', 'list-offsets-failed', `${topic}-${request.partitionIndex}: ${error.message}`)
       return failed(request, ErrorCode.KAFKA_STORAGE_ERROR)
     }

@@ -1,6 +1,7 @@
 import type { Log } from '../../base/ports.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
+import { OldFormatError } from '../../log/old-format.ts'
 import { DIRECTORY_LOST, directoryOf, isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from './directory-assignments.ts'
@@ -102,6 +103,8 @@ export function settleCorrupt(around: LeftoverSurroundings, topic: TopicImage, s
   const holder = directories.find((it) => it.corrupt.has(name))
   const rot = holder?.corrupt.get(name)?.error
   if (holder === undefined || rot === undefined) return true
+  // The log is intact and stays where it is. The cause was logged when it failed to open.
+  if (rot instanceof OldFormatError) return false
   if (directoryOf(state, brokerId) !== DIRECTORY_LOST)
     assignments.tell({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
   if (stepForUnopened(state, brokerId) === 'wait') {

@@ -2,6 +2,7 @@ import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { batchCrcIsValid, batchHeaderBytes, readBatchHeader, stampBatch, stampLogAppendTime } from '../../protocol/records/batch-header.ts'
+import { describeOldFormat, oldFormatAt } from '../../protocol/records/old-format.ts'
 import { headerOrProblem } from '../segments/batch.ts'
 import { producerAppendOf } from '../producers/end-marker.ts'
 import type { LogConfig } from '../log-config.ts'
@@ -104,7 +105,7 @@ export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpo
   let skippedBatches = 0
   while (at + batchHeaderBytes <= records.length) {
     const header = headerOrProblem(records, at)
-    if (typeof header === 'string') return refused(ErrorCode.CORRUPT_MESSAGE, header)
+    if (typeof header === 'string') return oldFormatRefusal(records, at) ?? refused(ErrorCode.CORRUPT_MESSAGE, header)
     if (at + header.sizeBytes > records.length) break
     if (!isSound && !batchCrcIsValid(records, at, header.sizeBytes))
       return refused(ErrorCode.CORRUPT_MESSAGE, `CRC-32C of the batch at offset ${header.baseOffset}`)
@@ -119,7 +120,15 @@ export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpo
     recordCount += header.recordCount
     at += header.sizeBytes
   }
-  return { kind: 'plan', batches, bytes: at, recordCount, skippedBatches }
+  // A message of an old format can be shorter than a batch header.
+  const refusal = at === 0 ? oldFormatRefusal(records, at) : null
+  return refusal ?? { kind: 'plan', batches, bytes: at, recordCount, skippedBatches }
+}
+
+function oldFormatRefusal(records: Buffer, at: number): Refused | null {
+  const magic = oldFormatAt((position, length) => records.subarray(position, position + length), at)
+  if (magic === null) return null
+  return refused(ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT, `${describeOldFormat(magic)}. Delete these records on the leader`)
 }
 
 function wholeBatch(records: Buffer, at: number): BatchHeader | null {

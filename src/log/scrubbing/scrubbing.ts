@@ -2,6 +2,7 @@ import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { mendIndexes } from './index-mending.ts'
 import type { LogState } from '../log-state.ts'
+import { OldFormatError } from '../old-format.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { isWholeLog } from '../reading.ts'
 import { IndexCheck } from './index-check.ts'
@@ -31,7 +32,7 @@ const windowBytes = 256 * 1024
  */
 export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Scrubbed> {
   let bytes = 0
-  if (log.doubt !== null) return { bytes, rot: log.noted(log.doubt) }
+  if (log.doubt !== null) return { bytes, rot: corruptionOf(log, log.doubt) }
   const end = log.end
   for (let next = 0; next < Math.min(end, log.end);) {
     if (means.isStopped() || log.closed) break
@@ -46,12 +47,20 @@ export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Sc
     } catch (error) {
       // A file that was cut, exchanged or removed meanwhile; the next round looks at what is there then
       if (!isThere()) continue
-      if (error instanceof CorruptLogError) return { bytes, rot: log.noted(error) }
-      if (error instanceof DiskError && error.code === 'EIO') return { bytes, rot: log.noted(unreadable(segment, error)) }
-      throw error
+      const finding = error instanceof DiskError && error.code === 'EIO' ? unreadable(segment, error) : error
+      if (!(finding instanceof CorruptLogError)) throw error
+      const rot = corruptionOf(log, finding)
+      if (rot !== null) return { bytes, rot }
     }
   }
   return { bytes, rot: null }
+}
+
+/** Null for an old message format, which is no corruption: the scrubber continues with the next segment. Throws DiskError. */
+function corruptionOf(log: LogState, finding: CorruptLogError): CorruptLogError | null {
+  const cause = log.noted(finding)
+  if (cause instanceof DiskError) throw cause
+  return cause instanceof OldFormatError ? null : cause
 }
 
 /** A sector that the disk does not give any more is rot like any other. */

@@ -1,0 +1,34 @@
+import { DiskError, isOutOfFiles } from '../base/ports.ts'
+import { describeOldFormat, oldFormatAt } from '../protocol/records/old-format.ts'
+import type { OpenFiles } from './open-files.ts'
+import { CorruptLogError } from './outcomes.ts'
+
+const remedy =
+  'The file is intact and is left unchanged. Use Apache Kafka to copy these records to a new topic, or delete them ' +
+  '(kafka-delete-records.sh, on Kafka if the partition does not open here)'
+
+/**
+ * A segment holds intact messages of format 0 or 1. They fail a read as corrupt bytes do, so every handler of CorruptLogError applies, but
+ * the replica is never truncated, quarantined or fetched again for them.
+ */
+export class OldFormatError extends CorruptLogError {}
+
+/**
+ * An OldFormatError if such a message caused `error`, otherwise `error`. Reads the segment, so it is for failure paths only. Without a free
+ * file descriptor the cause stays unknown, and the DiskError is returned so that nobody acts on a guess.
+ */
+export function explainUnreadable(files: OpenFiles, error: CorruptLogError): CorruptLogError | DiskError {
+  const { path, position, soundUntil } = error
+  if (error instanceof OldFormatError || !path.endsWith('.log')) return error
+  try {
+    const file = files.use(path)
+    const magic = oldFormatAt((at, length) => {
+      const bytes = Buffer.allocUnsafe(length)
+      return bytes.subarray(0, file.read(at, bytes))
+    }, position)
+    return magic === null ? error : new OldFormatError(path, position, soundUntil, `${describeOldFormat(magic)}. ${remedy}`)
+  } catch (failure) {
+    if (!(failure instanceof DiskError)) throw failure
+    return isOutOfFiles(failure) ? failure : error
+  }
+}
