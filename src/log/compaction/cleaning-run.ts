@@ -1,9 +1,11 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import type { LogState } from '../log-state.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
+import { readSliceBytes, runInSlices } from '../turns.ts'
 
 /** The log was truncated, trimmed or closed while it was being cleaned, or whoever asked for it wants no more: nothing has been lost, try again later. */
 export class CleaningAborted extends Error {
@@ -92,6 +94,11 @@ export class CleaningRun {
   /** Lets everybody else have a turn. @throws CleaningAborted */
   async breathe(): Promise<void> {
     await this.pause(0)
+  }
+
+  /** Runs codec work, and pauses between its slices. @throws CleaningAborted */
+  inSlices<T>(work: (budget: WorkBudget) => Sliced<T>): Promise<T> {
+    return runInSlices(this.clock, work(new WorkBudget(readSliceBytes)), () => this.breathe())
   }
 
   /** Bytes read or written: waits as the throttle says. @throws CleaningAborted */

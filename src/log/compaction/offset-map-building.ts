@@ -1,7 +1,7 @@
 import type { Offset } from '../../base/units.ts'
 import { batchCrcIsValid, type BatchHeader, batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { RecordCursor } from '../../protocol/records/record-cursor.ts'
-import { recordBytes } from '../../protocol/records/records.ts'
+import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { headerOrProblem } from '../segments/batch.ts'
 import { positionOf } from '../segments/lookup.ts'
@@ -79,7 +79,7 @@ export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: Tra
 
 /** False when the map is full. */
 async function addBatch(run: CleaningRun, map: OffsetMap, header: BatchHeader, batch: Buffer, from: Offset): Promise<boolean> {
-  const plain = recordBytes(batch, 0, header)
+  const plain = await run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
   const cursor = new RecordCursor(plain)
   for (let i = 0; i < header.recordCount; i++) {
     cursor.next()

@@ -36,6 +36,8 @@ interface CompressorModule {
 
 const inputStepBytes = 32_768
 const outputStepBytes = 131_072
+/** libzstd skips its window size check for a frame that fits the first output buffer. This is the size of Kafka's buffer. */
+const firstOutputStepBytes = 16_384
 /** ZSTD_inBuffer and ZSTD_outBuffer are three 32-bit fields: pointer, size, position. */
 const structBytes = 12
 const sizeField = 4
@@ -70,6 +72,7 @@ export class ZstdDecoder {
   private readonly lib: DecoderExports
   private heap: Buffer
   private context = 0
+  private isAtFrameStart = true
   private readonly inStruct: number
   private readonly outStruct: number
   private readonly input: number
@@ -90,7 +93,6 @@ export class ZstdDecoder {
     this.output = this.lib.malloc(outputStepBytes)
     this.heap.writeUInt32LE(this.input, this.inStruct)
     this.heap.writeUInt32LE(this.output, this.outStruct)
-    this.heap.writeUInt32LE(outputStepBytes, this.outStruct + sizeField)
   }
 
   /** Starts a new stream, also after an error. */
@@ -98,6 +100,7 @@ export class ZstdDecoder {
     this.lib.ZSTD_freeDCtx(this.context)
     this.context = this.lib.ZSTD_createDCtx()
     this.isAtFrameEnd = false
+    this.isAtFrameStart = true
     this.setInput(0)
   }
 
@@ -110,11 +113,12 @@ export class ZstdDecoder {
     if (this.inputPosition() === this.heap.readUInt32LE(this.inStruct + sizeField))
       this.setInput(bytes.copy(this.heap, this.input, at, at + inputStepBytes))
     const before = this.inputPosition()
+    this.heap.writeUInt32LE(this.isAtFrameStart ? firstOutputStepBytes : outputStepBytes, this.outStruct + sizeField)
     this.heap.writeUInt32LE(0, this.outStruct + positionField)
     const result = this.lib.ZSTD_decompressStream(this.context, this.outStruct, this.inStruct)
     if (result === -memoryAllocationError) throw new CodecUnavailableError('zstd: the decoder is out of memory')
     if (result < 0) throw new MalformedError(`zstd: ${errorTexts[-result] ?? `the data are corrupt (libzstd error ${-result})`}`)
-    this.isAtFrameEnd = result === 0
+    this.isAtFrameStart = this.isAtFrameEnd = result === 0
     this.consumedBytes = this.inputPosition() - before
     return this.heap.subarray(this.output, this.output + this.heap.readUInt32LE(this.outStruct + positionField))
   }

@@ -48,6 +48,7 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
   const frame = frameHeader(bytes, strict)
   const checksumBytes = frame.hasBlockChecksums ? 4 : 0
   let at = frame.at
+  let hasGap = false
   for (;;) {
     const size = bytes.readUInt32LE(at)
     at += 4
@@ -67,6 +68,9 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
       const target = out.extend(blockLength(bytes, at, end, frame.blockBytesMax, strict), slackBytes)
       if (target !== null) decodeBlock(bytes, at, end, target, outAt)
     }
+    // Kafka's reader can take an empty block for the end of the stream, and then fails on the record that the block interrupts.
+    if (out.length === outAt) hasGap = outAt > 0
+    else if (hasGap && strict) throw new MalformedError('lz4: there is an empty block between two others')
     at = end + checksumBytes
     if (budget.spend(callCostBytes + length + out.length - outAt)) yield
   }

@@ -28,12 +28,11 @@ export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget
     if (budget.spend(decodeBlock(bytes, out))) yield
     return
   }
-  // SnappyInputStream ends without an error at an incomplete length, and at a second stream header with a wrong magic.
+  // SnappyInputStream ends without an error at an incomplete length.
   for (let at = streamHeaderBytes; bytes.length - at >= 4;) {
     const length = bytes.readInt32BE(at)
     let workBytes = callCostBytes
-    if (length === MAGIC_HEAD && bytes.length - at >= streamHeaderBytes) {
-      if (!startsStream(bytes, at)) return
+    if (length === MAGIC_HEAD && startsStream(bytes, at)) {
       at += streamHeaderBytes
     } else {
       at += 4
