@@ -84,6 +84,7 @@ function contextOf({
     get metadataOffset() {
       return view.appliedOffset
     },
+    waitForMetadata: (offset, timeoutMs) => view.waitForOffset(ports.clock, offset, timeoutMs),
     get config() {
       return view.config
     },

@@ -1,4 +1,5 @@
-import type { Offset } from '../base/units.ts'
+import type { Clock } from '../base/ports.ts'
+import type { Millis, Offset } from '../base/units.ts'
 import { reconfigured } from '../config/parse-server-config.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClusterChanges } from '../metadata/changes.ts'
@@ -8,6 +9,11 @@ import { decodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../quorum/metadata-quorum.ts'
 
+interface OffsetWaiter {
+  readonly offset: Offset
+  complete(applied: boolean): void
+}
+
 /** What this broker knows of the cluster so far. A snapshot replaces the image as a whole: nobody keeps it across turns. */
 export class MetadataView {
   image = new ClusterImage()
@@ -16,6 +22,7 @@ export class MetadataView {
   /** The static configuration with the dynamic configuration of brokers laid over it. */
   config: ServerConfig
   private readonly given: ServerConfig
+  private readonly waiters = new Set<OffsetWaiter>()
 
   constructor(given: ServerConfig) {
     this.given = given
@@ -28,6 +35,7 @@ export class MetadataView {
     this.appliedOffset = lastOffset
     const changes = this.image.takeChanges()
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
+    this.completeWaiters()
     return changes
   }
 
@@ -38,6 +46,27 @@ export class MetadataView {
     this.image = image
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()
+    this.completeWaiters()
+  }
+
+  /** Resolves with true once the image holds the record at `offset`, or with false after `timeoutMs`. */
+  waitForOffset(clock: Clock, offset: Offset, timeoutMs: Millis): Promise<boolean> {
+    if (offset <= this.appliedOffset) return Promise.resolve(true)
+    return new Promise((resolve) => {
+      const complete = (applied: boolean): void => {
+        timer.cancel()
+        this.waiters.delete(waiter)
+        resolve(applied)
+      }
+      const waiter = { offset, complete }
+      const timer = clock.after(timeoutMs, () => complete(false))
+      this.waiters.add(waiter)
+    })
+  }
+
+  /** Promises continue after the current call stack, so hosted partitions and groups have seen the change before any waiter runs. */
+  private completeWaiters(): void {
+    for (const waiter of this.waiters) if (waiter.offset <= this.appliedOffset) waiter.complete(true)
   }
 
   private reconfigure(): void {

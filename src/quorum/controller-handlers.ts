@@ -4,6 +4,7 @@ import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, Contr
 import type { ClusterImage } from '../metadata/image.ts'
 import { supportedFeatures } from '../metadata/supported-features.ts'
 import { apiByKey, apis } from '../protocol/apis.ts'
+import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
 import { within } from '../protocol/schema.ts'
@@ -130,7 +131,9 @@ function envelopeHandler(around: ControllerSurroundings, table: () => HandlerTab
     })
     if (around.activeEpoch() !== epoch) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
     const whole = frame === null ? null : Buffer.concat(frame)
-    return { responseData: whole === null ? null : whole.subarray(frameSizeBytes), errorCode: ErrorCode.NONE }
+    // The response was held until its records were committed, so the high watermark is past them.
+    const unknownTags = [committedOffsetField(around.quorum.highWatermark - 1)]
+    return { responseData: whole === null ? null : whole.subarray(frameSizeBytes), errorCode: ErrorCode.NONE, unknownTags }
   }
 }
 

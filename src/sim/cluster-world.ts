@@ -19,8 +19,10 @@ import { batchHeaders } from '../protocol/records/batch-header.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import { writeBootstrap } from '../quorum/bootstrap.ts'
 import { ControllerNode } from '../quorum/controller-node.ts'
+import { raftObserver } from '../quorum/raft-observer.ts'
 import { observerFor, quorumFor } from '../quorum/zookeeper/for-node.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
+import { delayedObserver } from './delayed-observer.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
@@ -83,6 +85,8 @@ export interface WorldSurroundings {
   readonly descriptorLimit?: number
   readonly longAppends?: LongAppendOptions
   readonly metadataPerTurn?: number
+  /** How long committed metadata takes to reach a node's broker; read for each batch. */
+  readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly answerBytesMax?: number
   /** What the nodes agree through; without it what ODRADEK_QUORUM says, `kraft` when it says nothing. */
   readonly quorum?: 'kraft' | 'zookeeper'
@@ -201,7 +205,12 @@ export class ClusterWorld {
         ...(this.surroundings.longAppends === undefined ? {} : { longAppends: this.surroundings.longAppends }),
         ...(this.surroundings.metadataPerTurn === undefined ? {} : { metadataPerTurn: this.surroundings.metadataPerTurn }),
         ...(this.surroundings.answerBytesMax === undefined ? {} : { answerBytesMax: this.surroundings.answerBytesMax }),
-        ...(zookeeper === null ? {} : { observe: (cluster) => observerFor(ports, node.config, zookeeper, cluster) }),
+        observe: (cluster) => {
+          const observer =
+            zookeeper === null ? raftObserver(ports, node.config, clusterId) : observerFor(ports, node.config, zookeeper, cluster)
+          const { metadataDelayMs } = this.surroundings
+          return metadataDelayMs === undefined ? observer : delayedObserver(observer, ports.clock, () => metadataDelayMs(id))
+        },
       }),
       started: false,
       failure: null,

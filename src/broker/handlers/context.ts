@@ -81,6 +81,8 @@ export interface BrokerContext {
   readonly image: ClusterImage
   /** Offset of the last record that `image` holds; -1 when none. */
   readonly metadataOffset: Offset
+  /** Resolves with true once `image` holds the record at `offset`, or with false after `timeoutMs`. */
+  waitForMetadata(offset: Offset, timeoutMs: Millis): Promise<boolean>
   /** With the dynamic configuration laid over it. */
   readonly config: ServerConfig
   readonly layers: BrokerLayers

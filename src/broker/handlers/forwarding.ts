@@ -1,5 +1,7 @@
+import type { Millis, Offset } from '../../base/units.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
 import { codec } from '../../protocol/codec.ts'
+import { committedOffsetOf } from '../../protocol/envelope-offset.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { readResponse, requestHeaderVersion } from '../../protocol/frames.ts'
 import { defaultPrincipalData } from '../../protocol/messages/default-principal-data.ts'
@@ -15,8 +17,15 @@ import type { BrokerContext } from './context.ts'
 /**
  * Passing a client's request on to the active controller, as Kafka's ForwardingManager does: the whole request, header included, in an Envelope
  * (58) that says who sent it and from where. The version is the client's; the answer comes back in that version.
+ *
+ * Unlike Kafka, the broker holds the response until its own metadata has the change, so the client's next request to this broker sees it.
  */
 export type Forwarded<Res> = { readonly response: Res } | { readonly error: ErrorCode }
+
+/** Longest time that a response waits for this broker's metadata to catch up with the controller. */
+export const metadataWaitMsMax: Millis = 5_000
+/** Share of a request's own `timeoutMs` after which the wait ends, so that the response arrives before the client gives up. */
+const requestTimeoutShare = 0.8
 
 const principalVersion = 0
 /** Who a connection without authentication is (KafkaPrincipal.ANONYMOUS). */
@@ -41,6 +50,7 @@ export async function forward<Req extends Schema, Res extends Schema>(
   context: RequestContext,
 ): Promise<Forwarded<Message<Res>>> {
   const version = context.apiVersion
+  const clientDeadline = broker.clock.mono() + timeoutOf(body) * requestTimeoutShare
   const envelope = {
     requestData: requestBytes(api, version, body, context),
     requestPrincipal: anonymous,
@@ -55,11 +65,32 @@ export async function forward<Req extends Schema, Res extends Schema>(
       broker.log.write('warn', 'forwarding-refused', `the controller refused ${api.name} with error ${answer.errorCode}`)
       return { error: ErrorCode.UNKNOWN_SERVER_ERROR }
     }
-    return { response: readResponse(api, version, answer.responseData).body }
+    const response = readResponse(api, version, answer.responseData).body
+    const committedOffset = committedOffsetOf(answer)
+    // DescribeQuorum changes nothing, and operators use it to diagnose a broker that lags.
+    if (committedOffset !== null && api.key !== apis.describeQuorum.key) await catchUp(broker, api.name, committedOffset, clientDeadline)
+    return { response }
   } catch (error) {
     if (!(error instanceof NoControllerError)) throw error
     return { error: ErrorCode.REQUEST_TIMED_OUT }
   }
+}
+
+/** Infinity when the request has no `timeoutMs`, or leaves it at 0 or less. */
+function timeoutOf(request: object): Millis {
+  return 'timeoutMs' in request && typeof request.timeoutMs === 'number' && request.timeoutMs > 0 ? request.timeoutMs : Infinity
+}
+
+/** A wait that times out is not an error for the client: the change is committed, and a retry would fail (TOPIC_ALREADY_EXISTS). */
+async function catchUp(broker: BrokerContext, apiName: string, offset: Offset, clientDeadline: Millis): Promise<void> {
+  const waitMs = Math.max(0, Math.min(metadataWaitMsMax, clientDeadline - broker.clock.mono()))
+  if (await broker.waitForMetadata(offset, waitMs)) return
+  broker.log.write(
+    waitMs < metadataWaitMsMax ? 'debug' : 'warn',
+    'metadata-lagging',
+    `Responding to ${apiName} before the result is visible on this broker: its metadata is at offset ${broker.metadataOffset} and did not ` +
+      `reach ${offset} within ${Math.round(waitMs)} ms. Check the load on this broker and its connection to the active controller.`,
+  )
 }
 
 function requestBytes<Req extends Schema>(api: Api<Req>, version: number, body: Message<Req>, context: RequestContext): Buffer {

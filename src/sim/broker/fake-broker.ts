@@ -89,6 +89,7 @@ export class FakeBroker implements GroupHandlersContext {
   readonly clusterId = 'fake-cluster'
   readonly image = new ClusterImage()
   metadataOffset = 41
+  waitForMetadata: BrokerContext['waitForMetadata'] = (offset) => Promise.resolve(offset <= this.metadataOffset)
   config = fakeConfig()
   brokerEpoch = 101
   readonly lines: string[] = []
