@@ -1,11 +1,13 @@
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupsState } from '../state.ts'
+import { subscribedTopics } from '../subscriptions/consumer-protocol.ts'
 import type { Asked, Turn } from '../turn.ts'
 import { answerJoin, joinedMembers, refuseMember, refuseSync, waitingOf } from './answers.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicMember } from './classic-member.ts'
 import type { JoinTerms } from './classic-members.ts'
+import { consumerProtocolType } from './commit-rules.ts'
 import { fits, groupMetadataRecord, replacedMetadata } from './group-metadata.ts'
 import { maybeCompleteJoin, prepareRebalance } from './rebalance.ts'
 import { endSession, keepMember } from './session.ts'
@@ -23,19 +25,21 @@ interface StaticRejoin {
 
 /**
  * A static member has come back without the id it had (KIP-345): it is the same member under a new id, and whoever uses the old one is fenced. In a
- * stable group nothing else changes, unless the choice of the protocol does; so a restart within the session costs the others nothing.
+ * stable group nothing else changes, unless the choice of the protocol or the subscribed topics do; so a restart within the session costs the others nothing.
  */
 export function rejoinStatic(state: GroupsState, turn: Turn, group: ClassicGroup, rejoin: StaticRejoin): void {
   const { asked, old, newMemberId, terms } = rejoin
   const leaderBefore = group.leaderId
+  const metadataBefore = old.metadata(group.protocolName)
   fence(turn, group, old)
   endSession(state, group.groupId, old.memberId)
   const member = group.replaceStatic(old, newMemberId)
   group.members.update(member, terms)
   keepMember(state, turn.now, group.groupId, member)
   if (group.state === 'Stable' && group.members.selectProtocol() === group.protocolName) {
+    const isSubscriptionChanged = hasOtherTopics(group, metadataBefore, member.metadata(group.protocolName))
     const record = groupMetadataRecord(group.groupId, replacedMetadata(group))
-    if (fits(record, state.world.settings.recordBatchBytesMax)) {
+    if (!isSubscriptionChanged && fits(record, state.world.settings.recordBatchBytesMax)) {
       turn.write(record)
       return answerStable(turn, group, asked, { memberId: newMemberId, leaderBefore })
     }
@@ -45,6 +49,19 @@ export function rejoinStatic(state: GroupsState, turn: Turn, group: ClassicGroup
   // In CompletingRebalance the leader may be assigning to the old id at this moment
   if (group.state === 'PreparingRebalance') maybeCompleteJoin(state, turn, group)
   else prepareRebalance(state, turn, group)
+}
+
+/**
+ * KAFKA-12759. Only the sets of topics are compared: owned partitions, generation and user data differ after every restart. Metadata that is
+ * not a consumer's subscription is opaque to the coordinator and counts as unchanged.
+ */
+function hasOtherTopics(group: ClassicGroup, metadataBefore: Buffer, metadataAfter: Buffer): boolean {
+  if (group.protocolType !== consumerProtocolType) return false
+  const before = subscribedTopics(metadataBefore)
+  const after = subscribedTopics(metadataAfter)
+  if (before === null || after === null) return false
+  const known = new Set(before)
+  return known.size !== new Set(after).size || after.some((topic) => !known.has(topic))
 }
 
 function fence(turn: Turn, group: ClassicGroup, old: ClassicMember): void {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { writeSubscription } from '../subscriptions/consumer-protocol.ts'
 import { ClassicClient, type ClientOptions, Coordinator, hardState, protocols, settle } from './fixture.test.ts'
 
 function statics(coordinator: Coordinator, count: number, options: ClientOptions = {}): ClassicClient[] {
@@ -179,4 +180,43 @@ test('A static member is the same after a change of coordinator', () => {
   const restartedThere = restarted(again)
   assert.equal(restartedThere.take(restartedThere.join()), ErrorCode.NONE)
   assert.equal(restartedThere.generationId, 1)
+})
+
+const ownedPartitions = [{ topic: 'a', partitions: [0] }]
+const firstSubscription = writeSubscription(3, { topics: ['a', 'b'], ownedPartitions, generationId: 7, userData: Buffer.from('old') })
+
+/** The group's state after member `index` (0 is the leader) restarts with `metadata`. */
+function stateAfterRestart(index: number, metadata: Buffer, { protocolType = 'consumer', failOver = false } = {}): string {
+  const first = new Coordinator()
+  const terms = { protocolType, protocols: [{ name: 'range', metadata: firstSubscription }] }
+  const clients = [0, 1].map((at) => Object.assign(new ClassicClient(first, { groupInstanceId: `i${at}` }), terms))
+  settle(clients, () => first.pass(6_000))
+  const coordinator = failOver ? first.successor() : first
+  const again = new ClassicClient(coordinator, { groupInstanceId: `i${index}` })
+  Object.assign(again, { protocolType, protocols: [{ name: 'range', metadata }] }).join()
+  return coordinator.group().state
+}
+
+test('A static member that returns with other topics starts a rebalance', () => {
+  for (const topics of [['a', 'b', 'c'], ['a'], ['a', 'a'], ['a', 'c'], []]) {
+    const metadata = writeSubscription(0, { topics })
+    assert.equal(stateAfterRestart(0, metadata), 'PreparingRebalance', `leader: ${topics.join()}`)
+    assert.equal(stateAfterRestart(1, metadata), 'PreparingRebalance', `follower: ${topics.join()}`)
+    assert.equal(stateAfterRestart(1, metadata, { failOver: true }), 'PreparingRebalance', `new coordinator: ${topics.join()}`)
+  }
+})
+
+test('A static member that returns with the same topics starts no rebalance, whatever else its metadata says', () => {
+  for (const metadata of [
+    writeSubscription(3, { topics: ['a', 'b'], ownedPartitions: [], generationId: -1, userData: Buffer.from('new'), rackId: 'r' }),
+    writeSubscription(0, { topics: ['b', 'a', 'b'] }),
+  ]) {
+    assert.equal(stateAfterRestart(1, metadata), 'Stable')
+    assert.equal(stateAfterRestart(0, metadata, { failOver: true }), 'Stable')
+  }
+})
+
+test('Metadata that is not a subscription starts no rebalance when a static member returns', () => {
+  assert.equal(stateAfterRestart(1, Buffer.from('?')), 'Stable')
+  assert.equal(stateAfterRestart(1, writeSubscription(0, { topics: ['c'] }), { protocolType: 'connect' }), 'Stable')
 })

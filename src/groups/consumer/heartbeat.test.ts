@@ -419,6 +419,31 @@ describe('static members', () => {
     bench.check()
   })
 
+  test('one that returns with another subscription gets a new target and inherits nothing from the old subscription', () => {
+    const byName = (name: string) => ({ subscribedTopicNames: [name] })
+    const byRegex = (name: string) => ({ subscribedTopicNames: null, subscribedTopicRegex: `${name}.*` })
+    for (const [before, after] of [
+      [byName, byName],
+      [byName, byRegex],
+      [byRegex, byName],
+      [byRegex, byRegex],
+    ] as const) {
+      const bench = new Bench()
+      const first = bench.join('a', { ...one, ...before('orders') })
+      bench.beat({ memberEpoch: first.memberEpoch, ...one })
+      bench.beat({ memberEpoch: -2, ...one })
+      let { memberEpoch } = bench.join('b', { ...one, ...after('clicks') })
+      for (let beats = 0; beats < 3; beats += 1) ({ memberEpoch } = bench.beat({ memberId: 'b', memberEpoch, topicPartitions: [], ...one }))
+      const target = bench.describe().members[0]?.targetAssignment.topicPartitions ?? []
+      assert.deepEqual(
+        target.map(({ topicName }) => topicName),
+        ['clicks'],
+        `${before.name}, then ${after.name}`,
+      )
+      bench.check()
+    }
+  })
+
   test('its session goes on while it is away', () => {
     const bench = new Bench()
     bench.join('a', one)

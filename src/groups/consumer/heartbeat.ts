@@ -68,7 +68,7 @@ function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): 
   const { draft, member } = outcome
   const { clientId, clientHost } = context
   const update = { ...request, rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs, clientId, clientHost }
-  const updated = updatedMember(member, { ...update, classicMemberMetadata: null })
+  const updated = updatedMember(member, { ...update, ...subscriptionOf(request), classicMemberMetadata: null })
   const change = saveMember(draft, member, updated)
   maybeBumpGroupEpoch(draft, change.needsTarget)
   maybeAssign(draft)
@@ -78,6 +78,15 @@ function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): 
   keepMember(state, turn, groupId, reconciled)
   const isToBeTold = isFull(request) || !isSamePartitions(member.assigned, reconciled.assigned)
   return answered(reconciled, state.world.consumerConfig(groupId).heartbeatIntervalMs, isToBeTold ? reconciled.assigned : null)
+}
+
+/**
+ * Null means "unchanged", except when a static member joins: it is a new process that states its whole subscription, and must not inherit the
+ * topic names or the regular expression of the member that it replaces.
+ */
+function subscriptionOf({ instanceId, memberEpoch, subscribedTopicNames, subscribedTopicRegex }: GroupRequest<'consumerGroupHeartbeat'>) {
+  if (instanceId === null || memberEpoch !== joinEpoch) return { subscribedTopicNames, subscribedTopicRegex }
+  return { subscribedTopicNames: subscribedTopicNames ?? [], subscribedTopicRegex: subscribedTopicRegex ?? '' }
 }
 
 /** Who joins, or has lost an answer, says all of itself, and is told all. */

@@ -1,5 +1,6 @@
 import { assignment, beat, both, commit, describe, join, leave, range, sync, versions } from './steps.mjs'
 
+const rebalancesForOtherTopics = 'Kafka 4.3.1 starts no rebalance when a static member returns with other topics (KAFKA-12759)'
 const share = [{ memberId: '$m1', assignment: assignment({ t4: [0, 1] }) }]
 const first = [
   join({ groupInstanceId: 'one' }, { save: { m1: 'memberId', generation: 'generationId' } }),
@@ -49,12 +50,15 @@ export const staticMembers = [
     steps: [
       ...first,
       join({ groupInstanceId: 'one', protocols: both() }, { save: { m2: 'memberId', generation: 'generationId' } }),
-      join({ groupInstanceId: 'one', protocols: range(['t1']) }, { save: { m3: 'memberId', generation: 'generationId' } }),
+      join(
+        { groupInstanceId: 'one', protocols: range(['t1']) },
+        { save: { m3: 'memberId', generation: 'generationId' }, apart: rebalancesForOtherTopics },
+      ),
       join(
         { groupInstanceId: 'one', protocols: [{ name: 'roundrobin', metadata: Buffer.alloc(0) }] },
         { save: { m4: 'memberId', generation: 'generationId' } },
       ),
-      describe(),
+      describe(undefined, { apart: rebalancesForOtherTopics }),
     ],
   },
   {

@@ -20,6 +20,22 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.ok([...classics, fresh].every(({ owned }) => owned.length >= 1))
   })
 
+  test('that is static raises its epoch when it returns with other topics, and only then', () => {
+    const coordinator = new Coordinator({ topics: [topic('orders', 4), topic('clicks', 2), topic('views', 1)] })
+    const { classics, fresh } = mixedGroup(coordinator)
+    const restart = (topics: readonly string[]): ClassicConsumer => {
+      const consumer = new ClassicConsumer(coordinator, { instanceId: 'one', topics })
+      assert.equal(consumer.rejoin(), ErrorCode.NONE)
+      settle([...classics, fresh, consumer])
+      return consumer
+    }
+    const { generationId } = restart(['orders', 'clicks'])
+    assert.equal(restart(['clicks', 'orders']).generationId, generationId)
+    const changed = restart(['views'])
+    assert.ok(changed.generationId > generationId)
+    assert.deepEqual(changed.owned, ['views-0'])
+  })
+
   test('that is new has to join with the id that it is given', () => {
     const coordinator = new Coordinator()
     mixedGroup(coordinator)
