@@ -5,6 +5,7 @@ import { CheckpointError } from './checkpoints.ts'
 import { producerAppendOf } from './producers/end-marker.ts'
 import { EpochHistory, type EpochStart } from './epoch-history.ts'
 import { segmentBases, settleLeftovers } from './segments/leftovers.ts'
+import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.ts'
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
@@ -82,7 +83,9 @@ export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, 
   const hasRecords = segments.some((segment) => segment.size > 0)
   const first = epochs === null && hasRecords ? 0 : firstToRecover(recovery)
   lowerRecoveryPoint(recovery, first)
-  await findEnd(recovery, first)
+  await findEnd(recovery, first).catch((error: unknown) => {
+    throw error instanceof CorruptLogError ? explainUnreadable(files, error) : error
+  })
   refuseLoss(recovery)
   if (options.machineRanOn === true) recovery.doubt ??= doubtOf(recovery, epochs ?? [])
   startAtLogStart(recovery)
@@ -212,7 +215,11 @@ async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> 
   producers.load(snapshot?.entries ?? [], now)
   for (const step of replayProducers(segments, snapshot?.offset ?? 0, offset, producers)) {
     const end = await options.shared.files.pinned(step.segment.logPath, (file) => run(step.scan, file))
-    recovery.doubt ??= rotIn(step, end)
+    const finding = rotIn(step, end)
+    const cause = finding === null ? null : explainUnreadable(options.shared.files, finding)
+    if (cause instanceof DiskError) throw cause
+    // Messages of an old format have no producer ids.
+    if (!(cause instanceof OldFormatError)) recovery.doubt ??= cause
   }
 }
 
@@ -250,6 +257,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     return 'continue'
   })
   const end = size === 0 ? { position: 0, problem: null } : await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
+  if (end.problem !== null) refuseOldFormat(recovery, segment, end.position, end.problem)
   const superseded = recovery.logEndOffset === nextBase
   const isEnd = end.problem !== null || end.position < size || nextBase === Infinity
   if (afterGap !== null && recovery.gaps === 1 && isEnd && !options.config.cleanupCompact && (options.cleanedOffset ?? null) === null) {
@@ -264,6 +272,13 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   if (problem !== null) await cutTail(recovery, segment, end.position, problem)
   segment.finishIndexes()
   return problem === null || superseded
+}
+
+/** Messages of an old format are never truncated, not even above the recovery point. Throws OldFormatError, DiskError. */
+function refuseOldFormat({ options, logEndOffset }: Recovery, segment: Segment, position: number, problem: string): void {
+  const finding = new CorruptLogError(segment.logPath, position, logEndOffset, problem)
+  const cause = explainUnreadable(options.shared.files, finding)
+  if (cause !== finding) throw cause
 }
 
 /** As before the segment was walked. */

@@ -5,6 +5,7 @@ import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { oldFormatMessage } from '../../sim/old-format-messages.ts'
 
 const limit = { timeoutMs: requestMs }
 const place = { topic: 't', partition: 0 }
@@ -244,4 +245,26 @@ test('what the disk does not give any more is rot too', async () => {
   await world.until(() => strays(world, id).length === 1, 10_000)
   await world.until(() => isrOf(world).length === 3, 30_000)
   assert.deepEqual(await allRecords(world), expected)
+})
+
+test('a segment of an old message format is refused by name and never set aside, whether or not its log opens', async () => {
+  const world = await filled(9)
+  const id = world.leaderOf('t', 0)
+  const [path = ''] = files(world, id, '.log')
+  const content = oldFormatMessage(1, 0, Buffer.alloc(world.node(id).disk.sizeOf(path) - 34))
+  damage(world, id, path, () => content)
+  const client = world.client()
+  await assert.rejects(world.run(client.fetch(place, 0, { ...limit, maxWaitMs: 100 })), /UNSUPPORTED_FOR_MESSAGE_FORMAT/)
+  assert.deepEqual(textsOf((await world.run(client.fetch(place, count - 1, { ...limit, maxWaitMs: 100 }))).records), expected.slice(-1))
+  assert.deepEqual([world.leaderOf('t', 0), isrOf(world).length], [id, 3])
+
+  // A missing index makes the next start recover that segment.
+  world.kill(id)
+  world.node(id).disk.remove(path.replace(/log$/, 'index'))
+  await world.until(() => !isrOf(world).includes(id), 30_000)
+  world.start(id)
+  await world.untilAllServe(20_000)
+  await assert.rejects(world.until(() => strays(world, id).length > 0 || isrOf(world).includes(id), 10_000))
+  assert.equal(world.partition('t', 0)?.directories.includes(DIRECTORY_LOST), false)
+  assert.ok(world.node(id).disk.readSmall(path).equals(content))
 })
