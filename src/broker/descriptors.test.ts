@@ -70,18 +70,16 @@ test('brokers that are short of descriptors return retriable errors, keep their 
     for (const { disk } of world.nodes.values())
       disk.descriptorFault = (path) => (isShort && path.startsWith('/data') && random.uint32() % 3 === 0 ? 'EMFILE' : null)
     await createTopic(world, 't', 3, { 'segment.ms': '1', 'min.insync.replicas': '2' })
+    let move = { id: 0, directory: '' }
     const acknowledged = new Map<number, string>()
     for (let i = 0; acknowledged.size < 30; i++) {
       assert.ok(i < 1_000, world.describe())
       const leader = world.leaderOf('t', 0)
       const peer = world.peer(leader)
       if (i === 10) {
-        const dirs = [
-          {
-            path: `/data/${leader}/${world.node(leader).disk.exists(`/data/${leader}/a/t-0`) ? 'b' : 'a'}`,
-            topics: [{ name: 't', partitions: [0] }],
-          },
-        ]
+        const directory = `/data/${leader}/${world.node(leader).disk.exists(`/data/${leader}/a/t-0`) ? 'b' : 'a'}`
+        move = { id: leader, directory }
+        const dirs = [{ path: directory, topics: [{ name: 't', partitions: [0] }] }]
         await world.run(peer.request(apis.alterReplicaLogDirs, 2, { dirs }, { timeoutMs: requestMs }))
       }
       const records = buildBatch({ timestamp: world.clock.wall() }, [{ value: Buffer.from(`v${i}`) }])
@@ -92,6 +90,7 @@ test('brokers that are short of descriptors return retriable errors, keep their 
       await world.clock.advance(50)
     }
     isShort = false
+    await world.until(() => world.node(move.id).disk.exists(`${move.directory}/t-0`), 20_000)
     const end = Math.max(...acknowledged.keys())
     await world.until(() => ids.every((id) => world.recordsOf(id, 't', 0).length > end), 20_000)
     for (const id of ids) {

@@ -18,7 +18,8 @@ const needsUlimit = process.platform === 'win32' && 'needs ulimit'
 /** @param {number} nodes @param {Record<string, string | number>} [properties] */
 function startLimited(nodes, properties = {}) {
   const prepare = (/** @type {Node} */ node) => void (node.startedBy = ['sh', '-c', `ulimit -n ${limit} && exec "$@"`, 'sh'])
-  return startCluster({ kind: 'odradek', nodes, properties, prepare })
+  // With a short backlog, the kernel delays a burst of connections by whole seconds.
+  return startCluster({ kind: 'odradek', nodes, properties: { 'socket.listen.backlog.size': 1_024, ...properties }, prepare })
 }
 
 /** Opens more silent connections than the node has descriptors. @param {Wire[]} leaked @param {...number} ports */
@@ -150,7 +151,7 @@ test(
       for (let i = 0; i < 3; i++) assert.equal((await produce(wire, 'old', 1))[0].errorCode, KAFKA_STORAGE_ERROR)
       // The controller needs a file for a snapshot, the broker one for each partition, and lz4 has not been loaded yet.
       const created = createTopic(admin, 'new', 50, 1)
-      await until('both threads have run out', () => logOf(node).match(/Too many open files/g)?.length === 2)
+      await until('both threads have run out', () => (logOf(node).match(/Too many open files/g)?.length ?? 0) >= 2)
       const compressed = produce(wire, 'old', 1, 'lz4')
       await new Promise((resolve) => setTimeout(resolve, 200))
       setLimit(limit)

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { MalformedError } from '../reader.ts'
+import { prepareToLoad } from './native-package.ts'
 import { CodecUnavailableError } from './outcomes.ts'
 
 /**
@@ -79,6 +80,7 @@ export class ZstdDecoder {
   private readonly output: number
 
   constructor() {
+    if (decoderModule === undefined) prepareToLoad('zstddec')
     this.lib = load('zstddec', (require) => {
       // The package embeds the module as a base64 string; "AGFzbQ" encodes the WebAssembly magic.
       const binary = (): string => /"(AGFzbQ[^"]+)"/.exec(readFileSync(require.resolve('zstddec/stream'), 'latin1'))?.[1] ?? ''
@@ -136,6 +138,7 @@ export class ZstdDecoder {
 /** ZSTD_compress in its own WebAssembly memory, which the garbage collector frees with this object. */
 export class ZstdCompressor {
   private readonly lib = load('@bokuweb/zstd-wasm', (require) => {
+    prepareToLoad('@bokuweb/zstd-wasm')
     const fromPackage = createRequire(require.resolve('@bokuweb/zstd-wasm'))
     const path = fromPackage.resolve('./zstd.js')
     const { Module: lib } = fromPackage(path) as { readonly Module: CompressorModule }

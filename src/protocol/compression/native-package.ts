@@ -10,12 +10,17 @@ export function beforeLoadingPackages(prepare: (name: string) => void): void {
   beforeLoading = prepare
 }
 
+/** Call this before reading any file of a codec's package. */
+export function prepareToLoad(name: string): void {
+  beforeLoading(name)
+}
+
 /** Loads a package with native code when it is first called: most brokers never look inside a compressed batch of each codec. */
 export function nativePackage<T>(name: string): () => T {
   let loaded: T | undefined
   return () => {
     if (loaded === undefined) {
-      beforeLoading(name)
+      prepareToLoad(name)
       try {
         loaded = requireFromHere(name) as T
       } catch (error) {
