@@ -9,6 +9,7 @@ import {
   javaClassPath,
   jarsComplete,
   makePython,
+  oldPythonRequirements,
   onPath,
   python,
   without,
@@ -40,6 +41,9 @@ step('Java programs of test/java', () => javaClassPath())
 step('franz-go program of test/go', () => franzBinary())
 step('Python packages of test/python', () => {
   if (python() === undefined) makePython()
+})
+step('kafka-python 2.0.2', () => {
+  if (python(oldPythonRequirements) === undefined) makePython(oldPythonRequirements)
 })
 step('kcat', () => {
   if (onPath('kcat') === undefined) throw new Error(String(without('kcat')))

@@ -119,22 +119,28 @@ export function franzBinary() {
   return join(folder, 'franz')
 }
 
-/** The Python of a virtual environment with the packages of test/python/requirements.txt; undefined where scripts/peers.mjs has made none. */
-export function python() {
-  const path = join(pythonEnvironment(), 'bin', 'python')
-  return existsSync(join(pythonEnvironment(), '.complete')) ? path : undefined
+/** Two versions of kafka-python cannot share a virtual environment, so the old one has its own requirements file. */
+export const oldPythonRequirements = 'requirements-old.txt'
+
+/** The Python of the virtual environment for a requirements file of test/python; undefined if scripts/peers.mjs has not created it. */
+export function python(requirements = 'requirements.txt') {
+  const folder = pythonEnvironment(requirements)
+  return existsSync(join(folder, '.complete')) ? join(folder, 'bin', 'python') : undefined
 }
 
-const requirements = join(pythonFolder, 'requirements.txt')
-const pythonEnvironment = () =>
-  join(cache, `test-python-${createHash('sha1').update(readFileSync(requirements)).digest('hex').slice(0, 16)}`)
+/** @param {string} requirements */
+function pythonEnvironment(requirements) {
+  const hash = createHash('sha1').update(readFileSync(join(pythonFolder, requirements)))
+  return join(cache, `test-python-${hash.digest('hex').slice(0, 16)}`)
+}
 
 /** Makes that environment, with pip. */
-export function makePython() {
-  const folder = pythonEnvironment()
+export function makePython(requirements = 'requirements.txt') {
+  const folder = pythonEnvironment(requirements)
+  const file = join(pythonFolder, requirements)
   rmSync(folder, { recursive: true, force: true })
   runOrThrow('python3', ['-m', 'venv', folder])
-  runOrThrow(join(folder, 'bin', 'python'), ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '-r', requirements])
+  runOrThrow(join(folder, 'bin', 'python'), ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '-r', file])
   writeFileSync(join(folder, '.complete'), '')
 }
 
@@ -153,6 +159,9 @@ const missing = {
   python() {
     if (onPath('python3') === undefined) return 'needs Python 3 (for confluent-kafka and kafka-python)'
     return python() === undefined ? `needs confluent-kafka and kafka-python; ${FETCH} (wants pip and venv)` : undefined
+  },
+  oldPython() {
+    return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (wants Python 3, pip and venv)` : undefined
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined

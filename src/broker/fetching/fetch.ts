@@ -7,6 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult } from '../../replication/fetch-sessions.ts'
 import type { SessionPartition } from '../../replication/fetch-session.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import { readForConsumer } from './consumer-read.ts'
 import {
   admitFetch,
   fetched,
@@ -316,7 +317,11 @@ class FetchWork implements FetchWaiter, Sleeper {
       return found(asked, withoutRecords(asked.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
     }
     try {
-      const outcome = hosted.log.readToSend(asked.fetchOffset, maxBytes, end, room.isUntouched, isFollower(this.fetcher))
+      const offset = asked.fetchOffset
+      const minOneMessage = room.isUntouched
+      const outcome = isFollower(this.fetcher)
+        ? hosted.log.readToSend(offset, maxBytes, end, minOneMessage, true)
+        : readForConsumer(hosted.log, { offset, maxBytes, untilOffset: end, minOneMessage, apiVersion: this.apiVersion })
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Others must not count on memory that is about to be filled
       this.hold(maxBytes)
