@@ -1,3 +1,4 @@
+import type { Int64 } from '../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 
@@ -72,7 +73,7 @@ export interface EpochEnd {
 }
 
 export interface TimestampedOffset {
-  readonly timestamp: Timestamp
+  readonly timestamp: Int64
   readonly offset: Offset
   readonly leaderEpoch: Epoch
 }
@@ -83,7 +84,7 @@ export interface ProducerDescription {
   readonly producerEpoch: number
   /** -1: none yet */
   readonly lastSequence: number
-  readonly lastTimestamp: Timestamp
+  readonly lastTimestamp: Int64
   readonly coordinatorEpoch: number
   /** -1: no transaction is open */
   readonly currentTxnStartOffset: Offset

@@ -1,3 +1,4 @@
+import type { Int64 } from '../base/int64.ts'
 import { assert } from '../base/assert.ts'
 import { type DiskError, isOutOfSpace } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
@@ -239,7 +240,7 @@ export class PartitionLog {
   }
 
   /** The first record whose timestamp is at or after `timestamp`; null when there is none. */
-  offsetForTimestamp(timestamp: Timestamp): Promise<TimestampedOffset | null> {
+  offsetForTimestamp(timestamp: Int64): Promise<TimestampedOffset | null> {
     return findTimestamp(this.state, timestamp)
   }
 
@@ -317,6 +318,10 @@ export class PartitionLog {
   /** Forgets producers that were silent too long; `expirationMs` where it has changed since the log was opened. */
   expireProducers(now: Timestamp, expirationMs?: Millis): void {
     this.state.producers.expire(now, expirationMs)
+  }
+
+  hasProducer(producerId: number): boolean {
+    return this.state.producers.entry(producerId) !== undefined
   }
 
   describeProducers(): readonly ProducerDescription[] {

@@ -1,4 +1,5 @@
-import type { Offset, Timestamp } from '../base/units.ts'
+import type { Int64 } from '../base/int64.ts'
+import type { Offset } from '../base/units.ts'
 import { type Sliced, WorkBudget } from '../protocol/compression/work-budget.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
 import { RecordCursor } from '../protocol/records/record-cursor.ts'
@@ -7,7 +8,7 @@ import { readSliceBytes } from './turns.ts'
 
 export interface RecordTime {
   readonly offset: Offset
-  readonly timestamp: Timestamp
+  readonly timestamp: Int64
 }
 
 /** The first record of a whole batch that `wanted` accepts. Throws MalformedError, DecompressedTooLargeError, CodecUnavailableError. */
@@ -17,7 +18,7 @@ export function* findRecord(header: BatchHeader, batch: Buffer, wanted: (record:
   for (let i = 0; i < header.recordCount; i++) {
     const recordAt = cursor.position
     cursor.next()
-    const timestamp = header.timestampType === 'LogAppendTime' ? header.maxTimestamp : header.baseTimestamp + cursor.timestampDelta
+    const timestamp = header.timestampType === 'LogAppendTime' ? header.exactMaxTimestamp : cursor.timestamp(header.exactBaseTimestamp)
     const record = { offset: header.baseOffset + cursor.offsetDelta, timestamp }
     if (wanted(record)) return record
     if (budget.spend(cursor.position - recordAt)) yield

@@ -1,4 +1,5 @@
-import type { Offset, Timestamp } from '../base/units.ts'
+import type { Int64 } from '../base/int64.ts'
+import type { Offset } from '../base/units.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
 import type { LogState } from './log-state.ts'
 import type { TimestampedOffset } from './outcomes.ts'
@@ -11,13 +12,13 @@ import type { Segment } from './segments/segment.ts'
 import { runInSlices } from './turns.ts'
 
 /** The first record at or above the log start whose timestamp is at or after `timestamp` (UnifiedLog.searchOffsetInLocalLog). */
-export function findTimestamp(log: LogState, timestamp: Timestamp): Promise<TimestampedOffset | null> {
+export function findTimestamp(log: LogState, timestamp: Int64): Promise<TimestampedOffset | null> {
   return untilUndisturbed(log, async () => {
     for (const segment of [...log.segments]) {
       if (segment.size === 0 || segment.greatestTimestamp().timestamp < timestamp) continue
       const found = await searchSegment(log, segment, {
         from: Math.max(offsetBefore(segment, timestamp), log.start),
-        mayHold: (header) => header.maxTimestamp >= timestamp && header.lastOffset >= log.start,
+        mayHold: (header) => header.exactMaxTimestamp >= timestamp && header.lastOffset >= log.start,
         isWanted: (record) => record.timestamp >= timestamp && record.offset >= log.start,
       })
       if (found !== null) return found
@@ -34,7 +35,7 @@ export function findMaxTimestamp(log: LogState): Promise<TimestampedOffset | nul
     const greatest = latest.greatestTimestamp()
     return searchSegment(log, latest, {
       from: greatest.offset,
-      mayHold: (header) => header.maxTimestamp >= greatest.timestamp,
+      mayHold: (header) => header.exactMaxTimestamp >= greatest.timestamp,
       isWanted: (record) => record.timestamp >= greatest.timestamp,
     })
   })
@@ -42,7 +43,7 @@ export function findMaxTimestamp(log: LogState): Promise<TimestampedOffset | nul
 
 function segmentWithGreatestTimestamp(log: LogState): Segment | null {
   let latest: Segment | null = null
-  let greatest = -1
+  let greatest: Int64 = -1
   for (const segment of log.segments) {
     const { timestamp } = segment.greatestTimestamp()
     if (timestamp <= greatest) continue

@@ -129,6 +129,7 @@ class Source {
   private value(shape: Shape, flexible: boolean, nullable: boolean, isTagged: boolean, path: string): Pick<FieldPlan, 'read' | 'write'> {
     switch (shape.kind) {
       case 'primitive':
+        if (shape.exact === true) return { read: 'reader.exactInt64()', write: (value) => `writer.exactInt64(${value})` }
         return primitive(shape.type, flexible, nullable, path)
       case 'array':
         return called(this.list(primitive(shape.element, flexible, false, path), 1, flexible, nullable, path))

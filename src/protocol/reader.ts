@@ -1,3 +1,4 @@
+import { exactInt64At, type Int64 } from '../base/int64.ts'
 import { int32At, int64At } from '../base/big-endian.ts'
 import type { Uuid } from '../base/units.ts'
 import { uuidAt } from './uuid-text.ts'
@@ -86,6 +87,10 @@ export class Reader {
   /** Beyond the safe integers the nearest double is given: no offset, id or epoch that Kafka makes gets there. */
   int64(): number {
     return int64At(this.bytes, this.take(8))
+  }
+
+  exactInt64(): Int64 {
+    return exactInt64At(this.bytes, this.take(8))
   }
 
   float64(): number {

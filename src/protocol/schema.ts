@@ -1,3 +1,4 @@
+import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 
 /**
@@ -58,7 +59,7 @@ export interface FieldOptions<T> {
 }
 
 export type Shape =
-  | { readonly kind: 'primitive'; readonly type: Primitive }
+  | { readonly kind: 'primitive'; readonly type: Primitive; readonly exact?: true }
   | { readonly kind: 'array'; readonly element: Primitive }
   | { readonly kind: 'structs'; readonly fields: Fields }
   | { readonly kind: 'struct'; readonly fields: Fields }
@@ -125,6 +126,14 @@ export const uuid = primitive('uuid')
 export const string = primitive('string')
 export const bytes = primitive('bytes')
 export const records = primitive('records')
+
+/** An int64 that is not rounded beyond 2^53: for record timestamps, which producers choose freely. */
+export function exactInt64<V extends VersionText, const O extends Pick<FieldOptions<number>, 'default'> = Record<never, never>>(
+  at: V,
+  options?: O,
+): Field<Int64, Int64, IsOptional<V, O>> {
+  return { shape: { kind: 'primitive', type: 'int64', exact: true }, versions: at, options: options ?? {} }
+}
 
 /** An array of primitives. */
 export function array<

@@ -1,3 +1,4 @@
+import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 import { assert, AssertionError } from '../base/assert.ts'
 import { putInt32, putInt64 } from '../base/big-endian.ts'
@@ -112,6 +113,15 @@ export class Writer {
       assert(Math.floor(value) === value || value === Infinity, `int64 from ${value}`)
       this.chunk.writeBigInt64BE(value >= INT64_LIMIT ? (1n << 63n) - 1n : BigInt(Math.max(value, -INT64_LIMIT)), from)
     }
+  }
+
+  exactInt64(value: Int64): void {
+    if (typeof value === 'number') {
+      this.int64(value)
+      return
+    }
+    const from = this.room(8)
+    this.chunk.writeBigInt64BE(value, from)
   }
 
   float64(value: number): void {

@@ -65,7 +65,7 @@ function checkProducer(
   if (verdict.kind === 'refuse') return refused(verdict.error, verdict.message)
   if (verdict.kind === 'duplicate') {
     const { lastOffset, offsetDelta, timestamp } = verdict.batch
-    return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, logAppendTime: logAppendTime ? timestamp : -1 }
+    return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, logAppendTime: logAppendTime ? Number(timestamp) : -1 }
   }
   const after = nextEntry(before, append)
   if (after !== undefined) changed.set(append.producerId, after)

@@ -52,6 +52,7 @@ function commit(log: LogState, records: Buffer, plan: AppendPlan, now: Timestamp
   if (log.active.size === 0) log.namesUnsynced = true
   try {
     log.active.append(records, plan.batches, log.config, written)
+    log.active.modifiedAt = now
     log.end = last.lastOffset + 1
     updateEpochsAndProducers(log, records, plan)
   } catch (error) {

@@ -16,7 +16,7 @@ export function producerAppendOf(header: BatchHeader, batch: Buffer | null, base
     baseSequence: header.baseSequence,
     lastOffsetDelta: header.lastOffsetDelta,
     baseOffset,
-    maxTimestamp: header.maxTimestamp,
+    maxTimestamp: header.exactMaxTimestamp,
     transactional: header.isTransactional,
     marker: header.isControl ? { coordinatorEpoch: batch === null ? -1 : coordinatorEpochOf(batch) } : null,
   }

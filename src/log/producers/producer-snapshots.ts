@@ -1,3 +1,4 @@
+import { exactInt64At } from '../../base/int64.ts'
 import type { Disk } from '../../base/ports.ts'
 import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
@@ -70,7 +71,7 @@ export function decodeProducers(bytes: Buffer): readonly ProducerEntry[] {
 function decodeEntry(bytes: Buffer, at: number): ProducerEntry {
   const lastSequence = bytes.readInt32BE(at + 10)
   const lastOffset = Number(bytes.readBigInt64BE(at + 14))
-  const lastTimestamp = Number(bytes.readBigInt64BE(at + 26))
+  const lastTimestamp = exactInt64At(bytes, at + 26)
   const batch = { lastSequence, lastOffset, offsetDelta: bytes.readInt32BE(at + 22), timestamp: lastTimestamp }
   return {
     producerId: Number(bytes.readBigInt64BE(at)),

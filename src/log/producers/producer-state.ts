@@ -1,3 +1,4 @@
+import type { Int64 } from '../../base/int64.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
@@ -13,7 +14,7 @@ export interface ProducerBatch {
   readonly lastOffset: Offset
   /** last offset - first offset, which is also last sequence - first sequence (with the wrap) */
   readonly offsetDelta: number
-  readonly timestamp: Timestamp
+  readonly timestamp: Int64
 }
 
 /** All that is known of one producer id in one partition. `batches` is never changed in place. */
@@ -24,7 +25,7 @@ export interface ProducerEntry {
   /** Oldest first, at most `producerBatchesMax`, all of `epoch`. */
   readonly batches: readonly ProducerBatch[]
   readonly coordinatorEpoch: number
-  readonly lastTimestamp: Timestamp
+  readonly lastTimestamp: Int64
   /** -1: no transaction is open */
   readonly currentTxnFirstOffset: Offset
 }
@@ -36,7 +37,7 @@ export interface ProducerAppend {
   readonly baseSequence: number
   readonly lastOffsetDelta: number
   readonly baseOffset: Offset
-  readonly maxTimestamp: Timestamp
+  readonly maxTimestamp: Int64
   readonly transactional: boolean
   /** Null for data; for a control batch the coordinator's epoch of an end marker, or -1 when it is none. */
   readonly marker: { readonly coordinatorEpoch: number } | null
@@ -172,7 +173,7 @@ export class ProducerState {
   }
 
   private isExpired(entry: ProducerEntry, now: Timestamp): boolean {
-    return entry.currentTxnFirstOffset < 0 && now - entry.lastTimestamp >= this.expirationMs
+    return entry.currentTxnFirstOffset < 0 && now - Number(entry.lastTimestamp) >= this.expirationMs
   }
 }
 

@@ -1,4 +1,5 @@
-import type { Offset, Timestamp } from '../../base/units.ts'
+import { exactInt64At, type Int64 } from '../../base/int64.ts'
+import type { Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { offsetIndexEntryBytes } from '../segments/offset-index.ts'
 import { timeIndexEntryBytes } from '../segments/time-index.ts'
@@ -21,8 +22,8 @@ export class IndexCheck {
   private lastIndexed = 0
   /** An entry may name the last offset of a later batch, appended with the one it leads to. */
   private awaited: number | null = null
-  private greatest: Timestamp = -1
-  private lastTime: Timestamp = -1
+  private greatest: Int64 = -1
+  private lastTime: Int64 = -1
 
   /** The content of both files, and `index.interval.bytes`. */
   constructor(baseOffset: Offset, files: { readonly offsets: Buffer; readonly times: Buffer }, indexIntervalBytes: number) {
@@ -35,7 +36,7 @@ export class IndexCheck {
   see(header: BatchHeader, position: number): void {
     if (!this.fits) return
     const last = header.lastOffset - this.baseOffset
-    if (header.recordCount > 0) this.greatest = Math.max(this.greatest, header.maxTimestamp)
+    if (header.recordCount > 0 && header.exactMaxTimestamp > this.greatest) this.greatest = header.exactMaxTimestamp
     this.fits = this.seeOffsets(last, position) && this.seeTimes(header, last)
   }
 
@@ -63,9 +64,9 @@ export class IndexCheck {
 
   private seeTimes(header: BatchHeader, last: number): boolean {
     while (this.timesAt + timeIndexEntryBytes <= this.times.length && this.times.readUInt32BE(this.timesAt + 8) <= last) {
-      const timestamp = Number(this.times.readBigInt64BE(this.timesAt))
+      const timestamp = exactInt64At(this.times, this.timesAt)
       const offset = this.baseOffset + this.times.readUInt32BE(this.timesAt + 8)
-      if (offset < header.baseOffset || timestamp !== header.maxTimestamp || timestamp <= this.lastTime) return false
+      if (offset < header.baseOffset || timestamp !== header.exactMaxTimestamp || timestamp <= this.lastTime) return false
       this.lastTime = timestamp
       this.timesAt += timeIndexEntryBytes
     }

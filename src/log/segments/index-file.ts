@@ -1,3 +1,4 @@
+import type { Int64 } from '../../base/int64.ts'
 import { assert } from '../../base/assert.ts'
 import { type Disk, DiskError } from '../../base/ports.ts'
 import type { OpenFiles } from '../open-files.ts'
@@ -9,7 +10,7 @@ const pendingEntries = 64
 const blockEntries = 256
 
 /** Reads the key that a search compares from an entry at byte `at`. */
-export type EntryKey = (bytes: Buffer, at: number) => number
+export type EntryKey = (bytes: Buffer, at: number) => Int64
 
 /**
  * A sorted file of entries of one size, written in small groups and searched where it lies: nothing is mapped or cached, so an index
@@ -53,7 +54,7 @@ export class IndexFile {
   }
 
   /** The last entry whose key is at most `target`; -1 when there is none. Keys never fall. */
-  floor(target: number, key: EntryKey): number {
+  floor(target: Int64, key: EntryKey): number {
     const pending = this.pending
     if (pending !== null && this.pendingCount > 0 && key(pending, 0) <= target) {
       return this.written + this.floorIn(pending, this.pendingCount, target, key)
@@ -130,7 +131,7 @@ export class IndexFile {
     return this.pending
   }
 
-  private floorInFile(target: number, key: EntryKey): number {
+  private floorInFile(target: Int64, key: EntryKey): number {
     let low = 0
     let high = this.written
     while (high - low > blockEntries) {
@@ -143,7 +144,7 @@ export class IndexFile {
     return found < 0 ? -1 : low + found
   }
 
-  private floorIn(bytes: Buffer, count: number, target: number, key: EntryKey): number {
+  private floorIn(bytes: Buffer, count: number, target: Int64, key: EntryKey): number {
     let low = 0
     let high = count
     while (low < high) {

@@ -1,5 +1,5 @@
-import { int64At } from '../../base/big-endian.ts'
-import type { Offset, Timestamp } from '../../base/units.ts'
+import { exactInt64At, type Int64, toInt64 } from '../../base/int64.ts'
+import type { Offset } from '../../base/units.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { lookupWindowBytes, runNow, scanBatches } from './scan.ts'
@@ -61,11 +61,11 @@ export function indexedPlace(
 }
 
 /** From where on to look for what is newer than a timestamp: an entry of the time index, if the log has what it says. Throws DiskError, CorruptLogError. */
-export function offsetBefore(segment: Segment, timestamp: Timestamp): Offset {
+export function offsetBefore(segment: Segment, timestamp: Int64): Offset {
   return (
     confirmed(
       segment,
-      readable(() => segment.timeIndex.lookup(timestamp - 1)),
+      readable(() => segment.timeIndex.lookup(toInt64(BigInt(timestamp) - 1n))),
     )?.offset ?? segment.baseOffset
   )
 }
@@ -76,5 +76,5 @@ export function confirmed(segment: Segment, entry: TimeIndexEntry | null): TimeI
   const header = Buffer.allocUnsafe(batchHeaderBytes)
   const place = readable(() => positionOf(segment, entry.offset))
   const read = place === null ? 0 : segment.file().read(place, header)
-  return read === header.length && int64At(header, maxTimestampAtByte) === entry.timestamp ? entry : null
+  return read === header.length && exactInt64At(header, maxTimestampAtByte) === entry.timestamp ? entry : null
 }

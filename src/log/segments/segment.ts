@@ -48,8 +48,10 @@ export class Segment {
   unsynced = true
   /** The same of the index files. */
   indexesUnsynced = true
+  /** Time of the last append; before the first one, the time at which the segment was created or loaded. */
+  modifiedAt: Timestamp
   /** Greatest timestamp and the last offset of the batch that brought it; null: not read from the files yet. */
-  private greatest: { readonly timestamp: Timestamp; readonly offset: Offset } | null
+  private greatest: TimeIndexEntry | null
   private pathHash: number | null = null
   private firstTimestamp: Timestamp | null = null
   private readonly createdAt: Timestamp
@@ -71,6 +73,7 @@ export class Segment {
     this.indexFilesExist = sizes.indexFilesExist
     this.greatest = sizes.logBytes === 0 ? { timestamp: -1, offset: baseOffset } : null
     this.createdAt = createdAt
+    this.modifiedAt = createdAt
   }
 
   /** An empty segment. Its files come with the first append, unless `makeFile`: then an empty log file marks where the log begins. */
@@ -82,7 +85,7 @@ export class Segment {
 
   /** An empty one in `.cleaned` files, for what stays of the segments from `first` to `last` (UnifiedLog.createNewCleanedSegment). Throws DiskError. */
   static createCleaned(files: OpenFiles, directory: string, first: Segment, last: Segment): Segment {
-    const segment = new Segment({ files, directory, baseOffset: first.baseOffset, stage: '.cleaned' }, emptySizes, last.createdAt)
+    const segment = new Segment({ files, directory, baseOffset: first.baseOffset, stage: '.cleaned' }, emptySizes, last.modifiedAt)
     segment.makeEmptyFile()
     segment.resetIndexes()
     return segment
@@ -133,6 +136,7 @@ export class Segment {
     this.close()
     segment.greatest = this.greatest
     segment.firstTimestamp = this.firstTimestamp
+    segment.modifiedAt = this.modifiedAt
     segment.bytesSinceIndexEntry = this.bytesSinceIndexEntry
     return segment
   }
@@ -192,8 +196,8 @@ export class Segment {
     const greatest = this.greatestTimestamp()
     if (position === 0) this.firstTimestamp = batch.maxTimestamp
     // A batch that compaction has emptied has no record that anybody could look for by its time.
-    const counts = batch.recordCount > 0 && batch.maxTimestamp > greatest.timestamp
-    this.greatest = counts ? { timestamp: batch.maxTimestamp, offset: batch.lastOffset } : greatest
+    const counts = batch.recordCount > 0 && batch.exactMaxTimestamp > greatest.timestamp
+    this.greatest = counts ? { timestamp: batch.exactMaxTimestamp, offset: batch.lastOffset } : greatest
     if (this.bytesSinceIndexEntry > indexIntervalBytes) {
       this.index.append(batch.lastOffset, position)
       this.timeIndex.maybeAppend(this.greatest.timestamp, this.greatest.offset)
@@ -239,16 +243,16 @@ export class Segment {
   }
 
   /** The greatest timestamp of the segment; -1 when it has none. Reads the end of the time index once. Throws DiskError. */
-  greatestTimestamp(): { readonly timestamp: Timestamp; readonly offset: Offset } {
+  greatestTimestamp(): TimeIndexEntry {
     if (this.greatest === null) this.readEnd()
     assert(this.greatest !== null, 'the end of the segment was read')
     return this.greatest
   }
 
-  /** What retention.ms is measured from: the greatest timestamp, or when the segment was opened if it has none. Throws DiskError. */
+  /** What retention.ms is measured from: the greatest timestamp, or the time of the last append if none is from 1970 on. Throws DiskError. */
   retentionTimestamp(): Timestamp {
     const { timestamp } = this.greatestTimestamp()
-    return timestamp >= 0 ? timestamp : this.createdAt
+    return timestamp >= 0 ? Number(timestamp) : this.modifiedAt
   }
 
   /**
@@ -286,8 +290,8 @@ export class Segment {
     // For the CRC all of a batch is read in any case
     const windowBytes = checkCrc ? replayWindowBytes : lookupWindowBytes
     const scan = scanBatches({ from, until: this.size, checkCrc, windowBytes }, (header) => {
-      if (greatest !== null && header.recordCount > 0 && header.maxTimestamp > greatest.timestamp)
-        greatest = { timestamp: header.maxTimestamp, offset: header.lastOffset }
+      if (greatest !== null && header.recordCount > 0 && header.exactMaxTimestamp > greatest.timestamp)
+        greatest = { timestamp: header.exactMaxTimestamp, offset: header.lastOffset }
       nextOffset = header.lastOffset + 1
       leaderEpoch = header.leaderEpoch
       return 'continue'

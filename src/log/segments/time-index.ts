@@ -1,5 +1,5 @@
-import { int64At } from '../../base/big-endian.ts'
-import type { Offset, Timestamp } from '../../base/units.ts'
+import { exactInt64At, type Int64, putExactInt64 } from '../../base/int64.ts'
+import type { Offset } from '../../base/units.ts'
 import { IndexFile } from './index-file.ts'
 import type { OpenFiles } from '../open-files.ts'
 import { readable } from './segment-parts.ts'
@@ -9,7 +9,7 @@ export const timeIndexEntryBytes = 12
 const relativeOffsetAt = 8
 
 export interface TimeIndexEntry {
-  readonly timestamp: Timestamp
+  readonly timestamp: Int64
   readonly offset: Offset
 }
 
@@ -27,18 +27,18 @@ export class TimeIndex {
   }
 
   /** Nothing when the timestamp does not exceed the last one, or the last one cannot be told. */
-  maybeAppend(timestamp: Timestamp, offset: Offset): void {
+  maybeAppend(timestamp: Int64, offset: Offset): void {
     const last = readable(() => this.last())
     if (last === null || timestamp <= last.timestamp || offset < last.offset) return
     this.file.append((bytes, at) => {
-      bytes.writeBigInt64BE(BigInt(timestamp), at)
+      putExactInt64(bytes, at, timestamp)
       bytes.writeUInt32BE(offset - this.baseOffset, at + relativeOffsetAt)
     })
   }
 
   /** Records before the entry's offset are older than or as old as its timestamp. Without an entry: (-1, base offset). */
-  lookup(timestamp: Timestamp): TimeIndexEntry {
-    return this.at(this.file.floor(timestamp, int64At))
+  lookup(timestamp: Int64): TimeIndexEntry {
+    return this.at(this.file.floor(timestamp, exactInt64At))
   }
 
   last(): TimeIndexEntry {
@@ -53,7 +53,7 @@ export class TimeIndex {
   private at(entry: number): TimeIndexEntry {
     if (entry < 0) return { timestamp: -1, offset: this.baseOffset }
     const { bytes, at } = this.file.entry(entry)
-    return { timestamp: int64At(bytes, at), offset: this.baseOffset + entryRelativeOffset(bytes, at) }
+    return { timestamp: exactInt64At(bytes, at), offset: this.baseOffset + entryRelativeOffset(bytes, at) }
   }
 }
 

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { array, type Draft, exactInt64, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
 
 export const describeProducersRequest = message(
   'DescribeProducersRequest',
@@ -30,7 +30,7 @@ export const describeProducersResponse = message(
           producerId: int64('0+'),
           producerEpoch: int32('0+'),
           lastSequence: int32('0+', { default: -1 }),
-          lastTimestamp: int64('0+', { default: -1 }),
+          lastTimestamp: exactInt64('0+', { default: -1 }),
           coordinatorEpoch: int32('0+'),
           currentTxnStartOffset: int64('0+', { default: -1 }),
         }),

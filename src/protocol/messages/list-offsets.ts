@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, int8, message, type Message, string, structs } from '../schema.ts'
+import { type Draft, exactInt64, int16, int32, int64, int8, message, type Message, string, structs } from '../schema.ts'
 
 export const listOffsetsRequest = message(
   'ListOffsetsRequest',
@@ -32,7 +32,7 @@ export const listOffsetsResponse = message(
       partitions: structs('0+', {
         partitionIndex: int32('0+'),
         errorCode: int16('0+'),
-        timestamp: int64('1+', { default: -1 }),
+        timestamp: exactInt64('1+', { default: -1 }),
         offset: int64('1+', { default: -1 }),
         leaderEpoch: int32('4+', { default: -1 }),
       }),

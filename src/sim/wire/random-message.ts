@@ -1,3 +1,4 @@
+import { toInt64 } from '../../base/int64.ts'
 import { NO_UUID } from '../../base/units.ts'
 import type { Prng } from '../../base/prng.ts'
 import { type Field, type Fields, type Primitive, type Schema, type Shape, versions, within } from '../../protocol/schema.ts'
@@ -59,7 +60,7 @@ function randomField(prng: Prng, field: Field<unknown>, version: number, flexibl
 function randomShape(prng: Prng, shape: Shape, version: number, flexible: boolean): unknown {
   switch (shape.kind) {
     case 'primitive':
-      return randomPrimitive(prng, shape.type)
+      return shape.exact === true ? toInt64(BigInt(randomInt64(prng)) - 1n) : randomPrimitive(prng, shape.type)
     case 'array':
       return Array.from({ length: prng.below(4) }, () => randomPrimitive(prng, shape.element))
     case 'structs':

@@ -93,7 +93,7 @@ export const silentMutants = [
     edits: [
       {
         file: 'log/segments/lookup.ts',
-        find: 'return read === header.length && int64At(header, maxTimestampAtByte) === entry.timestamp ? entry : null',
+        find: 'return read === header.length && exactInt64At(header, maxTimestampAtByte) === entry.timestamp ? entry : null',
         replace: 'return read === header.length ? entry : null',
       },
     ],
