@@ -71,6 +71,8 @@ export class ControllerNode {
   private epoch: Epoch = -1
   /** The other node that was last seen to lead. */
   private ledBefore: NodeId = -1
+  /** During `onRejected`: resubmits the commands that were dropped together with the rejected batch. */
+  private resubmissions: (() => void)[] | null = null
   private stopping: Promise<void> | null = null
   private stopped = false
 
@@ -174,6 +176,7 @@ export class ControllerNode {
       onSnapshot: (snapshot) => this.onSnapshot(snapshot),
       onLeader: (epoch) => this.onLeader(epoch),
       onResigned: () => this.onResigned(),
+      onRejected: (endOffset, reason) => this.onRejected(endOffset, reason),
       onLeaderChange: (leader) => this.onLeaderChange(leader),
     })
     this.registration.start()
@@ -212,7 +215,10 @@ export class ControllerNode {
 
   private submit(command: ControllerCommand, answer: (reply: ControllerReply) => void): void {
     try {
-      this.host.submit(this.ports.clock.mono(), command, answer)
+      this.host.submit(this.ports.clock.mono(), command, (reply) => {
+        if (this.resubmissions === null || reply.notController !== true) answer(reply)
+        else if (command.api !== 'activate') this.resubmissions.push(() => this.submit(command, answer))
+      })
     } catch (error) {
       throw asFatal('the metadata log', error)
     }
@@ -239,6 +245,18 @@ export class ControllerNode {
 
   private onLeader(epoch: Epoch): void {
     this.epoch = epoch
+    this.lead(epoch)
+    this.ports.log.write('info', 'controller-elected', `node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
+      nodeId: this.options.config.nodeId,
+      epoch,
+    })
+    this.activate(this.silentNode())
+    const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
+    this.story.onElected()
+    this.watch.activate(alive)
+  }
+
+  private lead(epoch: Epoch): void {
     let ahead: Buffer[] = []
     this.host.lead({
       nextOffset: () => this.quorum.logEndOffset,
@@ -252,16 +270,12 @@ export class ControllerNode {
       },
       append: (facts) => this.append(epoch, facts, ahead.splice(0)),
     })
-    this.ports.log.write('info', 'controller-elected', `node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
-      nodeId: this.options.config.nodeId,
-      epoch,
-    })
+  }
+
+  private activate(silent: SilentNode | null): void {
     const bootstrap = readBootstrap(this.ports.disk, this.options.config.metadataLogDir)
     const records = bootstrap === null ? null : bootstrap.map(decodeRecord)
-    this.submit({ api: 'activate', bootstrap: records, silent: this.silentNode() }, () => {})
-    const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
-    this.story.onElected()
-    this.watch.activate(alive)
+    this.submit({ api: 'activate', bootstrap: records, silent }, () => {})
   }
 
   /** Who led before and did not hand over has not been heard for the quorum's fetch timeout. */
@@ -288,6 +302,21 @@ export class ControllerNode {
     this.story.onResigned()
     this.epoch = -1
     if (this.host.resign().mustRefold) this.quorum.redeliver()
+  }
+
+  /** Rebuilds the committed state and continues in the same epoch. Only the request that wrote the rejected batch fails. */
+  private onRejected(endOffset: Offset, reason: string): void {
+    const resubmissions: (() => void)[] = []
+    const answer = (command: ControllerCommand): ControllerReply =>
+      'request' in command ? failedReply(command, 'UNKNOWN_SERVER_ERROR', reason) : { api: command.api, response: { done: false } }
+    this.resubmissions = resubmissions
+    this.host.resign({ endOffset, answer })
+    this.resubmissions = null
+    this.story.onRolledBack()
+    this.quorum.redeliver()
+    this.lead(this.epoch)
+    this.activate(null)
+    for (const resubmit of resubmissions) resubmit()
   }
 
   private onLeaderChange(leader: QuorumLeader): void {

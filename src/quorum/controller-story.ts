@@ -56,6 +56,11 @@ export class ControllerStory {
     this.lastHeard.clear()
   }
 
+  /** The uncommitted records were dropped. */
+  onRolledBack(): void {
+    this.pending = []
+  }
+
   /** Called before the records are replayed: `image` is what was before. */
   onAppended(records: readonly MetadataRecord[], image: ClusterImage, lastOffset: Offset): void {
     const lines = [...this.brokerLines(records, image), ...this.leaderLines(records, image)]
