@@ -223,8 +223,10 @@ export class BrokerNode {
       isrChanged: (partition, isr) => {
         if (partition.isLeader) this.story.note(partition, isr)
       },
-      becameLeader: (partition) =>
-        this.ports.log.write('debug', 'became-leader', `${partition.name}: led here in epoch ${partition.replica.leaderEpoch}`),
+      becameLeader: (partition) => {
+        this.ports.log.write('debug', 'became-leader', `${partition.name}: led here in epoch ${partition.replica.leaderEpoch}`)
+        this.story.onBecameLeader(partition)
+      },
       touched: (partition, kind) => {
         this.sessions.touch(partition.topicId, partition.partition, kind)
         if (kind !== 'appended') this.groups.onTouched(partition)

@@ -1,4 +1,5 @@
 import { grouped } from '../base/grouped.ts'
+import { LastingFailure } from '../base/lasting-failure.ts'
 import type { Clock, Log } from '../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
@@ -34,6 +35,8 @@ export class IsrProposals {
   private readonly channel: ControllerChannel
   private readonly brokerId: NodeId
   private readonly brokerEpoch: () => number
+  /** A request is lost whenever the active controller moves, and its proposals are sent again. */
+  private readonly failure: LastingFailure
   private waiting: Waiting[] = []
   private sending = false
   private scheduled = false
@@ -46,6 +49,7 @@ export class IsrProposals {
   ) {
     this.clock = ports.clock
     this.log = ports.log
+    this.failure = new LastingFailure(ports.clock)
     this.channel = channel
     this.brokerId = brokerId
     this.brokerEpoch = brokerEpoch
@@ -83,9 +87,10 @@ export class IsrProposals {
         errorOf: (it) => it.errorCode,
         once: true,
       })
+      this.failure.reset()
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error
-      this.log.write('warn', 'isr-proposals-unanswered', `${batch.length} ISR proposals have no answer: ${error.message}`)
+      this.log.write(this.failure.onFailure(), 'isr-proposals-unanswered', `${batch.length} ISR proposals have no answer: ${error.message}`)
     }
     const answers = answersOf(response)
     for (const it of batch) answer(it, answers.get(it.proposal.topicId)?.get(it.partition.partition) ?? unanswered(response))

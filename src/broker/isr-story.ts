@@ -24,6 +24,11 @@ export class IsrStory {
     this.log = ports.log
   }
 
+  /** The ISR that a leadership starts with is the baseline for its first change. */
+  onBecameLeader(partition: HostedPartition): void {
+    this.before.set(partition, partition.replica.isr.length)
+  }
+
   note(partition: HostedPartition, isr: readonly NodeId[]): void {
     const before = this.before.get(partition)
     this.before.set(partition, isr.length)

@@ -26,13 +26,13 @@ ports.disk.descriptors.onShortage(() => {
 
 async function run(): Promise<void> {
   const controller = await makeController(ports, start)
-  watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
   collectNowAndThen(ports.clock)
   parent?.on('message', (message: unknown) => {
     if (!isToController(message)) return
     void controller.stop().then(() => say({ kind: 'stopped' }))
   })
   await controller.start()
+  watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
   say({ kind: 'started' })
 }
 

@@ -48,13 +48,14 @@ export class NodeRun {
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
-    watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
     collectNowAndThen(ports.clock, () => largeFrames.hasUncounted)
     const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing() : null
     // Side by side: the broker waits for the cluster's metadata in any case.
     const starting = [this.startController(identities), this.startBroker()]
     try {
       await Promise.all(starting)
+      // Loading code and logs blocks the event loop, which harms nobody before the node is in service.
+      watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
     } finally {
       optimize?.()
       // A part that still starts when another has failed must not fail unheard.

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { LastingFailure } from '../base/lasting-failure.ts'
 import type { Clock, Entropy, Log, Network } from '../base/ports.ts'
 import type { Millis, NodeId } from '../base/units.ts'
 import { Peer, PeerError } from '../client/peer.ts'
@@ -35,6 +36,8 @@ export class RaftPeers {
   private readonly events: RaftPeerEvents
   private readonly voters: ReadonlyMap<NodeId, VoterAddress>
   private readonly peers = new Map<string, Peer>()
+  /** A controller responds with BROKER_NOT_AVAILABLE while it starts or stops. */
+  private readonly unavailable = new Map<NodeId, LastingFailure>()
   private readonly clientId: string
   private closed = false
 
@@ -49,7 +52,10 @@ export class RaftPeers {
   send(call: CallId, to: NodeId, request: RaftRequest, timeoutMs: Millis): void {
     if (this.closed) return
     ask(this.peerFor(to, request), this.speaker, request, timeoutMs).then(
-      (answer) => this.closed || this.events.onAnswer(call, answer),
+      (answer) => {
+        this.unavailable.delete(to)
+        if (!this.closed) this.events.onAnswer(call, answer)
+      },
       (error: unknown) => this.closed || this.onError(call, to, error),
     )
   }
@@ -60,10 +66,19 @@ export class RaftPeers {
   }
 
   private onError(call: CallId, to: NodeId, error: unknown): void {
-    if (error instanceof RaftRefusedError || error instanceof MalformedError) {
+    if (error instanceof RaftRefusedError && error.error === 'BROKER_NOT_AVAILABLE') this.onUnavailable(to, error)
+    else if (error instanceof RaftRefusedError || error instanceof MalformedError) {
       this.ports.log.write('warn', 'raft-peer-refuses', `controller ${to}: ${error.message}`, { peer: to })
-    } else if (!(error instanceof PeerError)) throw error
+    } else if (error instanceof PeerError) this.unavailable.delete(to)
+    else throw error
     this.events.onFailed(call, error instanceof PeerError && error.code === 'ECONNREFUSED')
+  }
+
+  private onUnavailable(to: NodeId, error: RaftRefusedError): void {
+    const failure = this.unavailable.get(to) ?? new LastingFailure(this.ports.clock)
+    this.unavailable.set(to, failure)
+    const message = `controller ${to}: ${error.message}. It has not finished starting or stopping; check its log and its disk.`
+    this.ports.log.write(failure.onFailure(), 'raft-peer-refuses', message, { peer: to })
   }
 
   private peerFor(to: NodeId, request: RaftRequest): Peer {
