@@ -1,5 +1,7 @@
 import { exitCodes } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
+import { listenForStop } from './stop-requests.ts'
+import { SystemClock } from './system/clock.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
 import { loadServerConfig } from './server-properties.ts'
@@ -8,7 +10,7 @@ import { loadServerConfig } from './server-properties.ts'
  * Runs one node by its `server.properties` until it is told to stop; `overrides` are `name=value` and go before the file. Never returns before
  * the process ends, whose exit status is one of `exitCodes`.
  *
- * SIGTERM, SIGINT and SIGHUP stop it in order (a second one at once), as does the end of the parent that asked for events. Whatever nobody
+ * Signals stop it as `StopRequests` decides, and so does the exit of the parent that asked for events. Whatever nobody
  * caught ends the process loudly: all that was acknowledged is with the operating system by then.
  */
 export async function runServer(propertiesPath: string, overrides: readonly string[]): Promise<void> {
@@ -37,20 +39,22 @@ function fail(log: LogLines, error: unknown): never {
 }
 
 function takeSignals(log: LogLines, run: NodeRun): void {
-  let asked = false
-  const stop = (why: string): void => {
-    if (asked) {
+  const requests = listenForStop(new SystemClock(), 'server', {
+    onStop: (why) => {
+      log.write('info', 'node-stopping', `Shutting down gracefully (${why}). Send the signal again to exit immediately.`)
+      void run.stop().then((orderly) => {
+        if (orderly) log.write('info', 'node-stopped', 'Stopped in order.')
+        else log.write('error', 'node-stopped', 'The orderly stop took too long and was broken off.')
+        process.exit(orderly ? exitCodes.ok : exitCodes.failed)
+      })
+    },
+    onForce: (why) => {
       log.write('warn', 'node-stopped', `Stopped at once (${why}).`)
       process.exit(exitCodes.failed)
-    }
-    asked = true
-    log.write('info', 'node-stopping', `Stopping in order (${why}); the same again stops at once.`)
-    void run.stop().then((orderly) => {
-      if (orderly) log.write('info', 'node-stopped', 'Stopped in order.')
-      else log.write('error', 'node-stopped', 'The orderly stop took too long and was broken off.')
-      process.exit(orderly ? exitCodes.ok : exitCodes.failed)
-    })
-  }
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stop(signal))
-  if (process.env['ODRADEK_EVENTS'] === 'ipc' && process.connected) process.once('disconnect', () => stop('the parent process has gone'))
+    },
+    onHangupIgnored: () =>
+      log.write('info', 'hangup-ignored', 'Ignoring SIGHUP: not attached to a terminal. Send SIGTERM to stop this node.'),
+  })
+  if (process.env['ODRADEK_EVENTS'] === 'ipc' && process.connected)
+    process.once('disconnect', () => requests.stop('the parent process has gone'))
 }

@@ -15,7 +15,7 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   await dev.says(/Ready in \d+\.\d+ s: 3 nodes at 127\.0\.0\.1:\d+,/)
   await dev.says(/keys: k 1 kill/)
 
-  dev.press('k1')
+  dev.press('k 1')
   await dev.says(/kill -9 node 1/)
   await dev.says(/node 1 is down\. Restart it with r 1\./)
   await dev.says(/broker 1 is fenced/)
@@ -43,6 +43,11 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   dev.press('r3r3')
   await dev.says(/broker 3 is in service/)
   await until('all three are known', async () => (await ask(port, 'metadata', 12, { topics: [] })).brokers.length === 3)
+
+  dev.press('k 1k 2')
+  await until('both nodes are down', () => [1, 2].every((id) => dev.output.includes(`node ${id} is down. Restart`)))
+  dev.press('s')
+  await dev.says(/quorum lost: 1 of 3 controllers running, 2 needed/)
 
   dev.press('x9 k')
   dev.press('q')

@@ -1,4 +1,6 @@
 import { exitCodes } from '../../node/exit-codes.ts'
+import { listenForStop } from '../../node/stop-requests.ts'
+import { SystemClock } from '../../node/system/clock.ts'
 import type { ZooKeeperEnsemble } from '../../node/zookeeper/ensemble.ts'
 import { agreementOf, agreementPorts, connectOf } from './agreement.ts'
 import { keyHelp, type KeyCommand, takeKeys } from './keys.ts'
@@ -15,16 +17,25 @@ const stopTimeoutMs = 30_000
 export async function runDev(options: LayoutOptions, program: string): Promise<void> {
   const started = performance.now()
   const story = new Story((text) => writeOut(text), process.stdout.isTTY)
+  // A closed pipe or terminal must not end the cluster.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  const stopped = new AbortController()
+  let cluster: DevCluster | null = null
+  const requests = listenForStop(new SystemClock(), 'dev', {
+    onStop: () => stopped.abort(),
+    onForce: () => (cluster === null ? process.exit(exitCodes.failed) : cluster.killAll()),
+    onHangupIgnored: () => story.note('ignoring SIGHUP: not attached to a terminal'),
+  })
   let prepared: Prepared
   try {
-    prepared = await prepare(options, story)
+    prepared = await prepare(options, story, stopped.signal)
   } catch (error) {
     if (!(error instanceof LayoutProblem)) throw error
     process.stderr.write(`${error.message}\n`)
     process.exit(error.exitCode)
   }
-  const cluster = new DevCluster(prepared, story, started, program)
-  cluster.start()
+  cluster = new DevCluster(prepared, story, started, program)
+  cluster.start(stopped.signal, () => requests.onUserRequest('quit key'))
   await cluster.ended
   process.exit(cluster.exitCode)
 }
@@ -36,10 +47,11 @@ interface Prepared {
   readonly ensemble: ZooKeeperEnsemble | null
 }
 
-async function prepare(options: LayoutOptions, story: Story): Promise<Prepared> {
+async function prepare(options: LayoutOptions, story: Story, stopped: AbortSignal): Promise<Prepared> {
   if (agreementOf(options).through === 'kraft') return { layout: await layOutAndFormat(options, () => {}), ensemble: null }
   const { layOutOverZooKeeper } = await import('./ensemble.ts')
   return layOutOverZooKeeper(options, {
+    stopped,
     layOut: (check) => layOutAndFormat(options, check),
     onStarting: (what) => story.note(what),
     onEnd: (server, logFile) =>
@@ -109,14 +121,15 @@ class DevCluster {
     )
   }
 
-  start(): void {
-    process.stdout.on('error', () => {})
+  start(stopped: AbortSignal, onQuitKey: () => void): void {
+    if (stopped.aborted) return void this.quit()
+    stopped.addEventListener('abort', () => void this.quit())
     for (const node of this.nodes) node.start()
-    const quit = (): void => void this.quit()
-    process.on('SIGINT', quit)
-    process.on('SIGTERM', quit)
-    process.on('SIGHUP', quit)
-    if (process.stdin.isTTY) this.releaseKeys = takeKeys(process.stdin, this.nodes.length, (command) => void this.obey(command))
+    if (process.stdin.isTTY) this.releaseKeys = takeKeys(process.stdin, this.nodes.length, (command) => void this.obey(command, onQuitKey))
+  }
+
+  killAll(): void {
+    for (const node of this.nodes) node.kill()
   }
 
   private onReady(id: number): void {
@@ -157,7 +170,7 @@ class DevCluster {
     }
   }
 
-  private async obey(command: KeyCommand): Promise<void> {
+  private async obey(command: KeyCommand, onQuitKey: () => void): Promise<void> {
     const node = this.nodes[command.node - 1]
     switch (command.action) {
       case 'help':
@@ -165,7 +178,7 @@ class DevCluster {
       case 'status':
         return this.story.line((await this.status()).join('\n'))
       case 'quit':
-        return this.quit()
+        return onQuitKey()
       default:
         if (node !== undefined) await this.act(command.action, node)
     }
@@ -210,17 +223,11 @@ class DevCluster {
   }
 
   private async quit(): Promise<void> {
-    if (this.ending) {
-      // the second time: now
-      for (const node of this.nodes) node.kill()
-      return
-    }
+    if (this.ending) return
     this.ending = true
     this.releaseKeys()
     this.story.note('stopping all nodes')
-    const deadline = setTimeout(() => {
-      for (const node of this.nodes) node.kill()
-    }, stopTimeoutMs)
+    const deadline = setTimeout(() => this.killAll(), stopTimeoutMs)
     await Promise.all(this.nodes.map((node) => node.stop()))
     clearTimeout(deadline)
     await this.ensemble?.stop()

@@ -29,6 +29,8 @@ interface HeldCluster {
 }
 
 export interface EnsembleSteps {
+  /** Aborted when the user stops the command. */
+  readonly stopped: AbortSignal
   /** Lays out the folder and formats it; `check` may refuse what is in it. */
   layOut(check: (layout: Layout) => void): Promise<Layout>
   onStarting(what: string): void
@@ -148,28 +150,17 @@ async function startEnsemble(layout: Layout, install: ZooKeeperInstall, steps: E
     onEnd: (at) => steps.onEnd(at + 1, join(folder, `server-${at + 1}`, 'out.log')),
   })
   steps.onStarting(members.length === 1 ? 'starting one server of ZooKeeper' : `starting ${members.length} servers of ZooKeeper`)
-  const interrupted = new AbortController()
-  const release = onSignal(() => {
-    interrupted.abort()
-    void ensemble.stop()
-  })
+  const stop = (): void => void ensemble.stop()
+  steps.stopped.addEventListener('abort', stop)
   try {
+    steps.stopped.throwIfAborted()
     await ensemble.start()
     return ensemble
   } catch (error) {
     await ensemble.stop()
-    const why = interrupted.signal.aborted ? 'it was told to stop' : error instanceof Error ? error.message : String(error)
+    const why = steps.stopped.aborted ? 'it was told to stop' : error instanceof Error ? error.message : String(error)
     throw new LayoutProblem(`ZooKeeper did not start: ${why}`, exitCodes.failed)
   } finally {
-    release()
-  }
-}
-
-/** Until the cluster itself takes them. */
-function onSignal(stop: () => void): () => void {
-  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
-  for (const signal of signals) process.on(signal, stop)
-  return () => {
-    for (const signal of signals) process.off(signal, stop)
+    steps.stopped.removeEventListener('abort', stop)
   }
 }

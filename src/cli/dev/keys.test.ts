@@ -19,6 +19,10 @@ test('a letter and the number of a node are a command', () => {
   ])
 })
 
+test('blanks may separate the letter from the number, as in the help line', () => {
+  assert.deepEqual(press('k 1\rp  2\nt\t3 r 1'), press('k1p2t3r1'))
+})
+
 test('what concerns all nodes takes no number', () => {
   assert.deepEqual(
     press('sh?q').map(({ action }) => action),
@@ -33,7 +37,6 @@ test('numbers of nodes that are not there, and numbers without a letter, do noth
 
 test('any other key forgets the letter', () => {
   assert.deepEqual(press('kx1'), [])
-  assert.deepEqual(press('k 1'), [])
   assert.deepEqual(press('kp1'), [{ action: 'pause', node: 1 }])
   assert.deepEqual(press('k11'), [{ action: 'kill', node: 1 }])
 })

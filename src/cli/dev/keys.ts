@@ -13,7 +13,7 @@ const controlD = '\u0004'
 
 export const keyHelp = 'keys: k 1 kill · p 1 pause or resume · t 1 stop · r 1 restart (then the number of the node) · s status · q quit'
 
-/** A letter, then for most the number of a node. Anything else forgets the letter. */
+/** A letter, then for most the number of a node, with or without blanks between them. Anything else forgets the letter. */
 export class KeyReader {
   private pending: KeyCommand['action'] | null = null
   private readonly nodes: number
@@ -24,6 +24,7 @@ export class KeyReader {
 
   press(key: string): KeyCommand | null {
     if (key === controlC || key === controlD) return { action: 'quit', node: 0 }
+    if (key === ' ' || key === '\t') return null
     const node = Number(key)
     if (this.pending !== null && node >= 1 && node <= this.nodes) {
       const command: KeyCommand = { action: this.pending, node }
@@ -45,6 +46,8 @@ export function takeKeys(input: ReadStream, nodes: number, onCommand: (command: 
       if (command !== null) onCommand(command)
     }
   }
+  // Reading from a closed terminal, or restoring its mode, fails with EIO. The hangup signal stops the cluster.
+  input.on('error', () => {})
   input.setRawMode(true)
   input.on('data', onData)
   input.resume()

@@ -26,6 +26,7 @@ export class NodeProcess {
   readonly place: NodePlace
   state: NodeState = 'down'
   private child: ChildProcess | null = null
+  private askedToStop: ChildProcess | null = null
   private exited: Promise<void> = Promise.resolve()
   private readonly program: string
   private readonly events: NodeProcessEvents
@@ -99,7 +100,9 @@ export class NodeProcess {
       const paused = this.state === 'paused'
       // On Windows every signal kills at once. A running node also shuts down gracefully when its IPC channel closes.
       const disconnects = !hasSignals() && this.state === 'running' && this.child.connected
-      const isStopping = !hasSignals() && this.state === 'stopping'
+      // A second SIGTERM would make the node skip the rest of its controlled shutdown.
+      const isStopping = this.askedToStop === this.child
+      this.askedToStop = this.child
       this.state = 'stopping'
       if (disconnects) this.child.disconnect()
       else if (!isStopping) this.child.kill('SIGTERM')

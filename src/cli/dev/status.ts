@@ -8,6 +8,7 @@ import type { Layout } from './layout.ts'
 import type { NodeProcess } from './node-process.ts'
 
 const askTimeoutMs = 1_000
+const noControllerLine = '  no active controller: an election is in progress, or the quorum is lost'
 
 /** A table of the nodes, and what the first that answers says of the cluster. */
 export async function statusLines(
@@ -38,23 +39,27 @@ function residentMebibytes(pid: number): string {
 }
 
 async function clusterLines(nodes: readonly NodeProcess[], layout: Layout): Promise<readonly string[]> {
+  const lost = layout.agreement.through === 'kraft' ? lostQuorumLine(nodes) : null
   for (const node of nodes) {
     if (node.state !== 'running') continue
-    const lines = await askNode(node.place.port)
+    const lines = await askNode(node.place.port, lost)
     if (lines !== null) return lines
   }
-  return [`  no node answers at ${layout.bootstrap}`]
+  return [...(lost === null ? [] : [lost]), `  no node answers at ${layout.bootstrap}`]
 }
 
-async function askNode(port: number): Promise<readonly string[] | null> {
+/** Counted from the processes, because a leader that has just lost its majority still reports itself as the leader. */
+function lostQuorumLine(nodes: readonly NodeProcess[]): string | null {
+  const up = nodes.filter((it) => it.state !== 'down' && it.state !== 'paused').length
+  const majority = Math.floor(nodes.length / 2) + 1
+  if (up >= majority) return null
+  return `  quorum lost: ${up} of ${nodes.length} controllers running, ${majority} needed; no active controller until nodes are restarted or resumed`
+}
+
+/** Null when the node does not respond. */
+async function askNode(port: number, lostQuorum: string | null): Promise<readonly string[] | null> {
   const peer = new Peer(systemPorts(logLinesFromEnvironment()), { host: '127.0.0.1', port, clientId: 'odradek-dev-status' })
   try {
-    const quorum = await peer.request(
-      apis.describeQuorum,
-      apis.describeQuorum.versionMax,
-      { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] },
-      { timeoutMs: askTimeoutMs },
-    )
     const metadata = await peer.request(
       apis.metadata,
       apis.metadata.versionMax,
@@ -64,18 +69,32 @@ async function askNode(port: number): Promise<readonly string[] | null> {
     const partitions = metadata.topics.flatMap((topic) => topic.partitions)
     const behind = partitions.filter((it) => it.isrNodes.length < it.replicaNodes.length).length
     const leaderless = partitions.filter((it) => it.leaderId < 0).length
-    const leader = quorum.topics[0]?.partitions[0]
-    return [
-      `  active controller: node ${leader?.leaderId ?? '?'} (epoch ${leader?.leaderEpoch ?? '?'}); brokers in service: ${metadata.brokers
-        .map((it) => it.nodeId)
-        .sort((a, b) => a - b)
-        .join(', ')}`,
-      `  ${metadata.topics.length} topics, ${partitions.length} partitions: ${behind} not fully in sync, ${leaderless} without a leader`,
-    ]
+    const topics = `${metadata.topics.length} topics, ${partitions.length} partitions: ${behind} not fully in sync, ${leaderless} without a leader`
+    const controller = lostQuorum === null ? await activeController(peer) : null
+    if (controller === null) return [lostQuorum ?? noControllerLine, `  last known: ${topics}`]
+    const brokers = metadata.brokers.map((it) => it.nodeId).sort((a, b) => a - b)
+    return [`  active controller: ${controller}; brokers in service: ${brokers.join(', ')}`, `  ${topics}`]
   } catch (error) {
     if (error instanceof PeerError) return null
     throw error
   } finally {
     peer.close()
+  }
+}
+
+/** The broker forwards DescribeQuorum, and keeps it waiting while there is no active controller. */
+async function activeController(peer: Peer): Promise<string | null> {
+  try {
+    const quorum = await peer.request(
+      apis.describeQuorum,
+      apis.describeQuorum.versionMax,
+      { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] },
+      { timeoutMs: askTimeoutMs },
+    )
+    const leader = quorum.topics[0]?.partitions[0]
+    return leader === undefined || leader.leaderId < 0 ? null : `node ${leader.leaderId} (epoch ${leader.leaderEpoch})`
+  } catch (error) {
+    if (error instanceof PeerError) return null
+    throw error
   }
 }
