@@ -93,6 +93,11 @@ export interface WorldSurroundings {
   readonly ensemble?: ModelOptions
 }
 
+/** A real node would refuse to start with these properties. */
+export class InvalidPropertiesError extends Error {
+  override readonly name = 'InvalidPropertiesError'
+}
+
 /** Where a node stands on the network. */
 export function placeOf(id: NodeId): Place {
   return `node ${id}`
@@ -408,5 +413,5 @@ function configOf(id: NodeId, properties: Readonly<Record<string, string>>): Ser
   const lines = Object.entries(own).map(([name, value]) => ({ name, value: value.replaceAll('%id', String(id)), line: 0 }))
   const parsed = parseServerConfig(lines)
   if ('config' in parsed) return parsed.config
-  throw new Error(parsed.problems.map((it) => `${it.name} ${it.message}`).join('; '))
+  throw new InvalidPropertiesError(parsed.problems.map((it) => `${it.name} ${it.message}`).join('; '))
 }

@@ -33,6 +33,10 @@ export interface RequestTargets {
 const integerBits: Partial<Record<Primitive, bigint>> = { int8: 8n, int16: 16n, int32: 32n, int64: 64n }
 /** Most fields stay ordinary, because the first invalid field ends a request early. */
 const boundaryChance = 0.3
+/** Fields that select an object or a mode: nearly every boundary value makes the request miss. */
+const selectors = /^(partition|partitionIndex|index|acks|session(Id|Epoch))$/
+/** ConsumerProtocolSubscription version 0, with no topics and null user data. */
+const emptySubscription = Buffer.from('000000000000ffffffff', 'hex')
 
 function boundaryInteger(prng: Prng, bits: bigint): bigint {
   return prng.pick(integerBoundaries.filter((value) => BigInt.asIntN(Number(bits), value) === value))
@@ -72,11 +76,13 @@ export function boundaryRequest(prng: Prng, api: Api, version: number, targets: 
 function primitive(prng: Prng, name: string, type: Primitive, fallback: unknown, targets: RequestTargets): unknown {
   const bits = integerBits[type]
   if (bits !== undefined)
-    return prng.chance(boundaryChance) ? Number(boundaryInteger(prng, bits)) : ordinaryInteger(prng, name, fallback, targets)
+    return prng.chance(selectors.test(name) ? boundaryChance / 3 : boundaryChance)
+      ? Number(boundaryInteger(prng, bits))
+      : ordinaryInteger(prng, name, fallback, targets)
   if (type === 'bool') return prng.chance(0.3)
   if (type === 'uuid') return targets.topicId
   if (type === 'records') return boundaryBatch(prng, targets.now)
-  if (type === 'bytes') return Buffer.alloc(0)
+  if (type === 'bytes') return name === 'metadata' ? emptySubscription : Buffer.alloc(0)
   if (type !== 'string') return 0
   if (/group|key/i.test(name)) return targets.groupId
   if (name === 'memberId') return prng.chance(0.8) ? targets.memberId : ''

@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { brokerConfigs, dynamicOnlyBrokerConfigs } from '../../config/broker-configs.ts'
+import type { ConfigKey } from '../../config/config-key.ts'
+import { groupConfigs, topicConfigs } from '../../config/topic-configs.ts'
+import { clientApis } from './requests.ts'
+import { runScenario, type Scenario, type Settings } from './scenario.ts'
+import { boundaryValues, integerBoundaries, integerRange } from './settings.ts'
+
+const numRuns = Number(process.env['ODRADEK_PROPERTY_RUNS'] ?? 30)
+const seed = Number(process.env['ODRADEK_PROPERTY_SEED'] ?? 1)
+
+function valuesOf(key: ConfigKey): fc.Arbitrary<string> {
+  const boundaries = fc.constantFrom(...boundaryValues(key))
+  const range = integerRange(key)
+  return range === null
+    ? boundaries
+    : fc.oneof({ weight: 4, arbitrary: boundaries }, { weight: 1, arbitrary: fc.bigInt(range).map(String) })
+}
+
+function settingsOf(keys: Iterable<ConfigKey>, maxLength: number): fc.Arbitrary<Settings> {
+  const drawable = [...keys].filter((key) => key.acted && boundaryValues(key).length > 0)
+  const entry = fc.oneof(...drawable.map((key) => fc.tuple(fc.constant(key.name), valuesOf(key))))
+  return fc.array(entry, { maxLength, size: 'max' }).map((entries) => Object.fromEntries(entries))
+}
+
+/** The simulated cluster assigns the node ids. */
+const brokerKeys = [...brokerConfigs.values()].filter(({ name }) => name !== 'node.id' && name !== 'broker.id')
+const dynamicKeys = [...brokerKeys.filter(({ mode }) => mode === 'cluster-wide'), ...dynamicOnlyBrokerConfigs.values()]
+const timestamps = fc.constantFrom(...integerBoundaries.filter((value) => BigInt.asIntN(64, value) === value))
+/** Group and produce requests build on each other, so they are drawn more often than the others. */
+const statefulApis = ['Produce', 'Fetch', 'JoinGroup', 'SyncGroup', 'ConsumerGroupHeartbeat', 'OffsetCommit']
+
+const scenarios: fc.Arbitrary<Scenario> = fc.record({
+  nodes: fc.constantFrom(1, 1, 1, 3),
+  cleanupPolicy: fc.constantFrom('compact', 'delete', 'compact,delete'),
+  broker: settingsOf(brokerKeys, 4),
+  dynamicBroker: settingsOf(dynamicKeys, 3),
+  topic: settingsOf(topicConfigs.values(), 6),
+  alteredTopic: settingsOf(topicConfigs.values(), 3),
+  group: settingsOf(groupConfigs.values(), 2),
+  records: fc.array(
+    fc.record({
+      key: fc.constantFrom('a', 'b', 'c'),
+      isTombstone: fc.boolean(),
+      timestamp: fc.oneof({ weight: 5, arbitrary: fc.constant(null) }, { weight: 1, arbitrary: timestamps }),
+    }),
+    { minLength: 3, maxLength: 6 },
+  ),
+  requests: fc.array(
+    fc.record({
+      api: fc.oneof(fc.constantFrom(...clientApis.map(({ name }) => name)), fc.constantFrom(...statefulApis)),
+      seed: fc.noShrink(fc.nat()),
+    }),
+    { maxLength: 50, size: 'max' },
+  ),
+  restart: fc.constantFrom('clean', 'kill'),
+})
+
+test('no valid setting or request field crashes a node, trips a contained error or loses a record', async () => {
+  const events = new Set<string>()
+  let acknowledged = 0
+  const property = fc.asyncProperty(fc.noBias(scenarios), async (scenario) => {
+    const coverage = await runScenario(scenario)
+    acknowledged += coverage?.acknowledged ?? 0
+    for (const event of coverage?.events ?? []) events.add(event)
+  })
+  await fc.assert(property, { seed, numRuns, includeErrorInReport: true })
+  assert.ok(acknowledged > numRuns, `only ${acknowledged} records were acknowledged`)
+  for (const event of ['log-rolled', 'log-cleaned', 'segments-deleted', 'logs-scrubbed', 'coordinator-loaded'])
+    assert.ok(events.has(event), `no case reached ${event}`)
+})
+
+const plain: Scenario = {
+  nodes: 1,
+  cleanupPolicy: 'compact',
+  broker: {},
+  dynamicBroker: {},
+  topic: {},
+  alteredTopic: {},
+  group: {},
+  records: ['a', 'a', 'b', 'c'].map((key, at) => ({ key, isTombstone: at === 1, timestamp: null })),
+  requests: [],
+  restart: 'kill',
+}
+
+test('delete.retention.ms=2^63-1 keeps a tombstone on all replicas, also after a restart', async () => {
+  const coverage = await runScenario({ ...plain, nodes: 3, topic: { 'delete.retention.ms': '9223372036854775807' } })
+  assert.equal(coverage?.acknowledged, 8)
+  assert.ok(coverage.events.has('log-cleaned'))
+})
+
+test('each topic setting works at its lowest and its highest value', async () => {
+  for (const key of topicConfigs.values()) {
+    const range = key.acted ? integerRange(key) : null
+    for (const value of range === null ? [] : [range.min, range.max]) {
+      const topic = { [key.name]: String(value) }
+      await assert.doesNotReject(runScenario({ ...plain, cleanupPolicy: 'compact,delete', topic }), JSON.stringify(topic))
+    }
+  }
+})
