@@ -1,5 +1,6 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
-import { CodecUnavailableError, compress } from '../../protocol/compression/compression.ts'
+import { CodecUnavailableError, compressInSlices } from '../../protocol/compression/compression.ts'
+import type { Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import {
   attributesAtByte,
   baseTimestampAtByte,
@@ -21,7 +22,6 @@ import {
   writeInt64At,
 } from '../../protocol/records/batch-header.ts'
 import { RecordCursor } from '../../protocol/records/record-cursor.ts'
-import { recordBytes } from '../../protocol/records/records.ts'
 import type { OffsetMap } from './offset-map.ts'
 import { canRebase, maxTimestampOf, rebased, type RecordSpan, timestampsOf } from './record-timestamps.ts'
 
@@ -62,7 +62,7 @@ const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
  *
  * A batch in which tombstones stay, or a marker whose transaction has gone, gets its delete horizon the first time it is seen: the base timestamp then
  * is that instant, and the records' deltas count from it (KIP-534).
- * @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
+ * @throws MalformedError, CodecUnavailableError
  */
 export class BatchFilter {
   private readonly header: BatchHeader
@@ -75,12 +75,13 @@ export class BatchFilter {
   private looked = 0
   private tombstones = false
 
-  constructor(header: BatchHeader, batch: Buffer, findings: BatchFindings, rules: RecordFilterRules) {
+  /** `plain` holds the decompressed records. It is not read if `findings.discardRecords` is set. */
+  constructor(header: BatchHeader, batch: Buffer, plain: Buffer, findings: BatchFindings, rules: RecordFilterRules) {
     this.header = header
     this.batch = batch
     this.findings = findings
     this.rules = rules
-    this.plain = findings.discardRecords ? Buffer.alloc(0) : recordBytes(batch, 0, header)
+    this.plain = plain
     this.cursor = new RecordCursor(this.plain)
     if (findings.discardRecords) this.looked = header.recordCount
   }
@@ -100,7 +101,7 @@ export class BatchFilter {
   }
 
   /** Call it when all records have been looked at. */
-  fate(): BatchFate {
+  *fate(budget: WorkBudget): Sliced<BatchFate> {
     const { header, kept, findings } = this
     if (kept.length === 0) {
       if (findings.leave === 'nothing') return { kind: 'dropped' }
@@ -110,8 +111,8 @@ export class BatchFilter {
     const horizon = this.newDeleteHorizon()
     if (horizon === null && kept.length === header.recordCount) return { kind: 'kept' }
     const timestamps = timestampsOf(this.plain, kept, this.batch.readBigInt64BE(baseTimestampAtByte))
-    if (horizon === null || canRebase(timestamps, horizon)) return this.rewritten(timestamps, horizon)
-    return kept.length === header.recordCount ? { kind: 'kept' } : this.rewritten(timestamps, null)
+    if (horizon === null || canRebase(timestamps, horizon)) return yield* this.rewritten(timestamps, horizon, budget)
+    return kept.length === header.recordCount ? { kind: 'kept' } : yield* this.rewritten(timestamps, null, budget)
   }
 
   /**
@@ -134,10 +135,10 @@ export class BatchFilter {
     return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp
   }
 
-  private rewritten(timestamps: readonly bigint[], newHorizon: Timestamp | null): BatchFate {
+  private *rewritten(timestamps: readonly bigint[], newHorizon: Timestamp | null, budget: WorkBudget): Sliced<BatchFate> {
     const { header, kept } = this
-    const plain = newHorizon === null ? this.keptBytes() : rebased(this.plain, kept, timestamps, newHorizon)
-    const { codec, bytes } = compressed(header.codec, plain)
+    const plain = newHorizon === null ? yield* this.keptBytes(budget) : rebased(this.plain, kept, timestamps, newHorizon)
+    const { codec, bytes } = yield* compressed(header.codec, plain, budget)
     const horizonBit = newHorizon === null ? 0 : deleteHorizonBit
     const batch = this.batchAround([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
     batch.writeInt32BE(kept.length, recordCountAtByte)
@@ -173,16 +174,22 @@ export class BatchFilter {
     return batch
   }
 
-  private keptBytes(): Buffer {
-    return Buffer.concat(this.kept.map(({ from, to }) => this.plain.subarray(from, to)))
+  private *keptBytes(budget: WorkBudget): Sliced<Buffer> {
+    const out = Buffer.allocUnsafe(this.kept.reduce((sum, { from, to }) => sum + to - from, 0))
+    let at = 0
+    for (const { from, to } of this.kept) {
+      at += this.plain.copy(out, at, from, to)
+      if (budget.spend(to - from)) yield
+    }
+    return out
   }
 }
 
-function compressed(own: Codec, plain: Buffer): { readonly codec: Codec; readonly bytes: Buffer } {
+function* compressed(own: Codec, plain: Buffer, budget: WorkBudget): Sliced<{ readonly codec: Codec; readonly bytes: Buffer }> {
   try {
-    return { codec: own, bytes: compress(own, plain) }
+    return { codec: own, bytes: yield* compressInSlices(own, plain, budget) }
   } catch (error) {
     if (!(error instanceof CodecUnavailableError)) throw error
-    return { codec: substituteCodec, bytes: compress(substituteCodec, plain) }
+    return { codec: substituteCodec, bytes: yield* compressInSlices(substituteCodec, plain, budget) }
   }
 }

@@ -29,14 +29,17 @@ test('the cleaner and the timestamp search read batches with the framing defects
   }
 })
 
-test('the cleaner compacts a batch that decompresses to 70 MiB', async () => {
+test('the cleaner compacts a batch that decompresses to 70 MiB, in slices', async (t) => {
   const world = compactedWorld()
   const log = await world.open()
   const lengths = [68 * 1_048_576, 2 * 1_048_576]
   const records = lengths.map((length) => ({ key: Buffer.from('k'), value: Buffer.alloc(length) }))
   log.appendAsLeader(buildBatch({ codec: 'zstd', timestamp: start }, records), 0, start)
   log.roll(start)
+  const pauses = t.mock.method(world.clock, 'after')
   await clean(world, log)
+  // Building the offset map and rewriting each decode the batch twice.
+  assert.ok(pauses.mock.callCount() >= 250, `${pauses.mock.callCount()} pauses`)
   const bytes = await readAll(log)
   const kept = [...batchHeaders(bytes)].flatMap(({ at }) => decodeRecords(bytes, at))
   assert.deepEqual(

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { runToEnd, unlimitedBudget } from '../../protocol/compression/work-budget.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import {
   baseTimestampAtByte,
@@ -97,9 +98,13 @@ function withoutFirstRecord(batch: Buffer, deleteRetentionMs: number): Buffer {
   const map = new OffsetMap({ bytesMax: 1024, loadFactor: 0.9, keysMax: 10 }, Buffer.alloc(16))
   map.put(Buffer.from([0]), 0, 1, 100)
   const findings = { discardRecords: false, markerOfEmptyTransaction: false, leave: 'nothing' } as const
-  const filter = new BatchFilter(readBatchHeader(batch, 0), batch, findings, { map, now: start, deleteRetentionMs })
+  const filter = new BatchFilter(readBatchHeader(batch, 0), batch, batch.subarray(batchHeaderBytes), findings, {
+    map,
+    now: start,
+    deleteRetentionMs,
+  })
   assert.ok(filter.walk(Infinity))
-  const fate = filter.fate()
+  const fate = runToEnd(filter.fate(unlimitedBudget))
   assert.ok(fate.kind === 'rewritten')
   return fate.batch
 }

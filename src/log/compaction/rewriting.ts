@@ -1,6 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import { batchCrcIsValid, type BatchHeader, readBatchHeader } from '../../protocol/records/batch-header.ts'
+import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { ProducerEntry } from '../producers/producer-state.ts'
 import { Segment } from '../segments/segment.ts'
@@ -135,9 +136,12 @@ export class Rewriting {
       markerOfEmptyTransaction: header.isControl && hasGone,
       leave: this.toLeave(header, isLastBatch),
     }
-    const filter = new BatchFilter(header, batch, findings, this.rules)
+    const plain = findings.discardRecords
+      ? Buffer.alloc(0)
+      : await this.run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
+    const filter = new BatchFilter(header, batch, plain, findings, this.rules)
     while (!filter.walk(recordsPerLook)) if (this.run.isDue) await this.run.breathe()
-    return filter.fate()
+    return this.run.inSlices((budget) => filter.fate(budget))
   }
 
   /** Data that was aborted; a marker before which nothing of its transaction is left (Cleaner.shouldDiscardBatch). */
