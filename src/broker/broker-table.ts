@@ -48,6 +48,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     hosted,
     sessions,
     settings,
+    deletedTopics: view.deletedTopics,
     longAppends: parts.longAppends,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,

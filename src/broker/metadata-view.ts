@@ -13,6 +13,7 @@ interface OffsetWaiter {
   readonly offset: Offset
   complete(applied: boolean): void
 }
+import { DeletedTopics } from './deleted-topics.ts'
 
 /** What this broker knows of the cluster so far. A snapshot replaces the image as a whole: nobody keeps it across turns. */
 export class MetadataView {
@@ -21,6 +22,7 @@ export class MetadataView {
   appliedOffset: Offset = -1
   /** The static configuration with the dynamic configuration of brokers laid over it. */
   config: ServerConfig
+  readonly deletedTopics = new DeletedTopics()
   private readonly given: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
 
@@ -34,6 +36,7 @@ export class MetadataView {
     for (const record of records) this.image.apply(record)
     this.appliedOffset = lastOffset
     const changes = this.image.takeChanges()
+    for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
     this.completeWaiters()
     return changes
@@ -44,6 +47,7 @@ export class MetadataView {
     for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
     image.takeChanges()
     this.image = image
+    this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()
     this.completeWaiters()

@@ -1,5 +1,6 @@
+import type { Int64 } from '../../base/int64.ts'
 import type { Clock, Entropy, Log } from '../../base/ports.ts'
-import type { Epoch, Millis, NodeId, Offset, Timestamp, Uuid } from '../../base/units.ts'
+import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
@@ -20,7 +21,7 @@ export interface ServedPartition {
     readonly sizeBytes: number
     endOffsetForEpoch(epoch: Epoch): EpochEnd
     epochForOffset(offset: Offset): Epoch
-    offsetForTimestamp(timestamp: Timestamp): Promise<TimestampedOffset | null>
+    offsetForTimestamp(timestamp: Int64): Promise<TimestampedOffset | null>
     offsetOfMaxTimestamp(): Promise<TimestampedOffset | null>
     describeProducers(): readonly ProducerDescription[]
     readonly config: { readonly cleanupDelete: boolean; readonly cleanupCompact: boolean }

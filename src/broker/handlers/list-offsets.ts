@@ -1,3 +1,4 @@
+import type { Int64 } from '../../base/int64.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { OldFormatError } from '../../log/old-format.ts'
@@ -19,7 +20,7 @@ const maxTimestamp = -3
 const earliestLocal = -4
 const latestTiered = -5
 const earliestPendingUpload = -6
-const sinceVersion: ReadonlyMap<number, number> = new Map([
+const sinceVersion: ReadonlyMap<Int64, number> = new Map([
   [latest, 1],
   [earliest, 1],
   [maxTimestamp, 7],

@@ -9,17 +9,20 @@ import { kept, largeFrames } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../protocol/records/leader-checks.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../server/handlers.ts'
+import type { DeletedTopics } from '../deleted-topics.ts'
 import type { HostedPartition } from '../hosted-partition.ts'
 import type { HostedPartitions } from '../hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { SettingsOfTopics } from '../topic-settings.ts'
 import { internalTopics } from '../internal-topics.ts'
+import { FirstBatchOrder } from './first-batch-order.ts'
 import { AppendQueues, endAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
 
 export interface ProduceSurroundings {
   readonly clock: Clock
   readonly log: Log
   readonly image: ClusterImage
+  readonly deletedTopics: DeletedTopics
   readonly hosted: HostedPartitions
   readonly settings: SettingsOfTopics
   readonly longAppends: LongAppendOptions
@@ -31,6 +34,7 @@ type PartitionResult = NonNullable<NonNullable<ResponseDraftOf<'produce'>['respo
 type TopicRequest = RequestOf<'produce'>['topicData'][number]
 type PartitionRequest = TopicRequest['partitionData'][number]
 type Settle = (final: PartitionResult) => void
+type Append = (settle: Settle) => PartitionResult
 
 /** Where records are to go, and what is asked of them there. */
 interface Place {
@@ -62,10 +66,11 @@ const ordinaryWorkRatio = 16
 export function produceHandler(around: ProduceSurroundings): Handler<'produce'> {
   const queues = new AppendQueues()
   const long = around.longAppends
+  const firstBatches = new FirstBatchOrder(around.clock, around.deletedTopics)
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)
   return (request, context) => {
-    const work = new ProduceWork(around, request, context)
+    const work = new ProduceWork(around, firstBatches, request, context)
     const bytes = recordBytesOf(request)
     const waits = !queues.isEmpty && partitionsOf(around, request).some((it) => queues.has(it))
     if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInTurns(work, request, context, queues, long)
@@ -120,9 +125,15 @@ function nameOf({ topicId, name }: TopicRequest, image: ClusterImage): string {
   return topicId === NO_UUID ? name : (image.topics.byId(topicId)?.name ?? '')
 }
 
+/** Identifies the topic even if this broker does not know it yet. */
+function nameOrId({ topicId, name }: TopicRequest): string {
+  return topicId === NO_UUID ? name : topicId
+}
+
 class ProduceWork {
   private firstError: ErrorCode | null = null
   private readonly around: ProduceSurroundings
+  private readonly firstBatches: FirstBatchOrder
   private readonly request: RequestOf<'produce'>
   private readonly context: RequestContext
   private readonly deadline: Millis
@@ -131,8 +142,9 @@ class ProduceWork {
   private unfinished = 0
   private resolve: ((response: ResponseDraftOf<'produce'>) => void) | null = null
 
-  constructor(around: ProduceSurroundings, request: RequestOf<'produce'>, context: RequestContext) {
+  constructor(around: ProduceSurroundings, firstBatches: FirstBatchOrder, request: RequestOf<'produce'>, context: RequestContext) {
     this.around = around
+    this.firstBatches = firstBatches
     this.request = request
     this.context = context
     this.deadline = around.clock.mono() + Math.max(0, request.timeoutMs)
@@ -148,7 +160,7 @@ class ProduceWork {
       for (const data of topic.partitionData) {
         const admitted = this.admit(topic, name, data, budget)
         if (admitted === null) return false
-        this.note(results, data.index, (settle) => ('partition' in admitted ? this.write(admitted, settle) : admitted))
+        this.note(results, topic, data, (settle) => ('partition' in admitted ? this.write(admitted, settle) : admitted))
       }
     }
     return true
@@ -166,18 +178,19 @@ class ProduceWork {
       const results = this.topics[index]?.partitionResponses ?? this.begin(topic)
       for (const data of topic.partitionData.slice(results.length)) {
         const admitted = await this.admitInTurns(topic, name, data, pieceBytes)
-        if ('partition' in admitted) await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, results, pieceBytes))
-        else this.note(results, data.index, () => admitted)
+        const note = (append: Append): void => this.note(results, topic, data, append)
+        if ('partition' in admitted) await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, note, pieceBytes))
+        else note(() => admitted)
         await nextTurn(clock)
       }
     }
     this.unfinished -= 1
   }
 
-  private async appendLong(name: string, admitted: Admitted, results: PartitionResult[], pieceBytes: number): Promise<void> {
+  private async appendLong(name: string, admitted: Admitted, note: (append: Append) => void, pieceBytes: number): Promise<void> {
     const { partition, records, now } = admitted
     await writeAhead(this.around.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
-    this.note(results, partition.partition, (settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
+    note((settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
     endAhead(partition, this.around.onDiskError)
   }
 
@@ -188,11 +201,12 @@ class ProduceWork {
   }
 
   /** `append` gives the result so far; with acks=all the final one comes through `settle`. */
-  private note(results: PartitionResult[], index: number, append: (settle: Settle) => PartitionResult): void {
+  private note(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
     const at = results.length
     const pending = refused(index, ErrorCode.NONE, null)
     results.push(pending)
     const first = append((final) => (results[at] = final))
+    if (first.errorCode !== ErrorCode.NONE) this.firstBatches.onRejected(nameOrId(topic), index, records ?? noRecords, first.errorCode)
     // a commit that needs nobody else is settled already
     if (results[at] === pending) results[at] = first
     this.firstError ??= errorOf(results[at])
@@ -220,7 +234,7 @@ class ProduceWork {
     if (!('partition' in place)) return place
     const check = checkInPieces(data.records ?? noRecords, place.rules, Infinity, budget)
     const step = check.next()
-    if (step.done === true) return judged(place, step.value)
+    if (step.done === true) return this.admission(topic, place, step.value)
     abandon(check)
     return null
   }
@@ -234,7 +248,13 @@ class ProduceWork {
     const place = this.placeOf(topic, name, data.index)
     if (!('partition' in place)) return place
     const check = checkInPieces(data.records ?? noRecords, place.rules, pieceBytes)
-    return judged(place, await runInSlices(this.around.clock, check))
+    return this.admission(topic, place, await runInSlices(this.around.clock, check))
+  }
+
+  private admission(topic: TopicRequest, { partition, rules }: Place, found: BatchRefused | BatchAccepted): Admitted | PartitionResult {
+    if ('error' in found) return refusedBatch(partition, found)
+    const outOfOrder = this.firstBatches.check(nameOrId(topic), partition, found.header)
+    return outOfOrder === null ? { partition, records: found.records, now: rules.now } : refusedBatch(partition, outOfOrder)
   }
 
   private placeOf(topic: TopicRequest, name: string, index: number): Place | PartitionResult {
@@ -344,8 +364,7 @@ class ProduceWork {
   }
 }
 
-function judged({ partition, rules }: Place, found: BatchRefused | BatchAccepted): Admitted | PartitionResult {
-  if (!('error' in found)) return { partition, records: found.records, now: rules.now }
+function refusedBatch(partition: HostedPartition, found: BatchRefused): PartitionResult {
   return { ...refused(partition.partition, found.error, found.message), recordErrors: found.recordErrors ?? [] }
 }
 

@@ -12,7 +12,7 @@ export const listOffsetsRequest = message(
       partitions: structs('0+', {
         partitionIndex: int32('0+'),
         currentLeaderEpoch: int32('4+', { default: -1, ignorable: true }),
-        timestamp: int64('0+'),
+        timestamp: exactInt64('0+'),
       }),
     }),
     timeoutMs: int32('10+', { ignorable: true }),
