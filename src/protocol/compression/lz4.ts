@@ -52,7 +52,7 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
   for (;;) {
     const size = bytes.readUInt32LE(at)
     at += 4
-    const length = size % rawBlockBit
+    const length = size & ~rawBlockBit
     // Kafka also takes an empty raw block for the end mark.
     if (length === 0 && (size === 0 || strict || bytes.length - at <= 4)) break
     const end = at + length
