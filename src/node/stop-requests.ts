@@ -1,3 +1,4 @@
+import { closeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import type { Clock, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
@@ -66,7 +67,16 @@ export function listenForStop(clock: Clock, command: 'server' | 'dev', listener:
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => requests.onUserRequest(signal))
   process.on('SIGHUP', () => requests.onHangup())
   watchLauncher(command, () => requests.onLauncherExit())
+  closeHungUpTerminalsAtExit()
   return requests
+}
+
+/** At exit Node restores the mode of every terminal it started with, and aborts if that fails with EIO. It skips closed descriptors. */
+function closeHungUpTerminalsAtExit(): void {
+  const terminals = [0, 1, 2].filter((fd) => isatty(fd))
+  process.on('exit', () => {
+    for (const fd of terminals) if (!isatty(fd)) closeSync(fd)
+  })
 }
 
 /**
