@@ -2,11 +2,14 @@
 // advance only by the records they receive: on a response without one, kafkajs fetches the same offset forever and kafka-python 2.0 throws. So a
 // consumer gets a record at or after its fetch offset whenever the log has one. Followers read the log as it is (decision 0029).
 import { int32At } from '../../base/big-endian.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Read, ReadOutcome } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { emptyRead } from '../../log/reader.ts'
-import { DecompressedTooLargeError } from '../../protocol/compression/compression.ts'
+import { findRecord } from '../../log/record-times.ts'
+import { runInSlices } from '../../log/turns.ts'
+import { CodecUnavailableError, DecompressedTooLargeError } from '../../protocol/compression/compression.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import {
   type BatchHeader,
@@ -16,8 +19,6 @@ import {
   recordCountAtByte,
   recordsLogOverhead,
 } from '../../protocol/records/batch-header.ts'
-import { RecordCursor } from '../../protocol/records/record-cursor.ts'
-import { recordBytes } from '../../protocol/records/records.ts'
 
 /** Size of each read while skipping a run of empty batches, whatever the consumer's fetch size. */
 const skipReadBytes = 64 * 1024
@@ -31,6 +32,7 @@ export interface ConsumerFetch {
   readonly untilOffset: Offset
   readonly minOneMessage: boolean
   readonly apiVersion: number
+  readonly clock: Clock
 }
 
 interface Batch {
@@ -48,13 +50,15 @@ export function readForConsumer(log: PartitionLog, fetch: ConsumerFetch): ReadOu
 }
 
 function filtered(log: PartitionLog, fetch: ConsumerFetch, read: ReadOutcome): ReadOutcome | Promise<ReadOutcome> {
-  if (read.kind !== 'read' || !read.records.some(hasRemovedRecords)) return read
+  return read.kind === 'read' && read.records.some(hasRemovedRecords) ? withoutEmptyBatches(log, fetch, read) : read
+}
+
+async function withoutEmptyBatches(log: PartitionLog, fetch: ConsumerFetch, read: Read): Promise<ReadOutcome> {
   const batches = batchesOf(read)
-  const withRecords = batches.filter(({ header }) => header.recordCount > 0)
-  // Only the first batch can begin below the fetch offset, so one batch at most is decompressed, and only if no other has records.
-  const isUseful = withRecords.length > 1 || withRecords.some((batch) => hasRecordFrom(batch, fetch.offset))
-  if (!isUseful && read.endOffset < fetch.untilOffset) return readAfterEmptyBatches(log, fetch, read.endOffset)
-  const maySendEmpty = withRecords.length > 0 || fetch.apiVersion >= firstVersionWithEmptyBatches
+  const lastWithRecords = batches.findLast(({ header }) => header.recordCount > 0)
+  if (read.endOffset < fetch.untilOffset && (lastWithRecords === undefined || !(await reachesFetchOffset(lastWithRecords, fetch))))
+    return readAfterEmptyBatches(log, fetch, read.endOffset)
+  const maySendEmpty = lastWithRecords !== undefined || fetch.apiVersion >= firstVersionWithEmptyBatches
   const sent = batches.filter(({ header }) => header.recordCount > 0 || (maySendEmpty && header.lastOffset + 1 === fetch.untilOffset))
   if (sent.length === batches.length) return read
   if (sent[0] === undefined) return emptyRead(fetch.offset)
@@ -89,15 +93,17 @@ function batchesOf(read: Read): readonly Batch[] {
   )
 }
 
-/** True also for a batch that the broker cannot decode: the consumer may be able to, and must not skip it unawares. */
-function hasRecordFrom({ header, bytes }: Batch, offset: Offset): boolean {
+/**
+ * Whether the batch has a record at or after the fetch offset. True also if the broker cannot decode it: the consumer may be able to, and
+ * must not skip it silently.
+ */
+async function reachesFetchOffset({ header, bytes }: Batch, { offset, clock }: ConsumerFetch): Promise<boolean> {
   if (header.baseOffset + header.recordCount > offset) return true
   try {
-    const cursor = new RecordCursor(recordBytes(bytes, 0, header))
-    for (let i = 0; i < header.recordCount; i++) cursor.next()
-    return header.baseOffset + cursor.offsetDelta >= offset
+    const search = findRecord(header, bytes, (record) => record.offset >= offset)
+    return (await runInSlices(clock, search)) !== null
   } catch (error) {
-    if (error instanceof MalformedError || error instanceof DecompressedTooLargeError) return true
+    if (error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError) return true
     throw error
   }
 }

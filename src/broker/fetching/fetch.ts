@@ -321,7 +321,14 @@ class FetchWork implements FetchWaiter, Sleeper {
       const minOneMessage = room.isUntouched
       const outcome = isFollower(this.fetcher)
         ? hosted.log.readToSend(offset, maxBytes, end, minOneMessage, true)
-        : readForConsumer(hosted.log, { offset, maxBytes, untilOffset: end, minOneMessage, apiVersion: this.apiVersion })
+        : readForConsumer(hosted.log, {
+            offset,
+            maxBytes,
+            untilOffset: end,
+            minOneMessage,
+            apiVersion: this.apiVersion,
+            clock: this.around.clock,
+          })
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Others must not count on memory that is about to be filled
       this.hold(maxBytes)

@@ -1,3 +1,4 @@
+import { putExactInt64 } from '../../base/int64.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { CodecUnavailableError, compressInSlices } from '../../protocol/compression/compression.ts'
 import type { Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
@@ -23,7 +24,7 @@ import {
 } from '../../protocol/records/batch-header.ts'
 import { RecordCursor } from '../../protocol/records/record-cursor.ts'
 import type { OffsetMap } from './offset-map.ts'
-import { canRebase, maxTimestampOf, rebased, type RecordSpan, timestampsOf } from './record-timestamps.ts'
+import { canRebase, maxTimestampOf, rebased, type RecordSpan } from './record-timestamps.ts'
 
 /** The rules of one cleaning for all records. */
 export interface RecordFilterRules {
@@ -95,7 +96,7 @@ export class BatchFilter {
       cursor.next()
       if (!this.stays()) continue
       if (cursor.valueLength < 0) this.tombstones = true
-      this.kept.push({ from, to: cursor.position, timestampDelta: cursor.timestampDelta })
+      this.kept.push({ from, to: cursor.position, timestamp: cursor.timestamp(header.exactBaseTimestamp) })
     }
     return this.looked >= header.recordCount
   }
@@ -110,9 +111,8 @@ export class BatchFilter {
     }
     const horizon = this.newDeleteHorizon()
     if (horizon === null && kept.length === header.recordCount) return { kind: 'kept' }
-    const timestamps = timestampsOf(this.plain, kept, this.batch.readBigInt64BE(baseTimestampAtByte))
-    if (horizon === null || canRebase(timestamps, horizon)) return yield* this.rewritten(timestamps, horizon, budget)
-    return kept.length === header.recordCount ? { kind: 'kept' } : yield* this.rewritten(timestamps, null, budget)
+    if (horizon === null || canRebase(kept, horizon)) return yield* this.rewritten(horizon, budget)
+    return kept.length === header.recordCount ? { kind: 'kept' } : yield* this.rewritten(null, budget)
   }
 
   /**
@@ -135,15 +135,15 @@ export class BatchFilter {
     return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp
   }
 
-  private *rewritten(timestamps: readonly bigint[], newHorizon: Timestamp | null, budget: WorkBudget): Sliced<BatchFate> {
+  private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget): Sliced<BatchFate> {
     const { header, kept } = this
-    const plain = newHorizon === null ? yield* this.keptBytes(budget) : rebased(this.plain, kept, timestamps, newHorizon)
+    const plain = newHorizon === null ? yield* this.keptBytes(budget) : rebased(this.plain, kept, newHorizon)
     const { codec, bytes } = yield* compressed(header.codec, plain, budget)
     const horizonBit = newHorizon === null ? 0 : deleteHorizonBit
     const batch = this.batchAround([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
     batch.writeInt32BE(kept.length, recordCountAtByte)
     if (newHorizon !== null) writeInt64At(batch, baseTimestampAtByte, newHorizon)
-    if (header.timestampType === 'CreateTime') batch.writeBigInt64BE(maxTimestampOf(timestamps), maxTimestampAtByte)
+    if (header.timestampType === 'CreateTime') putExactInt64(batch, maxTimestampAtByte, maxTimestampOf(kept))
     stampCrc(batch, 0, batch.length)
     return { kind: 'rewritten', batch, header: 'records', codec }
   }
