@@ -1,0 +1,127 @@
+// This build starts on the data directory that a release has written, serves all of its content, and continues to write to it.
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { after, before, describe, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import kafkajs from 'kafkajs'
+import { batchHeader, dist, ErrorCode } from '../rig/build.mjs'
+import { compactedEndOffset, compactedRecords, consumeWithKafkajs, firstTimestamp } from '../rig/compacted-topic.mjs'
+import { leaderPort, produce, recordsIn, waitCompacted } from '../rig/compacted-topic.mjs'
+import { temporaryFolder, until } from '../rig/processes.mjs'
+import { ask } from '../rig/wire.mjs'
+import { formatVersions, readArchive } from './archive.mjs'
+import { committedOffsets, groupId, idempotentBatch, ordersStartOffset, topicsOf } from './content.mjs'
+import { startDev } from './dev-cluster.mjs'
+
+// kafkajs brings only gzip.
+const { decompress } = await import(pathToFileURL(join(dist, 'protocol/compression/compression.js')).href)
+const { CompressionCodecs, CompressionTypes, ConfigResourceTypes } = kafkajs
+for (const [type, codec] of [
+  [CompressionTypes.Snappy, 'snappy'],
+  [CompressionTypes.LZ4, 'lz4'],
+  [CompressionTypes.ZSTD, 'zstd'],
+]) {
+  CompressionCodecs[type] = () => ({ decompress: async (bytes) => Buffer.from(decompress(codec, bytes, 1_048_576)) })
+}
+
+for (const format of formatVersions) {
+  describe(`a data directory of format version ${format}`, () => {
+    const { clusterId, producerId, files } = readArchive(format, 'kraft')
+    const topics = topicsOf(producerId)
+    const data = temporaryFolder('stored-data')
+    /** @type {Awaited<ReturnType<typeof startDev>>} */
+    let cluster
+    /** @type {import('kafkajs').Admin} */
+    let admin
+
+    before(async () => {
+      for (const [path, content] of Object.entries(files)) {
+        mkdirSync(dirname(join(data, path)), { recursive: true })
+        writeFileSync(join(data, path), content, 'base64')
+      }
+      cluster = await startDev(dist, data)
+      admin = cluster.kafka.admin()
+      await admin.connect()
+      await until('every partition has all its replicas in the ISR', async () => {
+        const metadata = await ask(cluster.port, 'metadata', 12, { topics: null })
+        return metadata.topics.every(({ partitions }) => partitions.every(({ isrNodes }) => isrNodes.length === 3))
+      })
+    })
+    after(async () => {
+      await admin?.disconnect()
+      await cluster?.stop()
+    })
+
+    test('has its cluster id, topics and topic settings', async () => {
+      assert.equal((await admin.describeCluster()).clusterId, clusterId)
+      assert.deepEqual((await admin.listTopics()).sort(), ['__consumer_offsets', 'compacted', 'compressed', 'idempotent', 'orders'])
+      for (const [name, { settings, partitions }] of Object.entries(topics)) {
+        const { resources } = await admin.describeConfigs({
+          resources: [{ type: ConfigResourceTypes.TOPIC, name }],
+          includeSynonyms: false,
+        })
+        const own = resources[0].configEntries.filter(({ configSource }) => configSource === kafkajs.ConfigSource.TOPIC_CONFIG)
+        assert.deepEqual(Object.fromEntries(own.map((it) => [it.configName, it.configValue])), settings)
+        assert.equal((await admin.fetchTopicMetadata({ topics: [name] })).topics[0].partitions.length, partitions.length)
+      }
+    })
+
+    for (const [topic, { partitions }] of Object.entries(topics)) {
+      test(`has every record of ${topic}`, async () => {
+        const expected = partitions.flatMap(recordsIn).slice(topic === 'orders' ? ordersStartOffset : 0)
+        assert.deepEqual(await consumeWithKafkajs(cluster.kafka, { topic, groupId: topic, count: expected.length }), expected)
+      })
+    }
+
+    test('finds offsets by timestamp', async () => {
+      assert.deepEqual(await admin.fetchTopicOffsetsByTimestamp('compressed', firstTimestamp + 9), [{ partition: 0, offset: '9' }])
+    })
+
+    test('has the committed offsets of its group', async () => {
+      const [{ partitions }] = await admin.fetchOffsets({ groupId, topics: ['orders'] })
+      assert.deepEqual(
+        partitions.sort((a, b) => a.partition - b.partition),
+        committedOffsets,
+      )
+    })
+
+    test('recognises a retry of its idempotent producer, and does not give out that producer id again', async () => {
+      const leader = await leaderPort(cluster.port, 'idempotent')
+      const send = (sequence) => produce(leader, 'idempotent', 0, idempotentBatch(producerId, sequence))
+      assert.deepEqual(await send(3), { errorCode: ErrorCode.NONE, baseOffset: 3 })
+      assert.equal((await send(12)).errorCode, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+      assert.deepEqual(await send(9), { errorCode: ErrorCode.NONE, baseOffset: 9 })
+      const next = await until('a producer id is allocated', async () => {
+        const response = await ask(cluster.port, 'initProducerId', 4, { transactionalId: null, transactionTimeoutMs: 0 })
+        return response.errorCode === ErrorCode.NONE && response
+      })
+      assert.ok(next.producerId > producerId)
+    })
+
+    test('has a compacted topic with empty batches, which kafkajs reads to its end', async () => {
+      const segments = Object.keys(files).filter((path) => /^node-1\/log\/compacted-0\/\d+\.log$/.test(path))
+      const headers = segments.flatMap((path) => [...batchHeader.batchHeaders(Buffer.from(files[path], 'base64'))].map((it) => it.header))
+      const empty = headers.filter(({ recordCount }) => recordCount === 0)
+      assert.ok(empty.some((it) => it.producerId < 0) && empty.some((it) => it.producerId >= 0), 'with and without a producer id')
+      for (const maxBytesPerPartition of [1, 1_048_576]) {
+        const options = { topic: 'compacted', groupId: `fetch-${maxBytesPerPartition}`, count: compactedRecords.length }
+        assert.deepEqual(await consumeWithKafkajs(cluster.kafka, { ...options, maxBytesPerPartition }), compactedRecords)
+      }
+    })
+
+    test('compacts that topic further', async () => {
+      const leader = await leaderPort(cluster.port, 'compacted')
+      // Each timestamp is later than segment.ms after the one before, so each record starts a segment.
+      const added = ['first', 'new'].map((key, i) => ({ key, value: 'added', timestamp: firstTimestamp + (i + 1) * 10 ** 10, headers: {} }))
+      for (const record of added) assert.equal((await produce(leader, 'compacted', 0, { records: [record] })).errorCode, ErrorCode.NONE)
+      await waitCompacted('compacted', compactedEndOffset + 1, cluster.logDirs)
+      const expected = [...compactedRecords.slice(1), ...added.map((record, i) => ({ ...record, offset: compactedEndOffset + i }))]
+      assert.deepEqual(await consumeWithKafkajs(cluster.kafka, { topic: 'compacted', groupId: 'again', count: expected.length }), expected)
+    })
+
+    test('no node has logged an error', () => {
+      for (const directory of cluster.logDirs) assert.doesNotMatch(readFileSync(join(directory, '..', 'server.log'), 'utf8'), /\bERROR\b/)
+    })
+  })
+}
