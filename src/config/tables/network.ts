@@ -28,7 +28,7 @@ export const networkRows: readonly ConfigKey[] = [
   int('max.connections', intMax, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(0),
-    does: 'Connections that one listener keeps open; more are closed at once.',
+    does: 'Client connections that one listener keeps open; more are closed. The file descriptor limit can allow fewer. Other nodes do not count.',
     ours: 10000,
     because: 'Every limit is finite: connections that nobody closes must not use up the file descriptors of the node.',
   }),
