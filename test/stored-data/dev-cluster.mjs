@@ -36,6 +36,7 @@ export async function startDev(dist, data, settings = {}) {
   assert.match(output, /Ready in/)
   const brokers = nodeIndexes.map((i) => `127.0.0.1:${port + i}`)
   return {
+    pid: child.pid,
     port,
     logDirs: nodeIndexes.map((i) => join(data, `node-${i + 1}`, 'log')),
     kafka: new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 10_000, retry: { retries: 10 } }),

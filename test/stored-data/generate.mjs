@@ -1,6 +1,7 @@
-// Writes the fixtures of one format version with the build of the release that introduced it. Needs only Node.
+// Writes the fixtures of one format version with the build of the release that introduced it. Needs Node and ps.
 //   node test/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -23,11 +24,14 @@ const load = (path) => import(pathToFileURL(join(dist, path)).href)
 /** `odradek dev` writes these again at each start, and they contain paths of the machine. */
 const notStored = /server\.(log|properties)/
 
-/** The data directory of a three-node `odradek dev` after a clean shutdown. */
+/** The data directory of a three-node `odradek dev` after a crash of node 3 and a clean shutdown of the others. */
 async function kraftFixture() {
   const data = temporaryFolder('stored-data')
-  // Small enough that the metadata log has snapshots.
-  const cluster = await startDev(dist, data, { 'metadata.log.max.record.bytes.between.snapshots': '2048' })
+  const cluster = await startDev(dist, data, {
+    // Small enough that the metadata log has a snapshot.
+    'metadata.log.max.record.bytes.between.snapshots': '4096',
+    'log.flush.start.offset.checkpoint.interval.ms': '100',
+  })
   const producerId = await until('a producer id is allocated', async () => {
     const response = await ask(cluster.port, 'initProducerId', 4, { transactionalId: null, transactionTimeoutMs: 0 })
     return response.errorCode === 0 && Number(response.producerId)
@@ -48,11 +52,31 @@ async function kraftFixture() {
   await commitOffsets(cluster.kafka)
   const { clusterId } = await admin.describeCluster()
   await admin.disconnect()
+  await until('every node has checkpointed the log start offset', () =>
+    cluster.logDirs.every((it) => readFileSync(join(it, 'log-start-offset-checkpoint'), 'utf8').includes(`orders 0 ${ordersStartOffset}`)),
+  )
+  // A clean shutdown ends with a metadata snapshot. After a crash the next start replays the metadata log and recovers the partitions.
+  process.kill(pidOfNode(cluster.pid, 3), 'SIGKILL')
   await cluster.stop()
   const paths = readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((path) => !notStored.test(path))
   const files = paths.filter((path) => statSync(join(data, path)).isFile()).sort()
-  const entries = files.map((path) => [path.replaceAll(sep, '/'), readFileSync(join(data, path), 'base64')])
+  const entries = files.map((path) => [path.replaceAll(sep, '/'), withoutBootId(readFileSync(join(data, path))).toString('base64')])
   return { clusterId, producerId, files: Object.fromEntries(entries) }
+}
+
+/** A node compares the stored boot id with the machine's. With a fixed one, the fixture starts the same way on every machine. @param {Buffer} file */
+function withoutBootId(file) {
+  const text = file.toString('latin1').replace(/("boot(?:Id)?":")[^"]+/, (_, name) => `${name}00000000-0000-0000-0000-000000000000`)
+  return Buffer.from(text, 'latin1')
+}
+
+/** @param {number | undefined} devPid @param {number} id */
+function pidOfNode(devPid, id) {
+  const lines = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' }).split('\n')
+  const children = lines.map((line) => line.trim().split(/\s+/)).filter(([, parent]) => Number(parent) === devPid)
+  const node = children.find((fields) => fields.some((field) => field.endsWith(join(`node-${id}`, 'server.properties'))))
+  assert.ok(node !== undefined, `node ${id} runs`)
+  return Number(node[0])
 }
 
 /** Commits as a group member, so that the offsets topic has group metadata too. @param {import('kafkajs').Kafka} kafka */

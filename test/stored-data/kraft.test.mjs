@@ -44,8 +44,9 @@ for (const format of formatVersions) {
       admin = cluster.kafka.admin()
       await admin.connect()
       await until('every partition has all its replicas in the ISR', async () => {
-        const metadata = await ask(cluster.port, 'metadata', 12, { topics: null })
-        return metadata.topics.every(({ partitions }) => partitions.every(({ isrNodes }) => isrNodes.length === 3))
+        const responses = await Promise.all([0, 1, 2].map((i) => ask(cluster.port + i, 'metadata', 12, { topics: null })))
+        const partitions = responses.flatMap((response) => response.topics).flatMap((topic) => topic.partitions)
+        return partitions.length > 0 && partitions.every(({ isrNodes }) => isrNodes.length === 3)
       })
     })
     after(async () => {
@@ -55,7 +56,10 @@ for (const format of formatVersions) {
 
     test('has its cluster id, topics and topic settings', async () => {
       assert.equal((await admin.describeCluster()).clusterId, clusterId)
-      assert.deepEqual((await admin.listTopics()).sort(), ['__consumer_offsets', 'compacted', 'compressed', 'idempotent', 'orders'])
+      for (const i of [0, 1, 2]) {
+        const names = (await ask(cluster.port + i, 'metadata', 12, { topics: null })).topics.map(({ name }) => String(name))
+        assert.deepEqual(new Set(names), new Set(['__consumer_offsets', 'compacted', 'compressed', 'idempotent', 'orders']))
+      }
       for (const [name, { settings, partitions }] of Object.entries(topics)) {
         const { resources } = await admin.describeConfigs({
           resources: [{ type: ConfigResourceTypes.TOPIC, name }],
