@@ -26,9 +26,9 @@ function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, v
   return settings
 }
 
-/** Any boundary values, for a topic whose records nobody checks. */
+/** Boundary values for a topic whose records nobody checks. The checkers report an unclean election on any topic. */
 export function drawAnyTopicSettings(prng: Prng): Settings {
-  return draw(prng, topicConfigs.values(), () => true)
+  return draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
 }
 
 /** Boundary values under which a topic still accepts and keeps every record. */
