@@ -55,6 +55,14 @@ const acksLeader = 1
 /** KIP-951. */
 const firstVersionWithHints = 10
 const adminClientId = '__admin_client'
+/** Kafka returns the log start offset with these errors of an append (ReplicaManager.appendToLocalLog). */
+const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.INVALID_RECORD,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.INVALID_PRODUCER_EPOCH,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+])
 /** Codec work up to this multiple of a request's size is ordinary, and does not count against later requests. */
 const ordinaryWorkRatio = 16
 
@@ -294,7 +302,7 @@ class ProduceWork {
     const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(records, now, isLent)
-      if (outcome.kind === 'refused') return refused(partition.partition, outcome.error, outcome.message)
+      if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
       const result: PartitionResult = {
         index: partition.partition,
         errorCode: ErrorCode.NONE,
@@ -365,7 +373,8 @@ class ProduceWork {
 }
 
 function refusedBatch(partition: HostedPartition, found: BatchRefused): PartitionResult {
-  return { ...refused(partition.partition, found.error, found.message), recordErrors: found.recordErrors ?? [] }
+  const logStartOffset = found.isFramingError !== true && errorsWithLogStartOffset.has(found.error) ? partition.log.logStartOffset : -1
+  return { ...refused(partition.partition, found.error, found.message), logStartOffset, recordErrors: found.recordErrors ?? [] }
 }
 
 function refused(index: number, error: ErrorCode, message: string | null): PartitionResult {

@@ -143,33 +143,40 @@ test('a batch that lies about its counts is refused, compressed or not', () => {
   }
 })
 
-test('clients write no control records, no delete horizon and no time of appending', () => {
+test('clients write no control records, and no transactional records without a transactional id', () => {
   refused(buildBatch({ isControl: true }, records), 'INVALID_RECORD')
-  refused(
-    bent((it) => it.writeInt16BE(deleteHorizonBit, attributesAtByte)),
-    'INVALID_RECORD',
-  )
-  refused(buildBatch({ logAppendTime: true, timestamp: now }, records), 'INVALID_TIMESTAMP')
+  refused(buildBatch({ isTransactional: true }, records), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+  const idempotent = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
+  refused(buildBatch({ ...idempotent, isTransactional: true }, records), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
 })
 
-test('a producer id needs a sequence and an epoch, and is one', () => {
+test('the delete horizon and LogAppendTime attributes of a produced batch are cleared', () => {
+  const plain = buildBatch({}, records)
+  assert.deepEqual(accepted(bent((it) => it.writeInt16BE(deleteHorizonBit, attributesAtByte))), plain)
+  assert.deepEqual(accepted(buildBatch({ logAppendTime: true, timestamp: now }, records)), plain)
+})
+
+test('a LogAppendTime topic rejects each record of a batch that has the LogAppendTime attribute', () => {
+  const { error, recordErrors } = refusal(buildBatch({ logAppendTime: true, timestamp: now }, records), { timestampType: 'LogAppendTime' })
+  assert.deepEqual([errorName(error), recordErrors?.length], ['INVALID_TIMESTAMP', records.length])
+})
+
+test('a producer id needs a sequence and must be a safe integer; a negative id means none', () => {
   refused(buildBatch({ producerId: 1, producerEpoch: 0 }, records), 'INVALID_RECORD')
-  refused(buildBatch({ producerId: 1, baseSequence: 0 }, records), 'INVALID_RECORD')
-  refused(buildBatch({ isTransactional: true }, records), 'INVALID_RECORD')
+  refused(buildBatch({ producerId: 1, producerEpoch: -2, baseSequence: 0 }, records), 'INVALID_PRODUCER_EPOCH')
+  accepted(buildBatch({ producerId: 1, producerEpoch: -1, baseSequence: 0 }, records))
   refused(
     bent((it) => it.writeInt32BE(0x7fff_ffff, producerIdAtByte), { producerEpoch: 0, baseSequence: 0 }),
     'INVALID_RECORD',
   )
-  refused(
-    bent((it) => it.writeInt32BE(-5, producerIdAtByte)),
-    'INVALID_RECORD',
-  )
+  accepted(bent((it) => it.writeInt32BE(-5, producerIdAtByte)))
   accepted(bent((it) => it.writeInt32BE(2 ** 31 - 1, baseSequenceAtByte), { producerId: 1, producerEpoch: 0 }))
 })
 
 test('zstd comes with version 7, and unknown codecs never', () => {
   const zstd = bent((it) => it.writeInt16BE(4, attributesAtByte))
   refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6 })
+  refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6, maxMessageBytes: 1 })
   refused(zstd, 'INVALID_RECORD')
   refused(
     bent((it) => it.writeInt16BE(5, attributesAtByte)),

@@ -13,6 +13,7 @@ import {
   type Codec,
   codecBits,
   codecMask,
+  deleteHorizonBit,
   lengthAtByte,
   MAGIC,
   magicAtByte,
@@ -20,6 +21,7 @@ import {
   readBatchHeader,
   recordsLogOverhead,
   stampCrc,
+  timestampTypeBit,
 } from './batch-header.ts'
 import { BatchSums } from './batch-sums.ts'
 import { checkRecords, type RecordError, type RecordRules, type RecordsSound } from './record-checks.ts'
@@ -39,6 +41,8 @@ export interface BatchRefused {
   readonly error: ErrorCode
   readonly message: string
   readonly recordErrors?: readonly RecordError[]
+  /** The bytes are not exactly one batch that this request version allows. Kafka finds that before it looks at the log. */
+  readonly isFramingError?: true
 }
 
 export interface BatchAccepted {
@@ -47,7 +51,9 @@ export interface BatchAccepted {
   readonly header: BatchHeader
 }
 
-const NO_PRODUCER_ID = -1
+const NO_PRODUCER_EPOCH = -1
+/** Attributes that only a broker may set. A tool that copies stored batches sends them along. */
+const brokerAttributeBits = timestampTypeBit | deleteHorizonBit
 /** The first version of Produce in which a batch may be compressed with zstd (KIP-110). */
 const zstdVersionMin = 7
 /** Bounds the memory and CPU time of one batch. Kafka has no such limit; the largest batches reported in real use are half this size. */
@@ -84,13 +90,13 @@ export function* checkInPieces(
 ): Sliced<BatchRefused | BatchAccepted> {
   try {
     const header = oneBatch(records, rules.apiVersion)
-    if ('error' in header) return header
+    if ('error' in header) return { ...header, isFramingError: true }
     const refusal = checkSizes(header, rules)
     if (refusal !== null) return refusal
     const sums = new BatchSums(records)
     for (let until = pieceBytes; until < records.length && sums.upTo(until); until += pieceBytes) yield
     if (!sums.upTo(records.length)) return refuse('CORRUPT_MESSAGE', 'Record batch is corrupt: its CRC-32C is not that of its bytes')
-    return checkHeader(header, rules) ?? (yield* checkContent(records, header, rules, pieceBytes, budget))
+    return checkHeader(header) ?? (yield* checkContent(records, header, rules, pieceBytes, budget))
   } catch (error) {
     if (error instanceof MalformedError) return refuse('INVALID_RECORD', `The batch cannot be read: ${error.message}`)
     if (error instanceof CodecUnavailableError) return refuse('UNSUPPORTED_COMPRESSION_TYPE', error.message)
@@ -124,8 +130,14 @@ function oneBatch(records: Buffer, apiVersion: number): BatchRefused | BatchHead
   if (sizeBytes === null || sizeBytes !== records.length) {
     return refuse('INVALID_RECORD', `${one}: the first is of ${sizeBytes ?? 'unknown'} bytes, ${records.length} were sent`)
   }
-  if ((records.readInt16BE(attributesAtByte) & codecMask) > codecBits('zstd'))
-    return refuse('UNSUPPORTED_COMPRESSION_TYPE', 'The batch names a codec that does not exist')
+  const codec = records.readInt16BE(attributesAtByte) & codecMask
+  if (codec > codecBits('zstd')) return refuse('UNSUPPORTED_COMPRESSION_TYPE', 'The batch names a codec that does not exist')
+  if (codec === codecBits('zstd') && apiVersion < zstdVersionMin) {
+    return refuse(
+      'UNSUPPORTED_COMPRESSION_TYPE',
+      `Produce requests with version ${apiVersion} are not allowed to use ZStandard compression`,
+    )
+  }
   return readBatchHeader(records, 0)
 }
 
@@ -147,35 +159,29 @@ function checkSizes({ sizeBytes, baseOffset }: BatchHeader, rules: ProduceRules)
   return null
 }
 
-function checkHeader(header: BatchHeader, rules: ProduceRules): BatchRefused | null {
+function checkHeader(header: BatchHeader): BatchRefused | null {
   const { recordCount, lastOffsetDelta } = header
   if (recordCount <= 0) return refuse('INVALID_RECORD', `Invalid reported count for record batch: ${recordCount}`)
   if (recordCount !== lastOffsetDelta + 1) {
     return refuse('INVALID_RECORD', `Inconsistent batch offset range [0, ${lastOffsetDelta}] and count of records ${recordCount}`)
   }
-  return checkAttributes(header, rules)
+  return checkAttributes(header)
 }
 
-function checkAttributes(header: BatchHeader, rules: ProduceRules): BatchRefused | null {
+function checkAttributes(header: BatchHeader): BatchRefused | null {
+  const { producerId, producerEpoch, baseSequence } = header
+  if (header.isTransactional) {
+    return refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'A transactional record batch needs a request with a transactional id')
+  }
   if (header.isControl) return refuse('INVALID_RECORD', 'Clients are not allowed to write control records')
-  if (header.hasDeleteHorizon) return refuse('INVALID_RECORD', 'Clients are not allowed to set a delete horizon')
-  if (header.producerId < NO_PRODUCER_ID || !Number.isSafeInteger(header.producerId)) {
-    return refuse('INVALID_RECORD', `Invalid producerId ${header.producerId} in record batch`)
+  // Any negative id means that the producer is not idempotent.
+  if (producerId < 0) return null
+  if (!Number.isSafeInteger(producerId)) return refuse('INVALID_RECORD', `Invalid producerId ${producerId} in record batch`)
+  if (baseSequence < 0) {
+    return refuse('INVALID_RECORD', `Invalid sequence number ${baseSequence} in record batch with producerId ${producerId}`)
   }
-  if (header.producerId >= 0) {
-    if (header.baseSequence < 0)
-      return refuse('INVALID_RECORD', `Invalid sequence number ${header.baseSequence} in record batch with producerId ${header.producerId}`)
-    if (header.producerEpoch < 0)
-      return refuse('INVALID_RECORD', `Invalid producer epoch ${header.producerEpoch} in record batch with producerId ${header.producerId}`)
-  } else if (header.isTransactional) return refuse('INVALID_RECORD', 'A transactional record batch without a producer id')
-  if (header.timestampType === 'LogAppendTime') {
-    return refuse('INVALID_TIMESTAMP', 'Invalid timestamp type in record batch. Producer should not set timestamp type to LogAppendTime.')
-  }
-  if (header.codec === 'zstd' && rules.apiVersion < zstdVersionMin) {
-    return refuse(
-      'UNSUPPORTED_COMPRESSION_TYPE',
-      `Produce requests with version ${rules.apiVersion} are not allowed to use ZStandard compression`,
-    )
+  if (producerEpoch < NO_PRODUCER_EPOCH) {
+    return refuse('INVALID_PRODUCER_EPOCH', `Invalid producer epoch ${producerEpoch} in record batch with producerId ${producerId}`)
   }
   return null
 }
@@ -258,9 +264,11 @@ function* rewrite(
   return { records: batch, header: putRight(batch, readBatchHeader(batch, 0), found, rules) }
 }
 
-/** The header's largest timestamp is a claim; lookups by time depend on it. */
+/** Corrects the max timestamp, on which lookups by time depend, and clears the attributes that only a broker may set. */
 function putRight(records: Buffer, header: BatchHeader, found: RecordsSound, rules: ProduceRules): BatchHeader {
-  if (rules.timestampType === 'LogAppendTime' || header.exactMaxTimestamp === found.maxTimestamp) return header
+  const isMaxTimestampValid = rules.timestampType === 'LogAppendTime' || header.exactMaxTimestamp === found.maxTimestamp
+  if (isMaxTimestampValid && (header.attributes & brokerAttributeBits) === 0) return header
+  records.writeInt16BE(records.readInt16BE(attributesAtByte) & ~brokerAttributeBits, attributesAtByte)
   putExactInt64(records, maxTimestampAtByte, found.maxTimestamp)
   stampCrc(records, 0, header.sizeBytes)
   return readBatchHeader(records, 0)

@@ -99,6 +99,7 @@ class RecordsWalk {
     const { recordCount, exactBaseTimestamp } = this.header
     const wantsKey = rules.compacted
     const checksTime = rules.timestampType === 'CreateTime'
+    const hasWrongTimestampType = !checksTime && this.header.timestampType === 'LogAppendTime'
     // Of this call alone: a cursor that nobody else sees costs nothing
     const cursor = new RecordCursor(plain, this.at)
     let greatest = this.maxTimestamp
@@ -110,6 +111,7 @@ class RecordsWalk {
       if (timestamp > greatest) greatest = timestamp
       if (wantsKey && cursor.keyLength < 0) this.fail(i, 'Compacted topic cannot accept message without key.')
       else if (checksTime && timestamp !== NO_TIMESTAMP && isOutOfRange(timestamp, rules)) this.failTimestamp(i, timestamp)
+      else if (hasWrongTimestampType) this.failTimestampType(i)
     }
     this.maxTimestamp = greatest
     this.next = i
@@ -146,6 +148,11 @@ class RecordsWalk {
       batchIndex,
       `Timestamp ${timestamp} of message with offset ${batchIndex} is out of range. The timestamp should be within [${now - timestampBeforeMaxMs}, ${now + timestampAfterMaxMs}]`,
     )
+  }
+
+  private failTimestampType(batchIndex: number): void {
+    this.timestampErrors += 1
+    this.fail(batchIndex, 'Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime.')
   }
 
   refusal(): RecordsRefused | null {
