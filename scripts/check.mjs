@@ -1,47 +1,47 @@
-// npm run check: types (by compiling), type-aware lint, form, and the rules of the house that no linter knows (tidy.mjs).
-import { spawnSync } from 'node:child_process'
+// npm run check: types (by compiling), type-aware lint, formatting, generated pages, and the project's own rules (tidy.mjs).
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { prepare, root } from './prepare.mjs'
 
 if (!process.argv.includes('--prepared')) prepare()
 
-const bin = (name) => join(root, 'node_modules', '.bin', name)
-const steps = [
-  { what: 'lint', command: bin('oxlint'), args: ['--type-aware', '--deny-warnings', 'src', 'scripts', 'test', 'bench', 'examples'] },
-  { what: 'types of the examples', command: bin('tsc'), args: ['-p', 'examples/typescript', '--noEmit'] },
-  {
-    what: 'form',
-    command: bin('prettier'),
-    args: [
-      '--check',
-      '--cache',
-      '--cache-location',
-      '.build/form',
-      '--log-level',
-      'warn',
-      'src/**/*.ts',
-      'examples/typescript/*.ts',
-      'scripts/**/*.mjs',
-      'test/**/*.mjs',
-      'bench/**/*.mjs',
-    ],
-  },
-  { what: 'reference pages', command: process.execPath, args: [join(root, 'scripts', 'reference.mjs'), '--check'] },
-  {
-    what: 'mutants fit the product',
-    command: process.execPath,
-    args: ['--test', '--test-reporter=dot', '--test-name-pattern=stale', join(root, 'test', 'sabotage', 'sabotage.test.mjs')],
-  },
-  { what: 'house rules', command: process.execPath, args: [join(root, 'scripts', 'tidy.mjs')] },
-]
-let failed = 0
-for (const { what, command, args } of steps) {
-  const started = Date.now()
-  const { status, error } = spawnSync(command, args, { cwd: root, stdio: 'inherit' })
-  const ok = status === 0
-  if (!ok) failed += 1
-  process.stdout.write(
-    `${ok ? 'ok  ' : 'FAIL'} ${what} ${((Date.now() - started) / 1000).toFixed(1)} s${error === undefined ? '' : ` (${error.message})`}\n`,
-  )
+/** The script behind a package's command. node_modules/.bin is no use on Windows, where it holds batch files. */
+function bin(packageName, command = packageName) {
+  const directory = join(root, 'node_modules', packageName)
+  const { bin: scripts } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+  return join(directory, typeof scripts === 'string' ? scripts : scripts[command])
 }
-process.exit(failed === 0 ? 0 : 1)
+
+const formatted = ['src/**/*.ts', 'examples/typescript/*.ts', 'scripts/**/*.mjs', 'test/**/*.mjs', 'bench/**/*.mjs']
+const formatting = [
+  'formatting',
+  bin('prettier'),
+  '--check',
+  '--cache',
+  '--cache-location=.build/prettier',
+  '--log-level=warn',
+  ...formatted,
+]
+const others = [
+  ['lint', bin('oxlint'), '--type-aware', '--deny-warnings', 'src', 'scripts', 'test', 'bench', 'examples'],
+  ['types of the examples', bin('typescript', 'tsc'), '-p', 'examples/typescript', '--noEmit'],
+  ['reference pages', join(root, 'scripts', 'reference.mjs'), '--check'],
+  ['project rules', join(root, 'scripts', 'tidy.mjs')],
+]
+
+async function runSteps(steps) {
+  for (const [name, ...args] of steps) {
+    const started = Date.now()
+    const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'] })
+    const [stdout, stderr, [status]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+    if (status !== 0) process.exitCode = 1
+    const seconds = ((Date.now() - started) / 1000).toFixed(1)
+    process.stdout.write(status === 0 ? `ok   ${name} ${seconds} s\n` : `${stdout}${stderr}FAIL ${name} ${seconds} s\n`)
+  }
+}
+
+// Without its cache, the formatter takes longer than all other steps together, on one core.
+await Promise.all([runSteps([formatting]), runSteps(others)])

@@ -1,71 +1,61 @@
-// npm test: prepares the checkout, then checks, unit tests and simulations (two files at a time), then what needs real sockets, files and
-// clients (one file at a time; the campaign of simulated clusters beside them, in what they leave of the processors). Names every skipped
-// test with its reason; with ODRADEK_REQUIRE_PEERS=1 a skip is a failure.
-// A file that fails where it waits for clients or servers that are not ours is run once more, alone, and named (decision 0019).
-//   npm test                    everything
-//   npm test -- log raft        only test files whose path contains one of the words
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { existsSync, readdirSync } from 'node:fs'
+// Runs one tier of the tests (scripts/test-tiers.mjs assigns the files).
+//   npm test                    checks, unit tests, a few simulated clusters, real clusters with the JavaScript clients; needs only Node
+//   npm run test:integration    Java, Go and Python clients, kcat, Apache Kafka, ZooKeeper, and real faults
+//   npm run test:full           long campaigns, power cuts, all mutants, tests of the benchmark
+//   npm test -- log raft        the files of any tier whose path contains one of the words
+// A test whose tool is missing is skipped and listed. With ODRADEK_REQUIRE_PEERS=1 the tools are fetched first and a skip is a failure.
+import { spawnSync } from 'node:child_process'
 import { join, relative } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { run } from 'node:test'
 import { spec } from 'node:test/reporters'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { prepare, root } from './prepare.mjs'
+import { testFiles, tiers, tiersOf } from './test-tiers.mjs'
 
-const words = process.argv.slice(2)
-const strict = process.env.ODRADEK_REQUIRE_PEERS === '1'
-
-function testFiles(folder, suffix) {
-  if (!existsSync(folder)) return []
-  return readdirSync(folder, { withFileTypes: true })
-    .flatMap((entry) => {
-      const path = join(folder, entry.name)
-      if (entry.isDirectory()) return entry.name === 'node_modules' ? [] : testFiles(path, suffix)
-      return entry.name.endsWith(suffix) ? [path] : []
-    })
-    .filter((path) => words.length === 0 || words.some((word) => relative(root, path).includes(word)))
-    .sort((a, b) => (a < b ? -1 : 1))
+const args = process.argv.slice(2)
+const tier = args.findLast((arg) => arg.startsWith('--tier='))?.slice('--tier='.length) ?? 'quick'
+const words = args.filter((arg) => !arg.startsWith('--tier='))
+if (!Object.hasOwn(tiers, tier)) {
+  process.stderr.write(`Unknown tier ${tier}. The tiers are ${Object.keys(tiers).join(', ')}.\n`)
+  process.exit(64)
 }
+const isWholeTier = words.length === 0
+const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 
-/** Where the pace is set by programs that are not ours, and no book is kept of what was acknowledged. */
-const setByOthers = /^test\/(compat|zookeeper\/(blackhole|client|dev|differential|work))\b/
+/** Files whose timing depends on third-party programs and that check no acknowledged data. They are retried once (decision 0019). */
+const retriable = /^test\/(compat|zookeeper\/(blackhole|client|dev|differential|work))\b/
 
-/** Needs processors and nothing else, and gives way to the others by itself. */
-const besideOthers = /^test\/simulation\/campaign\.test\.mjs$/
+/** The campaign needs only CPU and lowers its own priority, so it runs beside the tests that use real processes. */
+const campaign = 'test/simulation/campaign.test.mjs'
 
-/** @type {{ name: string, file: string, end: 'passed' | 'failed' | 'skipped' }[]} */
-const outcomes = []
-/** By file: the time of its tests, in milliseconds. @type {Map<string, number>} */
-const spent = new Map()
-const slowestTold = 12
-const those = (end) => outcomes.filter((it) => it.end === end)
-const named = ({ name, file }) => `  ${file === '' ? name : `${name} (${file})`}\n`
+/** Files that run a second time over a ZooKeeper ensemble. ODRADEK_QUORUM=zookeeper runs any file that way. */
+const alsoOverZooKeeper = /^test\/(compat\/(kcat|java-clients)|groups\/differential)\.test\.mjs$/
 
-/** Which of the tests that do not say through what their nodes agree are run again over a ZooKeeper ensemble; ODRADEK_QUORUM=zookeeper runs any so. */
-const bothWays = /^test\/(compat\/(kcat|java-clients)|groups\/differential)\.test\.mjs$/
+const fetchRetryDelaysMs = [5_000, 20_000]
+const slowestFilesListed = 12
 
-/** `place`: how the outcomes name a file; `minutesMax`: for one file. */
-function runGroup(title, files, concurrency, { place = (path) => relative(root, path), minutesMax = 20 } = {}) {
+/** @type {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped' }[]} */
+let outcomes = []
+/** @type {Map<string, number>} */
+const durationMsByFile = new Map()
+const withResult = (result) => outcomes.filter((it) => it.result === result)
+
+/** `label` goes before the file names in the summary. `minutesMax` limits each file. */
+function runFiles(title, files, { concurrency = 1, label = '', minutesMax = 20 } = {}) {
   if (files.length === 0) return Promise.resolve()
   const started = Date.now()
   process.stdout.write(`\n── ${title}: ${files.length} files\n`)
   return new Promise((resolve) => {
-    const events = run({ files, concurrency, timeout: minutesMax * 60 * 1000 })
-    const note = ({ file = '', nesting, details }) => {
-      if (nesting === 0) spent.set(place(file), (spent.get(place(file)) ?? 0) + (details?.duration_ms ?? 0))
-    }
-    events.on('test:pass', (data) => {
-      note(data)
+    const events = run({ files: files.map((file) => join(root, file)), concurrency, timeout: minutesMax * 60_000 })
+    const record = (data, result) => {
+      const file = label + relative(root, data.file ?? root).replaceAll('\\', '/')
+      if (data.nesting === 0) durationMsByFile.set(file, (durationMsByFile.get(file) ?? 0) + (data.details?.duration_ms ?? 0))
       const reason = data.skip === true ? 'no reason given' : data.skip
-      if (data.skip !== undefined) outcomes.push({ name: `${data.name}: ${reason}`, file: place(data.file ?? ''), end: 'skipped' })
-      else if (data.details?.type !== 'suite') outcomes.push({ name: data.name, file: place(data.file ?? ''), end: 'passed' })
-    })
-    events.on('test:fail', (data) => {
-      note(data)
-      if (data.details?.type !== 'suite') outcomes.push({ name: data.name, file: place(data.file ?? ''), end: 'failed' })
-    })
+      if (result === 'skipped') outcomes.push({ name: `${data.name}: ${reason}`, file, result })
+      else if (data.details?.type !== 'suite') outcomes.push({ name: data.name, file, result })
+    }
+    events.on('test:pass', (data) => record(data, data.skip === undefined ? 'passed' : 'skipped'))
+    events.on('test:fail', (data) => record(data, 'failed'))
     events.on('end', () => {
       process.stdout.write(`── ${title}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
       resolve()
@@ -74,90 +64,86 @@ function runGroup(title, files, concurrency, { place = (path) => relative(root, 
   })
 }
 
-async function runOverZooKeeper() {
-  const { ODRADEK_QUORUM: given } = process.env
-  const files = testFiles(join(root, 'test'), '.test.mjs').filter((path) => bothWays.test(relative(root, path)))
-  if (given === 'zookeeper' || files.length === 0) return
+function succeeds(script, ...scriptArgs) {
+  const options = { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] }
+  return spawnSync(process.execPath, [join(root, 'scripts', script), ...scriptArgs], options).status === 0
+}
+
+/** Runs a script as one test. */
+function runScript(name, script, ...scriptArgs) {
+  process.stdout.write(`\n── ${name}\n`)
+  outcomes.push({ name, file: '', result: succeeds(script, ...scriptArgs) ? 'passed' : 'failed' })
+}
+
+async function fetchPeers() {
+  for (const delayMs of [0, ...fetchRetryDelaysMs]) {
+    await sleep(delayMs)
+    if (succeeds('peers.mjs')) return
+  }
+  process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
+}
+
+async function runOverZooKeeper(files) {
+  const { ODRADEK_QUORUM: quorum = 'kraft' } = process.env
+  if (quorum === 'zookeeper' || files.length === 0) return
   const { missingTool } = await import('../test/rig/peers.mjs')
   const reason = missingTool('zookeeper')
-  if (reason !== undefined) return void outcomes.push({ name: `tests over a ZooKeeper ensemble: ${reason}`, file: '', end: 'skipped' })
+  if (reason !== undefined) return void outcomes.push({ name: `tests over a ZooKeeper ensemble: ${reason}`, file: '', result: 'skipped' })
   process.env.ODRADEK_QUORUM = 'zookeeper'
-  await runGroup('some of them over a ZooKeeper ensemble', files, 1, {
-    place: (path) => `over ZooKeeper: ${relative(root, path)}`,
-  })
-  process.env.ODRADEK_QUORUM = given ?? 'kraft'
+  await runFiles('over a ZooKeeper ensemble', files, { label: 'over ZooKeeper: ' })
+  process.env.ODRADEK_QUORUM = quorum
 }
 
-/** Runs the files anew that failed at others' pace: what they say the second time counts. Returns what failed the first time and not again. */
-async function repeatFailed() {
-  const first = those('failed').filter(({ file }) => setByOthers.test(file))
+/** Runs the failed retriable files again; the second result counts. Returns the tests that failed only the first time. */
+async function retryFailed() {
+  const first = withResult('failed').filter(({ file }) => retriable.test(file))
   const files = [...new Set(first.map(({ file }) => file))]
-  outcomes.splice(0, outcomes.length, ...outcomes.filter(({ file }) => !files.includes(file)))
-  const paths = files.map((file) => join(root, file))
-  await runGroup('once more, alone', paths, 1)
-  return first.filter(({ file }) => !those('failed').some((it) => it.file === file))
+  outcomes = outcomes.filter(({ file }) => !files.includes(file))
+  await runFiles('retrying alone', files)
+  return first.filter(({ file }) => !withResult('failed').some((it) => it.file === file))
 }
 
-/** Before another attempt, for what comes over the network. */
-const pausesMs = [5_000, 20_000]
-
-/** Returns what is still missing, in words; '' when all is there. */
-async function fetchPeers() {
-  const started = Date.now()
-  let told = ''
-  for (const pauseMs of [0, ...pausesMs]) {
-    await sleep(pauseMs)
-    const child = spawn(process.execPath, [join(root, 'scripts', 'peers.mjs')], { stdio: ['ignore', 'pipe', 'inherit'] })
-    const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'close')])
-    told = output
-    if (status !== 0) continue
-    process.stdout.write(`\n── stock clients and tools are there after ${((Date.now() - started) / 1000).toFixed(0)} s\n`)
-    return ''
-  }
-  return told
-}
-
-function tell(title, them) {
-  if (them.length > 0) process.stdout.write(`\n${title}:\n${them.map(named).join('')}`)
+function list(title, tests) {
+  const lines = tests.map(({ name, file }) => `  ${file === '' ? name : `${name} (${file})`}\n`)
+  if (lines.length > 0) process.stdout.write(`\n${title}:\n${lines.join('')}`)
 }
 
 prepare()
-const peers = strict && words.length === 0 ? fetchPeers() : ''
-if (words.length === 0) {
-  process.stdout.write('── checks: lint, form, house rules\n')
-  const check = spawnSync(process.execPath, [join(root, 'scripts', 'check.mjs'), '--prepared'], {
-    cwd: root,
-    stdio: ['ignore', 'inherit', 'inherit'],
-  })
-  outcomes.push({ name: 'npm run check', file: '', end: check.status === 0 ? 'passed' : 'failed' })
-}
-await runGroup('unit tests and simulations', testFiles(join(root, 'dist'), '.test.js'), 2)
-const missingPeers = await peers
-if (missingPeers !== '') process.stdout.write(`\nNot all stock clients and tools could be had, their tests will fail:\n${missingPeers}`)
-const withTheWorld = testFiles(join(root, 'test'), '.test.mjs')
-const isBeside = (path) => besideOthers.test(relative(root, path))
-// The campaign's process has its environment before the others' is changed
-await Promise.all([
-  runGroup('simulated clusters, beside the others', withTheWorld.filter(isBeside), 1, { minutesMax: 60 }),
-  runGroup(
-    'real sockets, files and clients',
-    withTheWorld.filter((path) => !isBeside(path)),
-    1,
-  ).then(runOverZooKeeper),
-])
-const repeated = await repeatFailed()
+for (const [name, value] of Object.entries(tiers[tier].env)) process.env[name] ??= value
+const isQuickTier = isWholeTier && tier === 'quick'
+if (isQuickTier) {
+  // test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
+  process.env.ODRADEK_NODE_ONLY = '1'
+  runScript('npm run check', 'check.mjs', '--prepared')
+} else if (isWholeTier && skipsFail) await fetchPeers()
 
-const [passed, failed, skipped] = [those('passed'), those('failed'), those('skipped')]
-if (words.length === 0) {
-  const slowest = [...spent].sort(([, a], [, b]) => b - a).slice(0, slowestTold)
+const allFiles = testFiles()
+const files = allFiles.filter((file) => (isWholeTier ? tiersOf(file).includes(tier) : words.some((word) => file.includes(word))))
+const unitFiles = files.filter((file) => file.startsWith('dist/'))
+const processFiles = files.filter((file) => file.startsWith('test/') && file !== campaign)
+const zooKeeperFiles = (isWholeTier ? (tier === 'integration' ? allFiles : []) : files).filter((file) => alsoOverZooKeeper.test(file))
+
+await runFiles('unit tests and simulations', unitFiles, { concurrency: 2 })
+// The campaign starts first, so it has copied the environment before runOverZooKeeper changes it.
+await Promise.all([
+  runFiles('simulated clusters', files.includes(campaign) ? [campaign] : [], { minutesMax: 60 }),
+  runFiles('real processes and clients', processFiles).then(() => runOverZooKeeper(zooKeeperFiles)),
+])
+if (isWholeTier && tier === 'full') runScript('all mutants are killed', 'sabotage.mjs')
+const flaky = isQuickTier ? [] : await retryFailed()
+
+const [passed, failed, skipped] = [withResult('passed'), withResult('failed'), withResult('skipped')]
+if (isWholeTier) {
+  const slowest = [...durationMsByFile].sort(([, a], [, b]) => b - a).slice(0, slowestFilesListed)
   process.stdout.write(`\nSlowest files:\n${slowest.map(([file, ms]) => `  ${(ms / 1000).toFixed(0).padStart(4)} s  ${file}\n`).join('')}`)
 }
-tell('Skipped', skipped)
-tell('Failed at first, and held when repeated alone', repeated)
-tell('Failed', failed)
-if (strict && skipped.length > 0)
-  process.stdout.write('\nSkips count as failures here (ODRADEK_REQUIRE_PEERS=1): install what is missing, see test/README.md.\n')
+list('Skipped', skipped)
+list('Failed first, passed when retried alone', flaky)
+list('Failed', failed)
+const hasFatalSkips = skipsFail && skipped.length > 0
+if (hasFatalSkips)
+  process.stdout.write('\nSkips count as failures (ODRADEK_REQUIRE_PEERS=1). Install the missing tools; see test/README.md.\n')
 process.stdout.write(`\n${passed.length} passed, ${failed.length} failed, ${skipped.length} skipped\n`)
 const nothingRan = passed.length + failed.length === 0
 if (nothingRan) process.stdout.write('No test file matches.\n')
-process.exit(failed.length > 0 || nothingRan || (strict && skipped.length > 0) ? 1 : 0)
+process.exit(failed.length > 0 || nothingRan || hasFatalSkips ? 1 : 0)

@@ -192,6 +192,8 @@ export const missingTool = (tool) => missing[tool]()
  * @returns {false | string}
  */
 export function without(...tools) {
+  if (process.env.ODRADEK_NODE_ONLY === '1')
+    throw new Error(`This test needs ${tools.join(', ')}, but npm test needs only Node. Move it to another tier in scripts/test-tiers.mjs.`)
   const reasons = tools.map((tool) => missing[tool]()).filter((reason) => reason !== undefined)
   if (reasons.length === 0) return false
   if (process.env.ODRADEK_REQUIRE_PEERS === '1') throw new Error(`ODRADEK_REQUIRE_PEERS=1, but this ${reasons.join('; ')}`)

@@ -1,0 +1,47 @@
+// Assigns every test file to a tier. Paths are relative to the repository root; unit tests are named by their compiled file in dist/.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './prepare.mjs'
+
+/** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
+const integration = [
+  /^test\/compat\/(?!javascript-clients|groups-javascript)/,
+  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|log|quorum|storage|wire|zookeeper)\//,
+  /^test\/groups\/(accounting|carried-over|failover|scale)\./,
+  /^test\/cli\/(dev-terminal|signals)\./,
+  /^dist\/(broker\/.*replica-moves|log\/compaction\/crash|log\/crash-points\/change-of-directory|sim\/campaign\/campaign)\.test/,
+]
+
+/** Too slow for CI, or tests the project's tools instead of the product. */
+const full = [/^test\/(bench|sabotage)\//, /^test\/storage\/power-cut\./, /^dist\/log\/crash-points\/enumeration\./]
+
+/** Runs in every tier, with the sizes in that tier's `env`. */
+const everyTier = [/^test\/simulation\/campaign\./]
+
+/** Runs again in the full tier, with more seeds or scenarios. */
+const againInFull = [/^test\/chaos\/chaos\./, /^dist\/quorum\/zookeeper\/simulation\./]
+
+/** `env` holds defaults: a variable that is already set wins. */
+export const tiers = {
+  quick: { env: { ODRADEK_CLUSTERS: '10' } },
+  integration: { env: { ODRADEK_CLUSTERS: '100', ODRADEK_SCENARIOS: '5' } },
+  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEEDS: '200' } },
+}
+
+/** The names of the tiers that run a file. A file that no pattern matches is in the quick tier. @param {string} file */
+export function tiersOf(file) {
+  const matches = (patterns) => patterns.some((pattern) => pattern.test(file))
+  if (matches(everyTier)) return Object.keys(tiers)
+  if (matches(full)) return ['full']
+  const tier = matches(integration) ? 'integration' : 'quick'
+  return matches(againInFull) ? [tier, 'full'] : [tier]
+}
+
+/** All test files, sorted, with forward slashes on every platform. */
+export function testFiles() {
+  const below = (directory, suffix) =>
+    readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
+      .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
+      .filter((name) => name.endsWith(suffix) && !name.includes('/node_modules/'))
+  return [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort()
+}
