@@ -15,6 +15,8 @@ const { apis } = await load('protocol/apis.js')
 const { brokerConfigs } = await load('config/broker-configs.js')
 const { groupConfigs, topicConfigs } = await load('config/topic-configs.js')
 
+const { logEvents } = await load('base/log-events.js')
+
 const written = '_Written by `npm run reference` from the code; `npm run check` finds it stale when it is._'
 
 /** @param {number} low @param {number} high */
@@ -83,9 +85,9 @@ function configurationPage() {
 
 ${written}
 
-Names, types and valid values are Kafka's, but for those of our own that begin with \`odradek.\`. [Where defaults differ](configuration-differences.md) says why. An unknown name, or a wrong value, in a
+Names, types and valid values are Kafka's, but for those of our own that begin with \`odradek.\`. [Compatibility](../compatibility.md#different-defaults) says why. An unknown name, or a wrong value, in a
 \`server.properties\` is named with its line, and the node does not start; a name that Kafka has and that has no effect here is warned about once; with a few that would be thought
-to protect or to keep data a node [does not start](configuration-differences.md#refused-not-ignored).
+to protect or to keep data a node [does not start](../compatibility.md#settings-that-prevent-start-up).
 
 ## Brokers and controllers
 
@@ -153,7 +155,22 @@ Environment: \`ODRADEK_LOG_LEVEL\` (\`debug\`, \`info\`, \`warn\`, \`error\`), \
 ${parts.join('\n')}`
 }
 
-const pages = { 'apis.md': apisPage, 'configuration.md': configurationPage, 'cli.md': cliPage }
+function logEventsPage() {
+  const sections = Object.entries(logEvents).map(([subject, events]) => {
+    const rows = Object.entries(events).map(([id, meaning]) => `| \`${id}\` | ${meaning} |`)
+    return `## ${subject}\n\n| Event | Meaning |\n|---|---|\n${rows.join('\n')}\n`
+  })
+  return `# Log events
+
+${written}
+
+Every log line has an event id: in parentheses at the end of a text line, or in the \`event\` field of a JSON line. Ids are stable across releases,
+so base alerts on them. The wording of messages can change.
+
+${sections.join('\n')}`
+}
+
+const pages = { 'apis.md': apisPage, 'configuration.md': configurationPage, 'cli.md': cliPage, 'log-events.md': logEventsPage }
 let stale = 0
 for (const [name, make] of Object.entries(pages)) {
   const file = join(root, 'docs', 'reference', name)

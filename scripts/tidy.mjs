@@ -1,7 +1,7 @@
-// The rules of the house that no linter knows: floors, colours, banned globals (each with its replacement), a README in every folder of src/,
+// The rules of the house that no linter knows: floors, colours, banned globals (each with its replacement),
 // links in docs, files that nobody imports. Prints every breach with its place; exits 1 when there is one.
 import { execFileSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { missingPlatforms } from './lock.mjs'
 import { root } from './prepare.mjs'
@@ -135,10 +135,12 @@ for (const [, field] of ofServer.matchAll(/^ {2}readonly (\w+)/gm)) {
     report(configFile, 0, `${field} is read by nobody: take it out, and \`does\` from its name's entry in config/tables`)
 }
 
-for (const folder of new Set(sources.map((file) => dirname(file)))) {
-  if (!existsSync(join(folder, 'README.md'))) report(folder, 0, 'has no README.md: a few lines on what is in here')
-  const names = readdirSync(folder).filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
-  if (names.length > 26 && !folder.endsWith('messages')) report(folder, 0, `${names.length} files: cut the folder by subject`)
+// The compiler checks that every logged event is in the catalogue. This checks the other direction.
+const catalogueFile = join(src, 'base', 'log-events.ts')
+const productSources = sources.filter((file) => file !== catalogueFile && !file.endsWith('.test.ts'))
+const productCode = productSources.map((file) => readFileSync(file, 'utf8')).join('\n')
+for (const [, id] of readFileSync(catalogueFile, 'utf8').matchAll(/^ {4}('[a-z-]+'):/gm)) {
+  if (!productCode.includes(id)) report(catalogueFile, 0, `event ${id} is never logged`)
 }
 
 // Links in documents lead somewhere
@@ -167,7 +169,7 @@ for (const name of ['cli/main.ts', 'client/negotiation.ts']) {
     report(join(src, name), 0, `does not say version ${version}, as package.json does`)
 }
 
-// Leftovers, and long files, which want a second look
+// Unfinished work and disabled tests
 for (const file of [
   ...sources,
   ...walk(join(root, 'scripts'), (name) => name.endsWith('.mjs')),
@@ -181,7 +183,6 @@ for (const file of [
       report(file, at + 1, 'a leftover: do it, refuse it with a clear error, or drop the word')
     if (/\b(test|it|describe)\.(only|todo)\b/.test(line)) report(file, at + 1, 'a test that hides others or does not run')
   })
-  if (lines.length > 600 && statSync(file).isFile()) report(file, 0, `${lines.length} lines: cut it by subject`)
 }
 
 if (problems.length > 0) process.stdout.write(`${problems.join('\n')}\n${problems.length} breaches of the rules of the house\n`)

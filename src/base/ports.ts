@@ -1,3 +1,4 @@
+import type { LogEvent } from './log-events.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -224,5 +225,5 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 /** One line for a person, with fields for a program. `event` is a stable name such as `leader-changed`. */
 export interface Log {
-  write(level: LogLevel, event: string, message: string, fields?: Readonly<Record<string, string | number | boolean | null>>): void
+  write(level: LogLevel, event: LogEvent, message: string, fields?: Readonly<Record<string, string | number | boolean | null>>): void
 }

@@ -1,3 +1,4 @@
+import type { LogEvent } from '../base/log-events.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
@@ -17,7 +18,7 @@ export type FromController =
   | {
       readonly kind: 'log'
       readonly level: LogLevel
-      readonly event: string
+      readonly event: LogEvent
       readonly message: string
       readonly fields: Readonly<Record<string, string | number | boolean | null>>
     }

@@ -1,3 +1,4 @@
+import type { LogEvent } from '../base/log-events.ts'
 import type { Clock, Log } from '../base/ports.ts'
 import { type Millis, type NodeId, type Offset, partitionName } from '../base/units.ts'
 import type { ClusterImage } from '../metadata/image.ts'
@@ -5,7 +6,7 @@ import { NO_LEADER_CHANGE } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 
 interface Line {
-  readonly event: string
+  readonly event: LogEvent
   readonly message: () => string
   readonly fields: Readonly<Record<string, string | number | boolean | null>>
 }

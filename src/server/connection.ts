@@ -1,3 +1,4 @@
+import type { LogEvent } from '../base/log-events.ts'
 import { assert } from '../base/assert.ts'
 import type { ContainedErrors } from '../base/containment.ts'
 import type { Connection } from '../base/ports.ts'
@@ -30,7 +31,7 @@ export interface ConnectionHost {
   /** Calls `flush` of the connection at the end of the turn. */
   flushLater(connection: ServerConnection): void
   /** One line, at a bounded rate. */
-  report(level: 'info' | 'warn', event: string, message: string): void
+  report(level: 'info' | 'warn', event: LogEvent, message: string): void
   onClosed(connection: ServerConnection): void
 }
 

@@ -1,3 +1,4 @@
+import type { LogEvent } from '../base/log-events.ts'
 import { ContainedErrors } from '../base/containment.ts'
 import type { Connection, Listener, LogLevel, Ports, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
@@ -147,7 +148,7 @@ class ListeningServer implements Server, ConnectionHost {
     for (const connection of due) connection.flush()
   }
 
-  report(level: LogLevel, event: string, message: string): void {
+  report(level: LogLevel, event: LogEvent, message: string): void {
     this.reports += 1
     if (this.reports > reportsPerCheckMax) return
     this.ports.log.write(level, event, message, { listener: this.listenerName })

@@ -1,3 +1,4 @@
+import type { LogEvent } from '../../base/log-events.ts'
 import { assert, AssertionError } from '../../base/assert.ts'
 import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
@@ -239,7 +240,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     return retryBackoffMs(this.consecutiveFailures, reloadBackoffMaxMs)
   }
 
-  private say(level: 'debug' | 'info' | 'error', event: string, text: string): void {
+  private say(level: 'debug' | 'info' | 'error', event: LogEvent, text: string): void {
     this.options.log.write(level, event, `${this.hosted.name} ${text}`)
   }
 

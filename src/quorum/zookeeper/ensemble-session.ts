@@ -1,3 +1,4 @@
+import type { LogEvent } from '../../base/log-events.ts'
 import type { Clock, Log, LogLevel, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { explain } from '../../zookeeper/advice.ts'
@@ -108,7 +109,7 @@ export class EnsembleSession {
   }
 
   /** Something that is tried again and again, and told of now and then. */
-  tell(level: LogLevel, event: string, text: string, cause = ''): void {
+  tell(level: LogLevel, event: LogEvent, text: string, cause = ''): void {
     const now = this.clock.mono()
     const key = `${event} ${cause}`
     if (now - (this.toldAt.get(key) ?? -Infinity) < toldEveryMs) return
