@@ -43,5 +43,5 @@ export function testFiles() {
     readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
       .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
       .filter((name) => name.endsWith(suffix) && !name.includes('/node_modules/'))
-  return [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort()
+  return [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort((a, b) => (a < b ? -1 : 1))
 }

@@ -13,7 +13,7 @@ const FOLDERS = {
   config: { floor: 1, colour: 'pure' },
   log: { floor: 1, colour: 'ported', sees: ['protocol', 'config'] },
   raft: { floor: 1, colour: 'pure', sees: ['protocol'] },
-  ledger: { floor: 1, colour: 'pure', sees: ['protocol'] },
+  'state-machine': { floor: 1, colour: 'pure', sees: ['protocol'] },
   zookeeper: { floor: 1, colour: 'ported', sees: ['protocol'] },
   metadata: { floor: 2, colour: 'pure' },
   replication: { floor: 2, colour: 'pure' },
@@ -47,8 +47,8 @@ const PURE_ONLY = [
     'pure code is synchronous: give an effect to the driver, take its result as an input',
   ],
 ]
-/** Interfaces of what ported code may ask the world for: promises are named here, and made nowhere. */
-const PORTS = new Set(['base/ports.ts'])
+/** The files of base/ that serve ported code, and so may use promises. */
+const PORTS = new Set(['base/ports.ts', 'base/time-slices.ts'])
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),

@@ -24,7 +24,7 @@ export interface Decision<Fact, Reply> {
  * State that is the fold of a log. `decide` reads and writes nothing; `replay` is the only writer.
  * Answers leave only once the decision's records (or, when it has none, all records it may have seen) are committed.
  */
-export interface Ledger<Command, Fact, Reply> {
+export interface StateMachine<Command, Fact, Reply> {
   decide(now: Millis, ticket: Ticket, command: Command): Decision<Fact, Reply>
   replay(fact: Fact): void
   wakeAt(): Millis

@@ -42,7 +42,7 @@ export interface Clock {
    */
   after(delay: Millis, run: () => void, mayBeLateBy?: Millis): Timer
   /** Calls `run` at the end of the current turn of the event loop, before any more input is taken: where a turn's work is gathered. */
-  endOfTurn(run: () => void): void
+  endOfIteration(run: () => void): void
 }
 
 export interface Entropy {

@@ -7,7 +7,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { Draft, Schema } from '../protocol/schema.ts'
 import { requestMs } from '../sim/cluster-requests.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
-import { metadataWaitMsMax } from './handlers/forwarding.ts'
+import { metadataWaitMsMax } from './api/forwarding.ts'
 
 const timeoutMs = 30_000
 const newTopic = (name: string) => ({ name, numPartitions: 1, replicationFactor: 2, assignments: [], configs: [] })

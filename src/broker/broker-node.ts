@@ -12,37 +12,37 @@ import { raftObserver } from '../quorum/raft-observer.ts'
 import { FetchSessions } from '../replication/fetch-sessions.ts'
 import type { HandlerTable } from '../server/handlers.ts'
 import type { Server } from '../server/serve.ts'
-import { ControllerChannel } from './controller-channel.ts'
+import { ControllerChannel } from './metadata/controller-channel.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
-import { incarnationFrom, openDirectories } from './directories.ts'
-import { openAllLogs } from './log-loading.ts'
+import { incarnationFrom, openDirectories } from './log-dirs/directories.ts'
+import { openAllLogs } from './log-dirs/log-loading.ts'
 import { Gate } from './gate.ts'
-import type { HostedPartition, PartitionSurroundings } from './hosted-partition.ts'
-import { HostedPartitions } from './hosted-partitions.ts'
-import { IsrProposals } from './isr-proposals.ts'
-import { IsrStory } from './isr-story.ts'
-import { fetchingOptionsOf, LeaderFetching } from './fetching/leader-fetching.ts'
+import type { HostedPartition, PartitionSurroundings } from './replicas/hosted-partition.ts'
+import { HostedPartitions } from './replicas/hosted-partitions.ts'
+import { IsrProposals } from './replicas/isr-proposals.ts'
+import { IsrStory } from './replicas/isr-story.ts'
+import { fetchingOptionsOf, ReplicaFetcherManager } from './replicas/leader-fetching.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
-import { brokerTable } from './broker-table.ts'
-import { BrokerLifecycle } from './membership/lifecycle.ts'
-import { aliveBroker, brokerView, lacksDirectories, registrationOf } from './membership/self.ts'
-import { DirectoryAssignments } from './storage/directory-assignments.ts'
-import { DirectoryFailures } from './storage/directory-failures.ts'
-import { Quarantine } from './storage/quarantine.ts'
-import { Scrubber } from './storage/scrubber.ts'
-import { MetadataFollowing } from './metadata-following.ts'
-import { MetadataView } from './metadata-view.ts'
-import { servedDirectories } from './served-directories.ts'
+import { brokerTable } from './api/broker-table.ts'
+import { BrokerLifecycle } from './metadata/lifecycle.ts'
+import { aliveBroker, brokerView, lacksDirectories, registrationOf } from './metadata/self.ts'
+import { DirectoryAssignments } from './log-dirs/directory-assignments.ts'
+import { DirectoryFailures } from './log-dirs/directory-failures.ts'
+import { Quarantine } from './replicas/quarantine.ts'
+import { Scrubber } from './log-dirs/scrubber.ts'
+import { MetadataFollowing } from './metadata/metadata-following.ts'
+import { MetadataView } from './metadata/metadata-view.ts'
+import { servedDirectories } from './log-dirs/served-directories.ts'
 import { openListeners } from './listening.ts'
-import { SettingsOfTopics } from './topic-settings.ts'
-import { makeMoves } from './moves/making-moves.ts'
-import type { ReplicaMoves } from './moves/replica-moves.ts'
-import { LogCleaner } from './log-cleaner.ts'
-import { longAppendDefaults, type LongAppendOptions } from './producing/long-appends.ts'
-import { makeSlowWatch, type SlowWatch } from './slowness/slow-watch.ts'
-import { makeSpaceWatch, type SpaceWatch } from './space/space-watch.ts'
-import { Upkeep } from './upkeep.ts'
-import { WakeQueue } from './wake-queue.ts'
+import { SettingsOfTopics } from './replicas/topic-settings.ts'
+import { makeMoves } from './log-dirs/moves/making-moves.ts'
+import type { ReplicaMoves } from './log-dirs/moves/replica-moves.ts'
+import { LogCleaner } from './log-dirs/log-cleaner.ts'
+import { longAppendDefaults, type LongAppendOptions } from './api/produce/long-appends.ts'
+import { makeSlowWatch, type SlowWatch } from './log-dirs/slow-watch.ts'
+import { makeSpaceWatch, type SpaceWatch } from './log-dirs/space-watch.ts'
+import { Upkeep } from './log-dirs/upkeep.ts'
+import { WakeQueue } from './replicas/wake-queue.ts'
 
 /** Bytes of recent batches that all partitions together keep in memory, and one of them alone. */
 const tailBytesMax = 32 * 1024 * 1024
@@ -79,7 +79,7 @@ export class BrokerNode {
   private readonly quarantine: Quarantine
   private readonly moves: ReplicaMoves
   private readonly hosted: HostedPartitions
-  private readonly fetching: LeaderFetching
+  private readonly fetching: ReplicaFetcherManager
   private readonly proposals: IsrProposals
   private readonly assignments: DirectoryAssignments
   private readonly directoryFailures: DirectoryFailures
@@ -285,9 +285,9 @@ export class BrokerNode {
     })
   }
 
-  private makeFetching(): LeaderFetching {
+  private makeFetching(): ReplicaFetcherManager {
     const { config } = this
-    return new LeaderFetching(
+    return new ReplicaFetcherManager(
       {
         ports: this.ports,
         hosted: this.hosted,

@@ -1,7 +1,7 @@
 import type { OnBurst } from '../base/burst.ts'
 import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-observer.ts'
 import type { QuorumEndpoint } from '../quorum/metadata-quorum.ts'
-import type { LongAppendOptions } from './producing/long-appends.ts'
+import type { LongAppendOptions } from './api/produce/long-appends.ts'
 
 /** What a broker is given by whoever runs it, beside its ports and its configuration. */
 export interface BrokerNodeOptions {

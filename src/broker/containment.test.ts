@@ -3,8 +3,8 @@ import { test, type TestContext } from 'node:test'
 import { AssertionError } from '../base/assert.ts'
 import type { Millis } from '../base/units.ts'
 import { PeerError } from '../client/peer-error.ts'
-import { ControllerLedger } from '../controller/controller-ledger.ts'
-import { GroupsLedger } from '../groups/groups-ledger.ts'
+import { ControllerStateMachine } from '../controller/controller-state-machine.ts'
+import { GroupStateMachine } from '../groups/group-state-machine.ts'
 import { Segment } from '../log/segments/segment.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -12,7 +12,7 @@ import { batchAt } from '../sim/boundaries/requests.ts'
 import { ask, createTopic, fetchRaw, produceRaw, textsOf } from '../sim/cluster-requests.ts'
 import { ClusterWorld, type LogLine, type WorldSurroundings } from '../sim/cluster-world.ts'
 import { partitionOfKey } from './coordinators/partition-of-key.ts'
-import { ReplicaCopy } from './moves/replica-copy.ts'
+import { ReplicaCopy } from './log-dirs/moves/replica-copy.ts'
 
 const properties = {
   'log.dirs': '/data/%id/a,/data/%id/b',
@@ -132,7 +132,7 @@ const newTopic = (name: string) => ({
 
 test('the controller fails one request that it cannot decide', async (t) => {
   const { world, life } = await setUp()
-  const decide = t.mock.method(ControllerLedger.prototype, 'decide', bug)
+  const decide = t.mock.method(ControllerStateMachine.prototype, 'decide', bug)
   const failed = await ask(world, 1, apis.createTopics, newTopic('new'))
   decide.mock.restore()
   assert.equal(failed.topics[0]?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
@@ -150,11 +150,11 @@ test('a coordinator partition that fails is loaded again, and the others keep se
   await ask(world, 1, apis.findCoordinator, { coordinatorKeys: [first] })
   await world.clock.advance(500)
   assert.equal(await commit(first, 7), ErrorCode.NONE)
-  t.mock.method(GroupsLedger.prototype, 'decide', bug, { times: 1 })
+  t.mock.method(GroupStateMachine.prototype, 'decide', bug, { times: 1 })
   assert.equal(await commit(first, 8), ErrorCode.COORDINATOR_NOT_AVAILABLE)
   assert.equal(await commit(second, 1), ErrorCode.NONE)
   // The first reload fails too.
-  t.mock.method(GroupsLedger.prototype, 'replay', bug, { times: 1 })
+  t.mock.method(GroupStateMachine.prototype, 'replay', bug, { times: 1 })
   await world.clock.advance(2_500)
   assert.equal(await commit(first, 9), ErrorCode.COORDINATOR_NOT_AVAILABLE)
   await world.clock.advance(1_000)

@@ -72,7 +72,7 @@ export class Link {
     this.outgoing.push(request)
     if (this.flushDue || this.awaitsDrain) return
     this.flushDue = true
-    this.clock.endOfTurn(() => this.flush())
+    this.clock.endOfIteration(() => this.flush())
   }
 
   /** A request that is overdue holds up all behind it: the connection is given up. */

@@ -131,7 +131,12 @@ test('who stood still reads what has come meanwhile before it gives a request up
   let stood = 0
   const peer = world.peer(
     {},
-    { mono: () => clock.mono() + stood, wall: () => clock.wall(), after: clock.after.bind(clock), endOfTurn: clock.endOfTurn.bind(clock) },
+    {
+      mono: () => clock.mono() + stood,
+      wall: () => clock.wall(),
+      after: clock.after.bind(clock),
+      endOfIteration: clock.endOfIteration.bind(clock),
+    },
   )
   const late = outcome(ask(peer))
   const lost = outcome(ask(peer))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { Prng } from '../base/prng.ts'
 import { configRules } from '../config/config-rules.ts'
-import { LedgerHost } from '../ledger/ledger-host.ts'
+import { StateMachineHost } from '../state-machine/state-machine-host.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
 import { newRecord } from '../metadata/new-record.ts'
@@ -13,7 +13,7 @@ import { apis } from '../protocol/apis.ts'
 import { decode, encode } from '../protocol/codec.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import type { ControllerApi, ControllerCommand, ControllerReply, InternalCommand } from './commands.ts'
-import { ControllerLedger } from './controller-ledger.ts'
+import { ControllerStateMachine } from './controller-state-machine.ts'
 import { type ControllerSettings, defaultControllerSettings } from './settings.ts'
 
 type Request<K extends ControllerApi> = Draft<(typeof apis)[K]['request']>
@@ -30,7 +30,7 @@ export class TestController {
   readonly prng: Prng
   readonly log: MetadataRecord[] = []
   readonly follower = new ClusterImage()
-  readonly host: LedgerHost<ControllerCommand, MetadataRecord, ControllerReply>
+  readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   readonly epochs = new Map<number, number>()
   private readonly settings: ControllerSettings
 
@@ -53,15 +53,15 @@ export class TestController {
       ...options.settings,
     }
     const rules = configRules(options.given ?? new Map())
-    this.host = new LedgerHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      make: () => new ControllerLedger(this.settings, rules, this.prng),
-      refuse: ControllerLedger.refuse,
+    this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
+      make: () => new ControllerStateMachine(this.settings, rules, this.prng),
+      refuse: ControllerStateMachine.refuse,
     })
     this.lead(options.elr === true ? [METADATA_VERSION, ELR_VERSION] : null)
   }
 
   get image(): ClusterImage {
-    return (this.host.ledger as ControllerLedger).image
+    return (this.host.ledger as ControllerStateMachine).image
   }
 
   lead(features: readonly string[] | null = null): void {

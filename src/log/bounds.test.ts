@@ -4,7 +4,7 @@ import { MemoryDisk } from '../sim/memory-disk.ts'
 import { asRead, LogWorld, makeBatch, readAll, StillClock } from '../sim/log-world.ts'
 import { OpenFiles } from './open-files.ts'
 import { TailBudget } from './tail.ts'
-import { nextTurn } from './turns.ts'
+import { yieldToEventLoop } from '../base/time-slices.ts'
 
 test('no more files are open than allowed, but a pinned one stays until it is let go', async () => {
   const disk = new MemoryDisk()
@@ -36,7 +36,7 @@ test('a file that is used again and again stays open while others come and go', 
 })
 
 async function nextTurns(count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await nextTurn(new StillClock())
+  for (let i = 0; i < count; i++) await yieldToEventLoop(new StillClock())
 }
 
 test('where the system has no more files to give, those of logs make room, and only what has none is refused', () => {

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/ports.ts'
-import { nextTurn } from './turns.ts'
+import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { Epoch, Offset } from '../base/units.ts'
 import { batchHeaderBytes, type BatchHeader } from '../protocol/records/batch-header.ts'
 import { BatchSums } from '../protocol/records/batch-sums.ts'
@@ -227,7 +227,7 @@ async function checkBatches(
     const header = headerOrProblem(bytes, at)
     if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position + at, footing.from, header)
     const end = at + header.sizeBytes
-    for (; turnEnds < end && sums.upTo(turnEnds); turnEnds += turnBytes) await nextTurn(clock)
+    for (; turnEnds < end && sums.upTo(turnEnds); turnEnds += turnBytes) await yieldToEventLoop(clock)
     const problem = sums.upTo(end) ? misplaced(header, footing) : 'CRC-32C does not match'
     if (problem !== null) throw new CorruptLogError(segment.logPath, position + at, header.baseOffset, problem)
     at = end

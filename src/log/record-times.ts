@@ -4,7 +4,7 @@ import { type Sliced, WorkBudget } from '../protocol/compression/work-budget.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
 import { RecordCursor } from '../protocol/records/record-cursor.ts'
 import { recordBytesInSlices } from '../protocol/records/records.ts'
-import { readSliceBytes } from './turns.ts'
+import { readSliceBytes } from './run-in-slices.ts'
 
 export interface RecordTime {
   readonly offset: Offset

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Sliced } from '../protocol/compression/work-budget.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
-import { runInSlices } from './turns.ts'
+import { runInSlices } from './run-in-slices.ts'
 
 test('computations with a large buffer run one at a time, even after a failure, and others do not wait for them', async () => {
   const clock = new ManualClock()

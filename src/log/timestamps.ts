@@ -9,7 +9,7 @@ import { findRecord } from './record-times.ts'
 import { offsetBefore, positionOf } from './segments/lookup.ts'
 import { replayWindowBytes, run, scanBatches } from './segments/scan.ts'
 import type { Segment } from './segments/segment.ts'
-import { runInSlices } from './turns.ts'
+import { runInSlices } from './run-in-slices.ts'
 
 /** The first record at or above the log start whose timestamp is at or after `timestamp` (UnifiedLog.searchOffsetInLocalLog). */
 export function findTimestamp(log: LogState, timestamp: Int64): Promise<TimestampedOffset | null> {

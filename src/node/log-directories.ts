@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
-import { manyPartitions } from '../broker/storage/openings.ts'
+import { manyPartitions } from '../broker/replicas/openings.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'

@@ -48,6 +48,6 @@ export async function makeBroker(ports: NodePorts, config: ServerConfig, onFatal
 /** Rejects with StartProblem when what TLS needs cannot be read. */
 async function reachEnsemble(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
   if (tls === null) return ports
-  const { TlsDialer } = await import('./zookeeper/tls-dialer.ts')
+  const { TlsDialer } = await import('./system/tls-dialer.ts')
   return { ...ports, toEnsemble: new TlsDialer(ports.log, tls) }
 }

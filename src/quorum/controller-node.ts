@@ -5,10 +5,10 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
 import type { ControllerCommand, ControllerReply } from '../controller/commands.ts'
-import { ControllerLedger } from '../controller/controller-ledger.ts'
+import { ControllerStateMachine } from '../controller/controller-state-machine.ts'
 import { failedReply, notController } from '../controller/replies.ts'
 import { defaultControllerSettings } from '../controller/settings.ts'
-import { LedgerHost } from '../ledger/ledger-host.ts'
+import { StateMachineHost } from '../state-machine/state-machine-host.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { BallastedDisk } from '../log/ballast/ballasted-disk.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
@@ -60,7 +60,7 @@ export class ControllerNode {
   private readonly options: ControllerNodeOptions
   private readonly ballast: Ballast
   private readonly quorum: ControllerQuorum
-  private readonly host: LedgerHost<ControllerCommand, MetadataRecord, ControllerReply>
+  private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   private readonly watch: BrokerWatch
   private readonly story: ControllerStory
   private readonly registration: ControllerRegistration
@@ -98,8 +98,8 @@ export class ControllerNode {
       leaderRebalanceIntervalMs: config.leaderImbalanceCheckIntervalSeconds * 1000,
       uncleanElectionIntervalMs: config.uncleanLeaderElectionIntervalMs,
     }
-    this.host = new LedgerHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      make: () => new ControllerLedger(settings, rules, ports.entropy),
+    this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
+      make: () => new ControllerStateMachine(settings, rules, ports.entropy),
       refuse: notController,
       onCommandError: (command, error) => this.onCommandError(command, error),
       recordsPerTurn: options.recordsPerTurn ?? recordsPerTurnDefault,
@@ -124,7 +124,7 @@ export class ControllerNode {
   }
 
   get image(): ClusterImage {
-    return (this.host.ledger as ControllerLedger).image
+    return (this.host.ledger as ControllerStateMachine).image
   }
 
   get isWhole(): boolean {

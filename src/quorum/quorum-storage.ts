@@ -169,7 +169,7 @@ export class QuorumStorage {
   private gather(): void {
     if (this.gathered) return
     this.gathered = true
-    this.ports.clock.endOfTurn(() => {
+    this.ports.clock.endOfIteration(() => {
       this.gathered = false
       if (this.stopped) return
       if (this.directory === null || !this.hasOnlyAppended) this.flushNow()

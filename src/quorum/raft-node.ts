@@ -3,7 +3,7 @@ import { asFatal } from '../base/containment.ts'
 import { DiskError, type Ports, type Timer } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../base/units.ts'
-import { nextTurn } from '../log/turns.ts'
+import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaStanding } from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
@@ -229,7 +229,7 @@ export class RaftNode implements ControllerQuorum {
     this.snapshotting = true
     try {
       await writeSnapshotFile(this.ports.disk, directory, content, {
-        yieldTurn: () => nextTurn(this.ports.clock),
+        yieldTurn: () => yieldToEventLoop(this.ports.clock),
         onSyncFailed: (error) => this.onError(error),
       })
     } finally {

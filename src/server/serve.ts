@@ -139,7 +139,7 @@ class ListeningServer implements Server, ConnectionHost {
 
   flushLater(connection: ServerConnection): void {
     this.due.push(connection)
-    if (this.due.length === 1) this.ports.clock.endOfTurn(() => this.flushDue())
+    if (this.due.length === 1) this.ports.clock.endOfIteration(() => this.flushDue())
   }
 
   private flushDue(): void {

@@ -4,7 +4,7 @@ import type { Entropy, Log, LogLevel, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Millis, NodeId, Offset } from '../base/units.ts'
 import { BrokerNode } from '../broker/broker-node.ts'
-import type { LongAppendOptions } from '../broker/producing/long-appends.ts'
+import type { LongAppendOptions } from '../broker/api/produce/long-appends.ts'
 import { ClusterClient, type Endpoint } from '../client/cluster-client.ts'
 import { Peer } from '../client/peer.ts'
 import { configRules } from '../config/config-rules.ts'
@@ -314,7 +314,7 @@ export class ClusterWorld {
         this.surroundings.onLine?.({ at: this.clock.mono(), node: id, level, event, message })
         if (!containedErrorEvents.has(event) || this.surroundings.allowsContainedErrors === true) return
         // Thrown from the world's clock, where the node cannot contain it again.
-        this.clock.endOfTurn(() => {
+        this.clock.endOfIteration(() => {
           throw new Error(`node ${id} contained an unexpected error (${event}): ${message}`)
         })
       },

@@ -75,7 +75,7 @@ export class StillClock implements Clock {
     return { cancel: () => clearImmediate(handle) }
   }
 
-  endOfTurn(run: () => void): void {
+  endOfIteration(run: () => void): void {
     queueMicrotask(run)
   }
 }

@@ -43,7 +43,7 @@ export class ManualClock implements Clock {
     return { cancel: () => void (entry.run = null) }
   }
 
-  endOfTurn(run: () => void): void {
+  endOfIteration(run: () => void): void {
     this.turnEnd.push(run)
   }
 

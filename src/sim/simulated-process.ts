@@ -94,8 +94,8 @@ export class SimulatedProcess implements Clock, Network {
     return { cancel }
   }
 
-  endOfTurn(run: () => void): void {
-    this.world.clock.endOfTurn(() => this.hear(run))
+  endOfIteration(run: () => void): void {
+    this.world.clock.endOfIteration(() => this.hear(run))
   }
 
   dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {

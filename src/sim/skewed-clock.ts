@@ -29,7 +29,7 @@ export class SkewedClock implements Clock {
     return this.world.after(this.rate === 1 ? delay : (delay + timerGrain) / this.rate, run)
   }
 
-  endOfTurn(run: () => void): void {
-    this.world.endOfTurn(run)
+  endOfIteration(run: () => void): void {
+    this.world.endOfIteration(run)
   }
 }

@@ -101,7 +101,7 @@ export class ServerLink {
     this.outgoing.push(what)
     if (this.flushDue || this.awaitsDrain) return
     this.flushDue = true
-    this.clock.endOfTurn(() => this.flush())
+    this.clock.endOfIteration(() => this.flush())
   }
 
   get waiting(): number {

@@ -40,7 +40,7 @@ const clock = {
     return { cancel: () => clearTimeout(timer) }
   },
   /** @param {() => void} run */
-  endOfTurn: (run) => queueMicrotask(run),
+  endOfIteration: (run) => queueMicrotask(run),
 }
 
 /** @param {string} folder @param {object} [config] */

@@ -27,7 +27,7 @@ const clock = {
     const timer = setImmediate(() => run())
     return { cancel: () => clearImmediate(timer) }
   },
-  endOfTurn: (run) => queueMicrotask(run),
+  endOfIteration: (run) => queueMicrotask(run),
 }
 
 /** A log in `folder`/t-0 with many kinds of batches. @param {string} folder */

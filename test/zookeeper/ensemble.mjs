@@ -8,7 +8,7 @@ import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
 
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
-export const { ZooKeeperEnsemble } = await load('node/zookeeper/ensemble.js')
+export const { ZooKeeperEnsemble } = await load('cli/ensemble/launcher.js')
 export const { ZooKeeperClient } = await load('zookeeper/client.js')
 const { systemPorts } = await load('node/system/ports.js')
 

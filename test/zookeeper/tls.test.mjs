@@ -11,8 +11,8 @@ import { onPath } from '../rig/peers.mjs'
 import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
 import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensemble.mjs'
 
-const { TlsDialer } = await import(pathToFileURL(join(dist, 'node', 'zookeeper', 'tls-dialer.js')).href)
-const { findZooKeeperHere } = await import(pathToFileURL(join(dist, 'node', 'zookeeper', 'install.js')).href)
+const { TlsDialer } = await import(pathToFileURL(join(dist, 'node', 'system', 'tls-dialer.js')).href)
+const { findZooKeeperHere } = await import(pathToFileURL(join(dist, 'cli', 'ensemble', 'install.js')).href)
 const sessionTimeoutMs = 3000
 const password = 'not a secret'
 

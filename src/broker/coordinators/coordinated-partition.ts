@@ -3,11 +3,11 @@ import { assert, AssertionError } from '../../base/assert.ts'
 import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
-import { type HostedLedger, LedgerHost, type LedgerLog } from '../../ledger/ledger-host.ts'
+import { type HostedLedger, StateMachineHost, type LedgerLog } from '../../state-machine/state-machine-host.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import type { Sleeper, WakeQueue } from '../wake-queue.ts'
+import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
 
 /** What a kind of coordinator makes of a partition of its topic. */
@@ -103,7 +103,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   private readonly kind: LedgerKind<Command, Fact, Reply>
   private readonly options: CoordinatedPartitionOptions
   private standing: Standing = { kind: 'idle' }
-  private host: LedgerHost<Command, Fact, Reply>
+  private host: StateMachineHost<Command, Fact, Reply>
   private retryWriteAt: Millis = 0
   /** Since when commands have been refused because too few replicas are in sync; null: none has. */
   private refusedSince: Millis | null = null
@@ -136,8 +136,8 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     return this.host.waiting
   }
 
-  private newHost(): LedgerHost<Command, Fact, Reply> {
-    return new LedgerHost<Command, Fact, Reply>({
+  private newHost(): StateMachineHost<Command, Fact, Reply> {
+    return new StateMachineHost<Command, Fact, Reply>({
       make: () => this.kind.make(),
       refuse: (command) => this.kind.refuse(command, this.whyNotWritten),
       commitTimeout: {

@@ -3,15 +3,15 @@ import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
-import { GroupsLedger } from '../../groups/groups-ledger.ts'
+import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
-import type { GroupCoordinatorPort } from '../handlers/groups/context.ts'
-import type { HostedPartition } from '../hosted-partition.ts'
+import type { GroupCoordinatorPort } from '../api/groups/context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
-import type { WakeQueue } from '../wake-queue.ts'
+import type { WakeQueue } from '../replicas/wake-queue.ts'
 import { CoordinatedPartition, type LedgerKind } from './coordinated-partition.ts'
 import { groupBatch, groupFacts } from './group-log.ts'
 import { type BrokerView, BrokerGroupsWorld } from './groups-world.ts'
@@ -74,7 +74,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.touched.add(partition)
     if (this.lookIsDue) return
     this.lookIsDue = true
-    this.options.clock.endOfTurn(() => this.lookAtTouched())
+    this.options.clock.endOfIteration(() => this.lookAtTouched())
   }
 
   private lookAtTouched(): void {
@@ -105,7 +105,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private kind(): LedgerKind<GroupCommand, GroupFact, GroupReply> {
     const { options, world } = this
     return {
-      make: () => new GroupsLedger(world),
+      make: () => new GroupStateMachine(world),
       facts: (header, bytes, at) => groupFacts(header, bytes, at, (keyType) => this.onUnknown(keyType)),
       batch: (facts) => groupBatch(facts, options.clock.wall(), this.codec),
       batchBytesMax: () => world.settings.recordBatchBytesMax,

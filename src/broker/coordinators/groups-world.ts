@@ -7,7 +7,7 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
-import type { SettingsOfTopics } from '../topic-settings.ts'
+import type { SettingsOfTopics } from '../replicas/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
 
 export interface BrokerView {

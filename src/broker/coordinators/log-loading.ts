@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import type { ReadOutcome } from '../../log/outcomes.ts'
-import { nextTurn } from '../../log/turns.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { batchCrcIsValid, batchHeaders, type BatchHeader } from '../../protocol/records/batch-header.ts'
 
@@ -55,7 +55,7 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
     bytes += outcome.sizeBytes
     if (outcome.endOffset === next) break
     next = outcome.endOffset
-    await nextTurn(options.clock)
+    await yieldToEventLoop(options.clock)
     if (options.cancelled()) return null
   }
   return { endOffset, bytes }

@@ -1,5 +1,5 @@
 import { exitCodes } from '../../node/exit-codes.ts'
-import type { EnsembleMember } from '../../node/zookeeper/ensemble.ts'
+import type { EnsembleMember } from '../ensemble/launcher.ts'
 import { parseConnectString, ZooKeeperSettingError } from '../../zookeeper/connect-string.ts'
 import { LayoutProblem } from './layout-problem.ts'
 

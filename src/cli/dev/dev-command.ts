@@ -1,7 +1,7 @@
 import { exitCodes } from '../../node/exit-codes.ts'
 import { listenForStop } from '../../node/stop-requests.ts'
 import { SystemClock } from '../../node/system/clock.ts'
-import type { ZooKeeperEnsemble } from '../../node/zookeeper/ensemble.ts'
+import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import { agreementOf, agreementPorts, connectOf } from './agreement.ts'
 import { keyHelp, type KeyCommand, takeKeys } from './keys.ts'
 import { formatOf, layOut, type Layout, type LayoutOptions } from './layout.ts'

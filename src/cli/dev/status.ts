@@ -3,7 +3,7 @@ import { Peer, PeerError } from '../../client/peer.ts'
 import { logLinesFromEnvironment } from '../../node/system/log-lines.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { ZooKeeperEnsemble } from '../../node/zookeeper/ensemble.ts'
+import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import type { Layout } from './layout.ts'
 import type { NodeProcess } from './node-process.ts'
 

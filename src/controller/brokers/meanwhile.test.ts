@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { newRecord } from '../../metadata/new-record.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { ControllerCommand, ControllerReply } from '../commands.ts'
-import type { ControllerLedger } from '../controller-ledger.ts'
+import type { ControllerStateMachine } from '../controller-state-machine.ts'
 import { TestController } from '../fixture.test.ts'
 
 function setUp() {
@@ -27,7 +27,7 @@ function setUp() {
     return command as unknown as ControllerCommand
   }
   const beat = (brokerId: number, said: object = {}): ControllerReply | null =>
-    (controller.host.ledger as ControllerLedger).meanwhile(controller.now, heartbeat(brokerId, said), pending)
+    (controller.host.ledger as ControllerStateMachine).meanwhile(controller.now, heartbeat(brokerId, said), pending)
   return { controller, pending, beat, heartbeat }
 }
 

@@ -6,7 +6,7 @@ import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupCommand, GroupReply } from '../commands.ts'
-import { GroupsLedger } from '../groups-ledger.ts'
+import { GroupStateMachine } from '../group-state-machine.ts'
 import type { GroupFact } from '../records/fact.ts'
 import { offsetKey, offsetValue, OffsetsBench } from './fixture.test.ts'
 
@@ -15,14 +15,14 @@ const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
 /** The whole ledger of groups, with the world of an OffsetsBench. */
 class Groups {
   readonly bench: OffsetsBench
-  readonly ledger: GroupsLedger
+  readonly ledger: GroupStateMachine
   readonly log: GroupFact[] = []
   private now = 0
   private ticket: Ticket = 0
 
   constructor(bench = new OffsetsBench()) {
     this.bench = bench
-    this.ledger = new GroupsLedger(bench.state.world)
+    this.ledger = new GroupStateMachine(bench.state.world)
   }
 
   ask(command: GroupCommand): GroupReply {

@@ -5,7 +5,7 @@ import type { LogState } from '../log-state.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
-import { readSliceBytes, runInSlices } from '../turns.ts'
+import { readSliceBytes, runInSlices } from '../run-in-slices.ts'
 
 /** The log was truncated, trimmed or closed while it was being cleaned, or whoever asked for it wants no more: nothing has been lost, try again later. */
 export class CleaningAborted extends Error {

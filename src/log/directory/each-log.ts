@@ -1,4 +1,4 @@
-import { Turns } from '../turns.ts'
+import { TimeSlices } from '../../base/time-slices.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
 
@@ -16,7 +16,7 @@ export async function flushRolledOf(logs: readonly PartitionLog[], isOpen: IsOpe
 
 /** Throws DiskError. */
 export async function saveEpochsOf(ports: LogPorts, logs: readonly PartitionLog[], isOpen: IsOpen): Promise<void> {
-  const turns = new Turns(ports.clock)
+  const turns = new TimeSlices(ports.clock)
   for (const log of logs) {
     if (isOpen(log)) log.saveEpochs()
     if (turns.isOver) await turns.next()

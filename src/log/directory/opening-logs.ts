@@ -1,5 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
-import { nextTurn } from '../turns.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { sideBySide } from './each-log.ts'
@@ -33,7 +33,7 @@ export async function openEach<Place>(
       failed.push({ place, error })
     }
     options.onOpened(++done, found.length)
-    if (done % logsPerTurn === 0) await nextTurn(ports.clock)
+    if (done % logsPerTurn === 0) await yieldToEventLoop(ports.clock)
   })
   return failed
 }

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
-import { Deputy } from '../../broker/membership/deputy.ts'
+import { Deputy } from '../../broker/metadata/deputy.ts'
 import { SystemClock } from '../system/clock.ts'
 import { collectNowAndThen } from '../system/collecting.ts'
 import { SystemNetwork } from '../system/network.ts'

@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import type { Ports } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { cleanShutdownName } from '../../log/checkpoints.ts'
-import { nextTurn } from '../../log/turns.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { encodeRecord } from '../../metadata/record-frame.ts'
 import { metadataTopic } from '../../quorum/metadata-log.ts'
 import { snapshotFileName, writeSnapshotFile } from '../../quorum/snapshot-file.ts'
@@ -139,5 +139,5 @@ async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, dir
   disk.removeTree(directory)
   makeDurably({ disk }, directory)
   const content = { id: position, lastContainedTimestamp: timestamp, writtenAt: timestamp, batches: [records.map(encodeRecord)] }
-  await writeSnapshotFile(disk, directory, content, { yieldTurn: () => nextTurn(clock), onSyncFailed: () => {} })
+  await writeSnapshotFile(disk, directory, content, { yieldTurn: () => yieldToEventLoop(clock), onSyncFailed: () => {} })
 }

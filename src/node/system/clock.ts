@@ -31,7 +31,7 @@ export class SystemClock implements Clock {
     this.timers.onLate = hear
   }
 
-  endOfTurn(run: () => void): void {
+  endOfIteration(run: () => void): void {
     this.queue.push(run)
     if (this.armed) return
     this.armed = true

@@ -161,11 +161,11 @@ test('ends of turn run after the microtasks of a turn, with what they set going,
         story.push('next')
         resolve()
       })
-      clock.endOfTurn(() => {
+      clock.endOfIteration(() => {
         story.push('end')
         void Promise.resolve()
           .then(() => undefined)
-          .then(() => clock.endOfTurn(() => story.push('end of what the end set going')))
+          .then(() => clock.endOfIteration(() => story.push('end of what the end set going')))
       })
       void Promise.resolve()
         .then(() => undefined)

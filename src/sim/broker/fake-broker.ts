@@ -11,9 +11,9 @@ import { readRequestHeader, writeResponse } from '../../protocol/frames.ts'
 import { envelopeRequest } from '../../protocol/messages/envelope.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { RequestContext } from '../../server/handlers.ts'
-import { NoControllerError } from '../../broker/controller-channel.ts'
-import type { BrokerContext, ServedPartition } from '../../broker/handlers/context.ts'
-import type { GroupHandlersContext } from '../../broker/handlers/groups/context.ts'
+import { NoControllerError } from '../../broker/metadata/controller-channel.ts'
+import type { BrokerContext, ServedPartition } from '../../broker/api/context.ts'
+import type { GroupHandlersContext } from '../../broker/api/groups/context.ts'
 import { FakeGroups } from './fake-groups.ts'
 
 /** A broker for the tests of handlers: an image made of records, partitions by hand, a controller that answers what it is told to. */

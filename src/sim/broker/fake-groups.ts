@@ -1,4 +1,4 @@
-import type { GroupCoordinatorPort } from '../../broker/handlers/groups/context.ts'
+import type { GroupCoordinatorPort } from '../../broker/api/groups/context.ts'
 import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/units.ts'
-import type { HostedPartition } from '../../broker/hosted-partition.ts'
+import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { batchCrcIsValid, batchHeaders, wholeBatchesEnd } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../cluster-world.ts'

@@ -1,6 +1,6 @@
 import { addTo } from '../../base/grouped.ts'
 import type { Epoch, NodeId, Offset } from '../../base/units.ts'
-import type { HostedPartition } from '../../broker/hosted-partition.ts'
+import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type PartitionImage, RECOVERED } from '../../metadata/partition-image.ts'
 import { batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../cluster-world.ts'

@@ -3,7 +3,7 @@ import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import type { GroupsWorld } from '../../groups/state.ts'
-import { type HostedLedger, LedgerHost, type LedgerLog } from '../../ledger/ledger-host.ts'
+import { type HostedLedger, StateMachineHost, type LedgerLog } from '../../state-machine/state-machine-host.ts'
 import { factsOf, type LogCopy, type StoredBatch } from './replicated-log.ts'
 import type { Sabotage } from './sabotage.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
@@ -30,7 +30,7 @@ export interface CoordinatorBroker {
   mono(): Millis
 }
 
-export type Host = LedgerHost<GroupCommand, GroupFact, GroupReply>
+export type Host = StateMachineHost<GroupCommand, GroupFact, GroupReply>
 
 type Standing =
   { readonly kind: 'idle' } | { readonly kind: 'loading'; readonly copy: LogCopy } | { readonly kind: 'active'; readonly copy: LogCopy }
@@ -79,7 +79,7 @@ export class SimulatedCoordinator {
   }
 
   private newHost(): Host {
-    return new LedgerHost<GroupCommand, GroupFact, GroupReply>({
+    return new StateMachineHost<GroupCommand, GroupFact, GroupReply>({
       make: () => this.world.makeLedger(this.broker),
       refuse: (command) => refusedReply(command, 'NOT_COORDINATOR'),
       commitTimeout: { afterMs: this.world.commitTimeoutMs, answer: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },

@@ -1,5 +1,5 @@
 import type { GroupReply } from '../../groups/commands.ts'
-import { GroupsLedger } from '../../groups/groups-ledger.ts'
+import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { SimulatedCoordinator } from './coordinator.ts'
 import type { Request, Response } from './clients/link.ts'
 import type { Member } from './clients/member.ts'
@@ -129,7 +129,7 @@ export class FinalJudge {
   private foldOf(batches: readonly StoredBatch[]): Asked {
     const [broker] = this.world.brokers
     if (broker === undefined) throw new RangeError('no broker')
-    const ledger = new GroupsLedger(broker.groupsWorld)
+    const ledger = new GroupStateMachine(broker.groupsWorld)
     for (const batch of batches) for (const fact of factsOf(batch)) ledger.replay(fact)
     return {
       ask: (api, request) => {

@@ -2,7 +2,7 @@ import type { Decision, Ticket } from '../../base/machine.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
-import type { HostedLedger } from '../../ledger/ledger-host.ts'
+import type { HostedLedger } from '../../state-machine/state-machine-host.ts'
 
 export type HostedGroups = HostedLedger<GroupCommand, GroupFact, GroupReply>
 

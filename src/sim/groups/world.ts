@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
-import { GroupsLedger } from '../../groups/groups-ledger.ts'
+import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SimulatedBroker } from './broker.ts'
@@ -174,7 +174,7 @@ export class World implements CoordinatorWorld, MemberWorld {
   }
 
   makeLedger(broker: CoordinatorBroker): HostedGroups {
-    return this.sabotage.wrap(new GroupsLedger(broker.groupsWorld))
+    return this.sabotage.wrap(new GroupStateMachine(broker.groupsWorld))
   }
 
   append(coordinator: SimulatedCoordinator, copy: LogCopy, facts: readonly GroupFact[], cause: GroupCommand | null): StoredBatch {

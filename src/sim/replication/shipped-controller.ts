@@ -3,7 +3,7 @@ import { Prng } from '../../base/prng.ts'
 import type { NodeId } from '../../base/units.ts'
 import { configRules } from '../../config/config-rules.ts'
 import type { ControllerApi, ControllerCommand, ControllerReply } from '../../controller/commands.ts'
-import { ControllerLedger } from '../../controller/controller-ledger.ts'
+import { ControllerStateMachine } from '../../controller/controller-state-machine.ts'
 import { defaultControllerSettings } from '../../controller/settings.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
 import { newRecord } from '../../metadata/new-record.ts'
@@ -27,7 +27,7 @@ const stepMs = 10_000
 export class ShippedController implements PartitionController {
   readonly history: Image[] = []
   readonly replicas: readonly NodeId[]
-  private readonly ledger: ControllerLedger
+  private readonly ledger: ControllerStateMachine
   private readonly prng = new Prng(1)
   private now = 0
   private nextOffset = 0
@@ -37,7 +37,7 @@ export class ShippedController implements PartitionController {
     this.replicas = replicas
     const limits = { sessionTimeoutMs: sessionMs, leaderRebalanceEnable: false }
     const settings = { ...defaultControllerSettings, ...limits, nodeId: 100, clusterId }
-    this.ledger = new ControllerLedger(settings, configRules(new Map()), this.prng)
+    this.ledger = new ControllerStateMachine(settings, configRules(new Map()), this.prng)
     const levels = initialLevels(METADATA_VERSION_LATEST)
     this.submit({ api: 'activate', bootstrap: levels.map((level) => newRecord('featureLevel', METADATA_VERSION_LATEST, level)) })
     for (const id of replicas) this.unfence(id, this.register(id, false))

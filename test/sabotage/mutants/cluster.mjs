@@ -17,7 +17,7 @@ const groupFailovers = { ...failovers, classicMembers: 2, consumerMembers: 2, fa
 /** What is missed takes many answers. */
 const smallAnswers = { ...failovers, partitions: 3, replicaFetchBytes: 800 }
 
-const hosted = 'broker/hosted-partition.ts'
+const hosted = 'broker/replicas/hosted-partition.ts'
 const coordinated = 'broker/coordinators/coordinated-partition.ts'
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -47,7 +47,7 @@ export const clusterMutants = [
     name: 'a follower cuts nothing',
     history: 'What the leader before wrote stays, and what follows is appended to it',
     rule: 'REP-4',
-    edits: [{ file: 'broker/fetching/fetch-loop.ts', find: '    partition.truncateTo(cut)\n', replace: '' }],
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(cut)\n', replace: '' }],
     hunters: [cluster(60, failovers)],
   },
   {
@@ -56,7 +56,7 @@ export const clusterMutants = [
     rule: 'REP-14',
     edits: [
       {
-        file: 'broker/fetching/fetch-read.ts',
+        file: 'broker/api/fetch/fetch-read.ts',
         find: 'return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark',
         replace: 'return fetcher.replicaId > -9 ? hosted.log.logEndOffset : hosted.replica.highWatermark',
       },
@@ -74,15 +74,15 @@ export const clusterMutants = [
         replace: 'results.map(',
       },
     ],
-    hunters: [cluster(200, smallAnswers), { test: 'broker/fetching/fetch-read.test.ts' }],
+    hunters: [cluster(200, smallAnswers), { test: 'broker/api/fetch/fetch-read.test.ts' }],
   },
   {
     name: 'an idle replica that is out of sync says nothing',
     history:
       'Found by campaigns: a leader hears late that a replica has left, forgets that it has come back, and nothing is fetched that would tell it again',
     rule: 'REP-15',
-    edits: [{ file: 'broker/fetching/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
-    hunters: [{ test: 'broker/space/full-disks.test.ts' }],
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
+    hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
     name: 'a coordinator serves before it has read its log',

@@ -1,8 +1,12 @@
 // Topics with `flush.messages`, bytes that rot, and disks that are full.
-const durable = [{ test: 'broker/durable.test.ts' }, { test: 'broker/settling.test.ts' }, { test: 'replication/partition-replica.test.ts' }]
+const durable = [
+  { test: 'broker/durable.test.ts' },
+  { test: 'broker/replicas/settling.test.ts' },
+  { test: 'replication/partition-replica.test.ts' },
+]
 const controller = [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/brokers/brokers.test.ts' }]
-const full = [{ test: 'broker/space/full-disks.test.ts' }, { test: 'broker/space/space-watch.test.ts' }]
-const rot = [{ test: 'broker/storage/rot.test.ts' }]
+const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/space-watch.test.ts' }]
+const rot = [{ test: 'broker/log-dirs/corruption.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const durableMutants = [
@@ -19,7 +23,7 @@ export const durableMutants = [
     rule: 'REP-1',
     edits: [
       {
-        file: 'broker/fetching/fetch-loop.ts',
+        file: 'broker/replicas/fetch-loop.ts',
         find: 'if (!this.fetcher.settling(this.around.ports.clock.mono(), topicId, index, leaderEpoch)) return',
         replace: 'this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))\n    return',
       },
@@ -84,12 +88,12 @@ export const durableMutants = [
     rule: 'REP-15',
     edits: [
       {
-        file: 'broker/hosted-partition.ts',
+        file: 'broker/replicas/hosted-partition.ts',
         find: '    if (this.isPaused) this.around.unfollow(this)\n',
         replace: '    if (this.isPaused) return\n',
       },
       {
-        file: 'broker/hosted-partition.ts',
+        file: 'broker/replicas/hosted-partition.ts',
         find: 'if (effect.leader < 0 || this.isPaused || this.isDistrusted)',
         replace: 'if (effect.leader < 0 || this.isDistrusted)',
       },
@@ -102,7 +106,7 @@ export const durableMutants = [
     rule: 'REP-2',
     edits: [
       {
-        file: 'broker/fetching/fetch-loop.ts',
+        file: 'broker/replicas/fetch-loop.ts',
         find: '    if (error instanceof DiskError) this.around.onDiskError(partition, error)\n',
         replace:
           "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.positioned(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.around.onDiskError(partition, error)\n",

@@ -9,7 +9,7 @@ const consumer = ['consumer']
 /** Brokers that stand still, and nothing else that would put a member out. */
 const frozen = { brokerFreezeEveryMs: 3000, moveEveryMs: 0, brokerCrashEveryMs: 0, sessionTimeoutMs: 2000, heartbeatIntervalMs: 300 }
 
-const host = 'ledger/ledger-host.ts'
+const host = 'state-machine/state-machine-host.ts'
 const reconcile = 'groups/consumer/reconcile.ts'
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -235,7 +235,9 @@ export const groupsMutants = [
     name: 'who stood still takes those for silent whom it has not read',
     history: 'A coordinator that was paused puts out all its members, whose heartbeats wait in its socket',
     rule: 'G-5',
-    edits: [{ file: 'groups/groups-ledger.ts', find: 'if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)', replace: '' }],
+    edits: [
+      { file: 'groups/group-state-machine.ts', find: 'if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)', replace: '' },
+    ],
     hunters: [groups(100, consumer, frozen)],
   },
   {

@@ -48,12 +48,12 @@ export const silentMutants = [
     rule: 'REP-15',
     edits: [
       {
-        file: 'broker/log-loading.ts',
+        file: 'broker/log-dirs/log-loading.ts',
         find: 'return failed.every(({ error }) => isOutOfSpace(error))',
         replace: 'return failed.length === 0 && !failed.some(({ error }) => isOutOfSpace(error))',
       },
     ],
-    hunters: [{ test: 'broker/space/full-disks.test.ts' }],
+    hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
     name: 'a leader epoch below zero is taken for none',
@@ -71,7 +71,7 @@ export const silentMutants = [
         replace: 'if (epoch < 0 || header.leaderEpoch < 0 || header.leaderEpoch === epoch) return null',
       },
     ],
-    hunters: [{ test: 'broker/storage/rot.test.ts' }],
+    hunters: [{ test: 'broker/log-dirs/corruption.test.ts' }],
   },
   {
     name: 'an index is followed out of its segment',

@@ -4,7 +4,7 @@ import { Prng } from '../../../base/prng.ts'
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import type { ApiCommand, GroupApi, GroupReply, GroupRequest, GroupResponse } from '../../commands.ts'
 import type { AnyGroup } from '../../group.ts'
-import { GroupsLedger } from '../../groups-ledger.ts'
+import { GroupStateMachine } from '../../group-state-machine.ts'
 import type { GroupRecord } from '../../records/fact.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../records/record-bytes.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../settings.ts'
@@ -41,7 +41,7 @@ interface Options {
 /** The whole ledger as its host runs it: decides, replays what can be read back, and keeps the time. */
 export class Coordinator {
   readonly log: GroupRecord[] = []
-  readonly ledger: GroupsLedger
+  readonly ledger: GroupStateMachine
   readonly options: Options
   topics: readonly GroupTopic[]
   now: Millis = 1_000
@@ -52,7 +52,7 @@ export class Coordinator {
   constructor(options: Options = {}) {
     this.options = options
     this.topics = options.topics ?? [topic('orders', 4)]
-    this.ledger = new GroupsLedger(this.world())
+    this.ledger = new GroupStateMachine(this.world())
     for (const record of options.log ?? []) this.replay(record)
     this.carryOut(this.ledger.decide(this.now, this.ticket(), { api: 'activate' }))
   }
@@ -84,7 +84,7 @@ export class Coordinator {
     this.ledger.replay(record)
   }
 
-  private carryOut({ records, answers }: ReturnType<GroupsLedger['wake']>): void {
+  private carryOut({ records, answers }: ReturnType<GroupStateMachine['wake']>): void {
     for (const record of records) this.replay(readBack(record as GroupRecord))
     for (const { to, reply } of answers) {
       assert.ok(!this.answers.has(to), `ticket ${to} is answered twice`)

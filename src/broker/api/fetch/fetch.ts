@@ -1,0 +1,390 @@
+import { type Clock, DiskError } from '../../../base/ports.ts'
+import { type Millis, NEVER, type Offset } from '../../../base/units.ts'
+import { OldFormatError } from '../../../log/old-format.ts'
+import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult } from '../../../replication/fetch-sessions.ts'
+import type { SessionPartition } from '../../../replication/fetch-session.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import { readForConsumer } from './consumer-read.ts'
+import {
+  admitFetch,
+  fetched,
+  type FetchedPartition,
+  type Fetcher,
+  isFollower,
+  offsetsFor,
+  readableEnd,
+  withEnds,
+  withoutRecords,
+} from './fetch-read.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
+import { LeaderHints } from '../leader-hints.ts'
+import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
+
+export interface FetchSurroundings {
+  readonly clock: Clock
+  readonly wakeQueue: WakeQueue
+  readonly image: ClusterImage
+  readonly hosted: HostedPartitions
+  readonly sessions: FetchSessions
+  /** `fetch.max.bytes`: of one answer to a consumer, whatever it asks for. */
+  readonly fetchMaxBytes: number
+  /** `replica.fetch.response.max.bytes`: as above, to a follower. */
+  readonly replicaFetchMaxBytes: number
+}
+
+type FetchResponse = ResponseDraftOf<'fetch'>
+
+/** What was read of a partition. */
+interface Found extends PartitionResult {
+  readonly data: FetchedPartition
+  /** For `fetch.min.bytes`. Infinity: there is more than the answer may have, and to wait would bring no more. */
+  readonly bytes: number
+}
+
+const readCommitted = 1
+/** A fetch may have so much, however little memory is left for answers. */
+const leastRoomBytes = 64 * 1024
+/** Older clients neither repeat what fails with KAFKA_STORAGE_ERROR nor look for the leader (KafkaApis.maybeDownConvertStorageError). */
+const firstVersionWithStorageError = 6
+const firstVersionWithLeaders = 12
+const firstVersionWithTopicIds = 13
+/** KIP-951. */
+const firstVersionWithEndpoints = 16
+
+/**
+ * Fetch (1), versions 4–18, for consumers and followers: sessions (KIP-227), topic ids, epochs and divergence (KIP-320, KIP-595), long poll.
+ * Left out: a preferred read replica (KIP-392), which needs `replica.selector.class`.
+ */
+export function fetchHandler(around: FetchSurroundings): Handler<'fetch'> {
+  return (request, context) => new FetchWork(around, request, context).answer()
+}
+
+/** One fetch from its arrival to its answer. */
+class FetchWork implements FetchWaiter, Sleeper {
+  private readonly around: FetchSurroundings
+  private readonly connection: RequestContext['connection']
+  private readonly session: FetchContext
+  private readonly fetcher: Fetcher
+  private readonly hints: LeaderHints
+  private readonly apiVersion: number
+  private readonly deadline: Millis
+  /** Of the answer: more is not waited for either. */
+  private readonly bytesMax: number
+  private readonly minBytes: number
+  /** What was read and is not the connection's yet. */
+  private heldBytes = 0
+  /** A fetch acknowledges once, when it arrives; a later look at the log says nothing new about the follower. */
+  private admitted = false
+  private resume: (() => void) | null = null
+  private resumeScheduled = false
+  /** Since the last look, be it while that look was still reading from the disk. */
+  private touched = false
+  private superseded = false
+  /** The deadline has passed. */
+  private over = false
+  private abandoned = false
+
+  constructor(around: FetchSurroundings, request: RequestOf<'fetch'>, context: RequestContext) {
+    const now = around.clock.mono()
+    const byReplicaState = context.apiVersion >= 15
+    this.around = around
+    this.connection = context.connection
+    this.apiVersion = context.apiVersion
+    this.fetcher = {
+      replicaId: byReplicaState ? request.replicaState.replicaId : request.replicaId,
+      replicaEpoch: byReplicaState ? request.replicaState.replicaEpoch : -1,
+      readCommitted: request.isolationLevel === readCommitted,
+    }
+    this.deadline = now + Math.max(0, request.maxWaitMs)
+    this.bytesMax = Math.min(request.maxBytes, isFollower(this.fetcher) ? around.replicaFetchMaxBytes : around.fetchMaxBytes)
+    this.minBytes = Math.min(request.minBytes, this.bytesMax)
+    this.hints = new LeaderHints(() => around.image, context.connection.listenerName, {
+      leaders: context.apiVersion >= firstVersionWithLeaders,
+      endpoints: context.apiVersion >= firstVersionWithEndpoints,
+    })
+    // A full budget for requests must not hold up the replication that would empty it
+    if (isFollower(this.fetcher) && around.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
+    this.session = around.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
+  }
+
+  answer(): FetchResponse | Promise<FetchResponse> {
+    if (this.session.errorCode !== ErrorCode.NONE) return this.respond([])
+    try {
+      const results = this.collect()
+      if (results instanceof Promise)
+        return results.then(
+          (read) => this.answerOrWait(read),
+          (error: unknown) => this.fail(error),
+        )
+      return this.answerOrWait(results)
+    } catch (error) {
+      return this.fail(error)
+    }
+  }
+
+  /** The broker outlives a failed fetch, so the fetch must return its share of the response memory. */
+  private fail(error: unknown): never {
+    this.hold(-this.heldBytes)
+    this.session.abandon()
+    throw error
+  }
+
+  private answerOrWait(results: readonly Found[]): FetchResponse | Promise<FetchResponse> {
+    return this.isEnough(results) ? this.respond(results) : this.wait(results)
+  }
+
+  /**
+   * Full requests of followers are answered at once: they name every partition and are not worth reading twice. Not without a session, for the next one would be as full, and
+   * come at once. A request that adds partitions to a follower's session does not wait either: until they are told of, each request that supersedes it reads them again.
+   */
+  private isEnough(results: readonly Found[]): boolean {
+    const now = this.around.clock.mono()
+    if (this.superseded || this.abandoned || this.session.size === 0 || now >= this.deadline) return true
+    if (isFollower(this.fetcher) && this.session.opensSession(now)) return true
+    let sum = 0
+    const isInFollowersSession = isFollower(this.fetcher) && this.session.kind === 'incremental'
+    for (const { partition, data, bytes } of results) {
+      if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return true
+      if (isInFollowersSession && partition.wasToldNothing) return true
+      sum += bytes
+    }
+    return sum > 0 && sum >= this.minBytes
+  }
+
+  private async wait(results: readonly Found[]): Promise<FetchResponse> {
+    const forget = this.connection.onClose(() => {
+      this.abandoned = true
+      this.goOn()
+    })
+    // While what was read had to come from the disk nobody told
+    this.touched = this.session.isTouched
+    this.session.watch(this)
+    this.around.wakeQueue.look(this)
+    while (!this.isEnough(results)) {
+      // It is read anew, with what comes
+      this.session.settle(results)
+      this.hold(-this.heldBytes)
+      results = []
+      if (!this.touched) await this.touchedOrOver()
+      this.touched = false
+      // The next request of the session has been taken in already: what is there is for its answer
+      try {
+        if (!this.superseded) results = await this.collect()
+      } catch (error) {
+        this.around.wakeQueue.forget(this)
+        this.fail(error)
+      }
+    }
+    this.around.wakeQueue.forget(this)
+    forget()
+    if (!this.abandoned) return this.respond(results)
+    this.hold(-this.heldBytes)
+    this.session.abandon()
+    return { responses: [] }
+  }
+
+  private touchedOrOver(): Promise<void> {
+    return new Promise((resolve) => {
+      this.resume = resolve
+    })
+  }
+
+  private goOn(): void {
+    const resume = this.resume
+    this.resume = null
+    resume?.()
+  }
+
+  /** Many partitions may move in one turn: look once, at its end. */
+  onTouched(): void {
+    if (this.resumeScheduled) return
+    this.resumeScheduled = true
+    this.around.clock.endOfIteration(() => {
+      this.resumeScheduled = false
+      this.touched = true
+      this.goOn()
+    })
+  }
+
+  onSuperseded(): void {
+    this.superseded = true
+    this.goOn()
+  }
+
+  wakeAt(): Millis {
+    return this.over ? NEVER : this.deadline
+  }
+
+  wake(): void {
+    this.over = true
+    this.goOn()
+  }
+
+  /** Until the answer is the connection's; a negative number lets go. */
+  private hold(bytes: number): void {
+    this.heldBytes += bytes
+    this.connection.answerMemory.addResponse(bytes)
+  }
+
+  /** Reads the candidates in order while there is room. At once when all of it is in memory. */
+  private collect(): readonly Found[] | Promise<readonly Found[]> {
+    const candidates = this.session.candidates()
+    const room = new Room(this.bytesMax)
+    const results: Found[] = []
+    const isTooLittle = this.isTooLittle(candidates)
+    for (const [at, candidate] of candidates.entries()) {
+      const read = this.readOne(candidate, room, isTooLittle)
+      if (read instanceof Promise) return this.collectRest(candidates.slice(at + 1), read, results, room)
+      results.push(read)
+    }
+    this.admitted = true
+    return results
+  }
+
+  /**
+   * A long poll for many bytes is looked at with every append, and what there is would be read each time. Where it is told beforehand that it is not enough,
+   * nothing is, until the time is over.
+   */
+  private isTooLittle(candidates: readonly SessionPartition[]): boolean {
+    const { minBytes } = this
+    // Who looks so shortly before the end answers with what this look has found
+    if (minBytes <= 1 || isFollower(this.fetcher) || this.around.clock.mono() >= this.deadline - 1) return false
+    let bytes = 0
+    for (const { topicId, partition, fetchOffset } of candidates) {
+      const hosted = this.around.hosted.get(topicId, partition)
+      bytes += hosted === undefined ? Infinity : hosted.log.bytesFrom(fetchOffset)
+      if (bytes >= minBytes) return false
+    }
+    return true
+  }
+
+  private async collectRest(
+    rest: readonly SessionPartition[],
+    first: Promise<Found>,
+    results: Found[],
+    room: Room,
+  ): Promise<readonly Found[]> {
+    results.push(await first)
+    for (const candidate of rest) results.push(await this.readOne(candidate, room))
+    this.admitted = true
+    return isFollower(this.fetcher) ? results.map((result) => this.upToDate(result)) : results
+  }
+
+  /** While others were read from the disk its high watermark may have risen: once it is told anything of a partition a follower is told no more of that. */
+  private upToDate(result: Found): Found {
+    const { partition, data } = result
+    const hosted = this.around.hosted.get(partition.topicId, partition.partition)
+    if (data.errorCode !== ErrorCode.NONE || hosted === undefined || offsetsFor(hosted, partition, this.fetcher) === null) return result
+    return { ...result, data: withEnds(hosted, data) }
+  }
+
+  private readOne(asked: SessionPartition, room: Room, isTooLittle = false): Found | Promise<Found> {
+    const hosted = this.around.hosted.get(asked.topicId, asked.partition)
+    if (hosted === undefined) return found(asked, this.notHere(asked))
+    const refused = admitFetch(hosted, asked, this.fetcher, this.hints, !this.admitted)
+    if (refused !== null) return found(asked, refused)
+    const end = readableEnd(hosted, this.fetcher)
+    if (end <= asked.fetchOffset) return found(asked, fetched(hosted, asked, this.fetcher, null))
+    // Replication must not wait for readers that are slow; and no reader takes the last that is there
+    if (!isFollower(this.fetcher)) room.narrow(Math.max(this.connection.answerMemory.responseBytesLeft / 4, leastRoomBytes))
+    if (room.isFull || isTooLittle) return found(asked, fetched(hosted, asked, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
+    return this.readRecords(hosted, asked, end, room)
+  }
+
+  private readRecords(hosted: HostedPartition, asked: SessionPartition, end: Offset, room: Room): Found | Promise<Found> {
+    const maxBytes = Math.max(0, Math.min(asked.partitionMaxBytes, room.left))
+    const digest = (read: ReadOutcome): Found => {
+      if (read.kind === 'out-of-range')
+        return found(asked, withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
+      // Its next batch may be larger than what is left
+      const isLeftOut = read.sizeBytes === 0 && !room.isUntouched
+      room.take(read)
+      this.hold(read.sizeBytes)
+      const hasMore = isLeftOut || (read.sizeBytes > 0 && read.endOffset < end)
+      return found(asked, fetched(hosted, asked, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut)
+    }
+    // The disk failed, what is on it is rotten, or the log was deleted while it was read
+    const failed = (error: unknown): Found => {
+      if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+      if (error instanceof OldFormatError) return found(asked, withoutRecords(asked.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
+      // Where another replica will lead in a moment a consumer finds there what is rotten here; else it must not wait for it
+      const isFinal = error instanceof CorruptLogError && !isFollower(this.fetcher) && hosted.replica.isr.length <= 1
+      const storageError = this.apiVersion < firstVersionWithStorageError ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
+      return found(asked, withoutRecords(asked.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
+    }
+    try {
+      const offset = asked.fetchOffset
+      const minOneMessage = room.isUntouched
+      const outcome = isFollower(this.fetcher)
+        ? hosted.log.readToSend(offset, maxBytes, end, minOneMessage, true)
+        : readForConsumer(hosted.log, {
+            offset,
+            maxBytes,
+            untilOffset: end,
+            minOneMessage,
+            apiVersion: this.apiVersion,
+            clock: this.around.clock,
+          })
+      if (!(outcome instanceof Promise)) return digest(outcome)
+      // Others must not count on memory that is about to be filled
+      this.hold(maxBytes)
+      const read = outcome.finally(() => this.hold(-maxBytes))
+      return read.then(digest).catch(failed)
+    } catch (error) {
+      return failed(error)
+    }
+  }
+
+  private notHere(partition: SessionPartition): FetchedPartition {
+    if (partition.topic === '' && this.apiVersion >= firstVersionWithTopicIds)
+      return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_ID)
+    const state = this.around.image.partition(partition.topicId, partition.partition)
+    if (state === undefined) return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    return { ...withoutRecords(partition.partition, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader: this.hints.note(state) }
+  }
+
+  private respond(results: readonly PartitionResult[]): FetchResponse {
+    const offsetsOf = (asked: SessionPartition): FetchedPartition | null => {
+      const hosted = this.around.hosted.get(asked.topicId, asked.partition)
+      return hosted === undefined ? null : offsetsFor(hosted, asked, this.fetcher)
+    }
+    // A follower may take nothing from an answer for which it has not waited
+    const overdue = this.superseded ? undefined : offsetsOf
+    const { errorCode, sessionId, responses } = this.session.respond(results, this.around.clock.mono(), overdue)
+    this.hold(-this.heldBytes)
+    return { throttleTimeMs: 0, errorCode, sessionId, responses, nodeEndpoints: this.hints.endpoints() }
+  }
+}
+
+function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, isLeftOut = false): Found {
+  return { partition, data, bytes, isLeftOut }
+}
+
+/** What is left of an answer's bytes; the first records of an answer come whole, whatever their size (KIP-74). */
+class Room {
+  left: number
+  isUntouched = true
+
+  constructor(bytes: number) {
+    this.left = bytes
+  }
+
+  /** To what memory allows, if that is less. */
+  narrow(bytes: number): void {
+    this.left = Math.min(this.left, bytes)
+  }
+
+  get isFull(): boolean {
+    return this.left <= 0 && !this.isUntouched
+  }
+
+  take(read: Read): void {
+    if (read.sizeBytes === 0) return
+    this.left -= read.sizeBytes
+    this.isUntouched = false
+  }
+}

@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { NodeId } from '../../../base/units.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { errorName } from '../../../protocol/errors.ts'
+import { buildBatch } from '../../../protocol/records/batch-builder.ts'
+import { ask, batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../../sim/cluster-world.ts'
+
+const at = { topic: 't', partition: 0 }
+
+/** A cluster and an idempotent producer whose batches hold one record: its sequence number. */
+async function start(nodes: number) {
+  const world = new ClusterWorld(nodes, 7)
+  await world.startAll()
+  const { errorCode, producerId } = await ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 })
+  assert.equal(errorCode, 0)
+  const send = async (node: NodeId, ...sequences: number[]): Promise<string[]> => {
+    const results = []
+    for (const baseSequence of sequences) {
+      const options = { producerId, producerEpoch: 0, baseSequence, timestamp: world.clock.wall() }
+      const response = await produceRaw(world, node, at, buildBatch(options, [{ value: Buffer.from(String(baseSequence)) }]))
+      results.push(errorName(response.errorCode))
+    }
+    return results
+  }
+  const stored = () => textsOf(world.recordsOf(world.leaderOf('t', 0), 't', 0))
+  return { world, send, stored }
+}
+
+async function deleteTopic(world: ClusterWorld): Promise<void> {
+  await ask(world, 1, apis.deleteTopics, { topicNames: ['t'], timeoutMs: requestMs }, 5)
+  await world.clock.advance(500)
+}
+
+test('a partition that never held a record accepts only sequence 0, whichever broker rejected the first batch', async () => {
+  const { world, send, stored } = await start(3)
+  await createTopic(world, 't', 3)
+  const leader = world.leaderOf('t', 0)
+  assert.deepEqual(await send((leader % 3) + 1, 0), ['NOT_LEADER_OR_FOLLOWER'])
+  assert.deepEqual(await send(leader, 1, 1, 0, 1), ['OUT_OF_ORDER_SEQUENCE_NUMBER', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['0', '1'])
+})
+
+test('the first batches stay in order if another producer writes to the new partition first', async () => {
+  const { world, send, stored } = await start(1)
+  assert.deepEqual(await send(1, 0), ['UNKNOWN_TOPIC_OR_PARTITION'])
+  await createTopic(world, 't', 1)
+  await produceRaw(world, 1, at, batchOf('other'))
+  assert.deepEqual(await send(1, 1, 2), ['NOT_LEADER_OR_FOLLOWER', 'NOT_LEADER_OR_FOLLOWER'])
+  assert.deepEqual(await send(1, 0, 1, 2), ['NONE', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['other', '0', '1', '2'])
+})
+
+test('the first batches stay in order if the broker becomes the leader between them', async () => {
+  const { world, send, stored } = await start(3)
+  await createTopic(world, 't', 3)
+  const oldLeader = world.leaderOf('t', 0)
+  await produceRaw(world, oldLeader, at, batchOf('other'))
+  for (const follower of [1, 2, 3].filter((id) => id !== oldLeader)) assert.deepEqual(await send(follower, 0), ['NOT_LEADER_OR_FOLLOWER'])
+  await world.stop(oldLeader)
+  await world.clock.advance(500)
+  assert.deepEqual(await send(world.leaderOf('t', 0), 1, 0, 1), ['NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['other', '0', '1'])
+})
+
+test('a new leader accepts the next batch if the old leader stored the one that it rejected', async () => {
+  const { world, send, stored } = await start(3)
+  await createTopic(world, 't', 3)
+  const oldLeader = world.leaderOf('t', 0)
+  for (const follower of [1, 2, 3].filter((id) => id !== oldLeader)) await send(follower, 0)
+  assert.deepEqual(await send(oldLeader, 0), ['NONE'])
+  await world.stop(oldLeader)
+  await world.clock.advance(500)
+  assert.deepEqual(await send(world.leaderOf('t', 0), 1), ['NONE'])
+  assert.deepEqual(stored(), ['0', '1'])
+})
+
+test('a producer continues its sequence in a re-created topic, also after a restart of the broker', async () => {
+  const { world, send, stored } = await start(1)
+  await createTopic(world, 't', 1)
+  await send(1, 0)
+  await deleteTopic(world)
+  await createTopic(world, 't', 1)
+  assert.deepEqual(await send(1, 1), ['NONE'])
+  await deleteTopic(world)
+  await createTopic(world, 't', 1)
+  await world.stop(1)
+  await world.startAll()
+  assert.deepEqual(await send(1, 2), ['NONE'])
+  assert.deepEqual(stored(), ['2'])
+})
+
+test('the first batches to a re-created topic stay in order', async () => {
+  const { world, send, stored } = await start(1)
+  await createTopic(world, 't', 1)
+  await send(1, 0)
+  await deleteTopic(world)
+  assert.deepEqual(await send(1, 1), ['UNKNOWN_TOPIC_OR_PARTITION'])
+  await createTopic(world, 't', 1)
+  assert.deepEqual(await send(1, 2, 1, 2), ['NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE'])
+  assert.deepEqual(stored(), ['1', '2'])
+})
+
+test('a rejected batch that is never sent again costs the producer one retry', async () => {
+  const { world, send } = await start(1)
+  await send(1, 0)
+  await createTopic(world, 't', 1)
+  await produceRaw(world, 1, at, batchOf('other'))
+  assert.deepEqual(await send(1, 1, 1), ['NOT_LEADER_OR_FOLLOWER', 'NONE'])
+})
+
+test('a partition emptied by DeleteRecords accepts any sequence from an unknown producer', async () => {
+  const { world, send } = await start(1)
+  await createTopic(world, 't', 1)
+  await produceRaw(world, 1, at, batchOf('other'))
+  const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: -1 }] }]
+  const deleted = await ask(world, 1, apis.deleteRecords, { topics, timeoutMs: requestMs })
+  assert.equal(deleted.topics[0]?.partitions[0]?.lowWatermark, 1)
+  assert.deepEqual(await send(1, 5), ['NONE'])
+})

@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { apis } from '../../../protocol/apis.ts'
+import { batchOf, createTopic, produceOver, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { ManualClock } from '../../../sim/manual-clock.ts'
+import { writeAhead } from './long-appends.ts'
+
+const longAppends = { fromBytes: 2_000, pieceBytes: 500 }
+const at = { topic: 't', partition: 0 }
+
+test('a long produce is not overtaken by what comes after it over its connection, and all replicas have the same', async () => {
+  const world = new ClusterWorld(3, 31, {}, { longAppends })
+  await world.startAll()
+  await createTopic(world, 't', 3)
+  const leader = world.leaderOf('t', 0)
+  const [one, other] = [world.peer(leader), world.peer(leader)]
+  await world.run(Promise.all([one.connect({ timeoutMs: 1_000 }), other.connect({ timeoutMs: 1_000 })]))
+  const asked = [
+    produceOver(one, at, batchOf('first', 'x'.repeat(10_000))),
+    produceOver(one, at, batchOf('second')),
+    produceOver(other, at, batchOf('third')),
+    produceOver(one, at, batchOf('fourth')),
+  ]
+  const answers = await world.run(Promise.all(asked))
+  assert.ok(answers.every((it) => it.errorCode === 0))
+  await world.clock.advance(1_000)
+  const [names = [], ...others] = [...world.nodes.keys()].map((id) => textsOf(world.recordsOf(id, 't', 0)).filter((it) => it.length < 10))
+  assert.deepEqual(
+    names.filter((it) => it !== 'third'),
+    ['first', 'second', 'fourth'],
+  )
+  assert.equal(names.length, 4)
+  for (const copy of others) assert.deepEqual(copy, names)
+})
+
+test('nor is the part of it that is for another partition', async () => {
+  const world = new ClusterWorld(1, 32, {}, { longAppends })
+  await world.startAll()
+  await createTopic(world, 't', 1, {}, 2)
+  const peer = world.peer(1)
+  const partitionData = [
+    { index: 0, records: batchOf('x'.repeat(10_000)) },
+    { index: 1, records: batchOf('first') },
+  ]
+  const long = peer.request(
+    apis.produce,
+    12,
+    { acks: 1, timeoutMs: 1_000, topicData: [{ name: 't', partitionData }] },
+    { timeoutMs: requestMs },
+  )
+  const next = produceOver(peer, { topic: 't', partition: 1 }, batchOf('second'))
+  await world.run(Promise.all([long, next]))
+  assert.deepEqual(textsOf(world.recordsOf(1, 't', 1)), ['first', 'second'])
+})
+
+/** The bytes of each turn in which 3,200 are written ahead by pieces of 800, where a step takes `stepMs`. */
+async function turnsOf(stepMs: number): Promise<number[]> {
+  const clock = new ManualClock()
+  const turns = [0]
+  let now = 0
+  let left = 3_200
+  clock.mono = () => now
+  clock.after = (_delay, run) => {
+    turns.push(0)
+    queueMicrotask(run)
+    return { cancel: () => {} }
+  }
+  await writeAhead(clock, left, 800, (bytes) => {
+    now += stepMs
+    turns.push((turns.pop() ?? 0) + bytes)
+    left -= bytes
+    return left === 0
+  })
+  return turns
+}
+
+test('a turn writes a piece ahead, and less where that takes the system long', async () => {
+  assert.deepEqual(await turnsOf(0.1), Array(4).fill(800))
+  assert.deepEqual(await turnsOf(1), Array(16).fill(200))
+  assert.deepEqual(await turnsOf(50), Array(32).fill(100))
+})

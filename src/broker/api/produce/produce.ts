@@ -1,0 +1,387 @@
+import type { Clock, Log } from '../../../base/ports.ts'
+import { DiskError } from '../../../base/ports.ts'
+import { yieldToEventLoop } from '../../../base/time-slices.ts'
+import { runInSlices } from '../../../log/run-in-slices.ts'
+import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { abandon, WorkBudget } from '../../../protocol/compression/work-budget.ts'
+import { ErrorCode, errorName } from '../../../protocol/errors.ts'
+import { kept, largeFrames } from '../../../protocol/frame-memory.ts'
+import { MalformedError } from '../../../protocol/reader.ts'
+import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../../protocol/records/leader-checks.ts'
+import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../server/handlers.ts'
+import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
+import { LeaderHints } from '../leader-hints.ts'
+import type { SettingsOfTopics } from '../../replicas/topic-settings.ts'
+import { internalTopics } from '../../internal-topics.ts'
+import { FirstBatchOrder } from './first-batch-order.ts'
+import { AppendQueues, endAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+
+export interface ProduceSurroundings {
+  readonly clock: Clock
+  readonly log: Log
+  readonly image: ClusterImage
+  readonly deletedTopics: DeletedTopics
+  readonly hosted: HostedPartitions
+  readonly settings: SettingsOfTopics
+  readonly longAppends: LongAppendOptions
+  /** A write failed: the directory may be full or broken. */
+  onDiskError(partition: HostedPartition, error: DiskError): void
+}
+
+type PartitionResult = NonNullable<NonNullable<ResponseDraftOf<'produce'>['responses']>[number]['partitionResponses']>[number]
+type TopicRequest = RequestOf<'produce'>['topicData'][number]
+type PartitionRequest = TopicRequest['partitionData'][number]
+type Settle = (final: PartitionResult) => void
+type Append = (settle: Settle) => PartitionResult
+
+/** Where records are to go, and what is asked of them there. */
+interface Place {
+  readonly partition: HostedPartition
+  readonly rules: ProduceRules
+}
+
+/** What may be appended, if the partition is still led here. */
+interface Admitted {
+  readonly partition: HostedPartition
+  readonly records: Buffer
+  readonly now: Timestamp
+}
+
+const noRecords = Buffer.alloc(0)
+const acksAll = -1
+const acksLeader = 1
+/** KIP-951. */
+const firstVersionWithHints = 10
+const adminClientId = '__admin_client'
+/** Kafka returns the log start offset with these errors of an append (ReplicaManager.appendToLocalLog). */
+const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.INVALID_RECORD,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.INVALID_PRODUCER_EPOCH,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+])
+/** Codec work up to this multiple of a request's size is ordinary, and does not count against later requests. */
+const ordinaryWorkRatio = 16
+
+/**
+ * Produce (0), versions 3–13. Appends each batch in the turn in which it arrives, but for long ones; with acks=all the answer waits until all in-sync
+ * replicas have it, and where a topic asks for syncs (`flush.messages`), until they are done: with acks=1 here, with acks=all on each of them. A
+ * transactional id is refused: there are no transactions yet.
+ */
+export function produceHandler(around: ProduceSurroundings): Handler<'produce'> {
+  const queues = new AppendQueues()
+  const long = around.longAppends
+  const firstBatches = new FirstBatchOrder(around.clock, around.deletedTopics)
+  // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
+  const budget = new WorkBudget(long.fromBytes)
+  return (request, context) => {
+    const work = new ProduceWork(around, firstBatches, request, context)
+    const bytes = recordBytesOf(request)
+    const waits = !queues.isEmpty && partitionsOf(around, request).some((it) => queues.has(it))
+    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInTurns(work, request, context, queues, long)
+    budget.refund(bytes * ordinaryWorkRatio)
+    return work.answer()
+  }
+}
+
+/** Others have their turn between its parts, but nothing that comes later over the same connection; while it is written, nothing for the same partition. */
+async function produceInTurns(
+  work: ProduceWork,
+  request: RequestOf<'produce'>,
+  context: RequestContext,
+  queues: AppendQueues,
+  long: LongAppendOptions,
+): Promise<ResponseDraftOf<'produce'> | typeof noResponse> {
+  const goOn = context.connection.holdRequests()
+  const own = withOwnRecords(request)
+  try {
+    await work.appendInTurns(own, queues, long.pieceBytes)
+  } finally {
+    releaseRecords(own)
+    goOn()
+  }
+  return work.answer()
+}
+
+function recordBytesOf({ topicData }: RequestOf<'produce'>): number {
+  let bytes = 0
+  for (const { partitionData } of topicData) for (const { records } of partitionData) bytes += records?.length ?? 0
+  return bytes
+}
+
+function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: RequestOf<'produce'>): HostedPartition[] {
+  return topicData.flatMap((topic) => {
+    const name = nameOf(topic, image)
+    return topic.partitionData.flatMap(({ index }) => hosted.byName(name, index) ?? [])
+  })
+}
+
+/** The frame's memory is somebody else's after this turn. */
+function withOwnRecords(request: RequestOf<'produce'>): RequestOf<'produce'> {
+  const own = (data: PartitionRequest): PartitionRequest => ({ ...data, records: data.records === null ? null : kept(data.records) })
+  return { ...request, topicData: request.topicData.map((topic) => ({ ...topic, partitionData: topic.partitionData.map(own) })) }
+}
+
+function releaseRecords({ topicData }: RequestOf<'produce'>): void {
+  for (const { partitionData } of topicData) for (const { records } of partitionData) if (records !== null) largeFrames.release(records)
+}
+
+function nameOf({ topicId, name }: TopicRequest, image: ClusterImage): string {
+  return topicId === NO_UUID ? name : (image.topics.byId(topicId)?.name ?? '')
+}
+
+/** Identifies the topic even if this broker does not know it yet. */
+function nameOrId({ topicId, name }: TopicRequest): string {
+  return topicId === NO_UUID ? name : topicId
+}
+
+class ProduceWork {
+  private firstError: ErrorCode | null = null
+  private readonly around: ProduceSurroundings
+  private readonly firstBatches: FirstBatchOrder
+  private readonly request: RequestOf<'produce'>
+  private readonly context: RequestContext
+  private readonly deadline: Millis
+  private readonly hints: LeaderHints
+  private readonly topics: { readonly name: string; readonly topicId: string; readonly partitionResponses: PartitionResult[] }[] = []
+  private unfinished = 0
+  private resolve: ((response: ResponseDraftOf<'produce'>) => void) | null = null
+
+  constructor(around: ProduceSurroundings, firstBatches: FirstBatchOrder, request: RequestOf<'produce'>, context: RequestContext) {
+    this.around = around
+    this.firstBatches = firstBatches
+    this.request = request
+    this.context = context
+    this.deadline = around.clock.mono() + Math.max(0, request.timeoutMs)
+    const isTold = context.apiVersion >= firstVersionWithHints
+    this.hints = new LeaderHints(() => around.image, context.connection.listenerName, { leaders: isTold, endpoints: isTold })
+  }
+
+  /** Appends batches without yielding. Returns false if the budget ran out; `appendInTurns` then starts over with the unfinished batch. */
+  appendWithin(budget: WorkBudget): boolean {
+    for (const topic of this.request.topicData) {
+      const name = nameOf(topic, this.around.image)
+      const results = this.begin(topic)
+      for (const data of topic.partitionData) {
+        const admitted = this.admit(topic, name, data, budget)
+        if (admitted === null) return false
+        this.note(results, topic, data, (settle) => ('partition' in admitted ? this.write(admitted, settle) : admitted))
+      }
+    }
+    return true
+  }
+
+  /**
+   * Appends the batches that have no result yet, yielding after each `pieceBytes` of work. Waits for other such appends to the same partition.
+   * `own` is the request with records that stay valid across yields.
+   */
+  async appendInTurns(own: RequestOf<'produce'>, queues: AppendQueues, pieceBytes: number): Promise<void> {
+    const { clock, image } = this.around
+    this.unfinished += 1
+    for (const [index, topic] of own.topicData.entries()) {
+      const name = nameOf(topic, image)
+      const results = this.topics[index]?.partitionResponses ?? this.begin(topic)
+      for (const data of topic.partitionData.slice(results.length)) {
+        const admitted = await this.admitInTurns(topic, name, data, pieceBytes)
+        const note = (append: Append): void => this.note(results, topic, data, append)
+        if ('partition' in admitted) await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, note, pieceBytes))
+        else note(() => admitted)
+        await yieldToEventLoop(clock)
+      }
+    }
+    this.unfinished -= 1
+  }
+
+  private async appendLong(name: string, admitted: Admitted, note: (append: Append) => void, pieceBytes: number): Promise<void> {
+    const { partition, records, now } = admitted
+    await writeAhead(this.around.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
+    note((settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
+    endAhead(partition, this.around.onDiskError)
+  }
+
+  private begin(topic: TopicRequest): PartitionResult[] {
+    const results: PartitionResult[] = []
+    this.topics.push({ name: topic.name, topicId: topic.topicId, partitionResponses: results })
+    return results
+  }
+
+  /** `append` gives the result so far; with acks=all the final one comes through `settle`. */
+  private note(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
+    const at = results.length
+    const pending = refused(index, ErrorCode.NONE, null)
+    results.push(pending)
+    const first = append((final) => (results[at] = final))
+    if (first.errorCode !== ErrorCode.NONE) this.firstBatches.onRejected(nameOrId(topic), index, records ?? noRecords, first.errorCode)
+    // a commit that needs nobody else is settled already
+    if (results[at] === pending) results[at] = first
+    this.firstError ??= errorOf(results[at])
+  }
+
+  answer(): ResponseDraftOf<'produce'> | typeof noResponse | Promise<ResponseDraftOf<'produce'>> {
+    if (this.request.acks === 0) {
+      // nobody hears of an error: KafkaApis closes the connection so that the producer looks at the metadata again
+      if (this.firstError !== null) throw new MalformedError(`produce with acks=0: ${errorName(this.firstError)}`)
+      return noResponse
+    }
+    if (this.unfinished === 0) return this.response()
+    return new Promise((resolve) => {
+      this.resolve = resolve
+    })
+  }
+
+  private response(): ResponseDraftOf<'produce'> {
+    return { responses: this.topics, throttleTimeMs: 0, nodeEndpoints: this.hints.endpoints() }
+  }
+
+  /** Returns null if the validation needs more than one slice. */
+  private admit(topic: TopicRequest, name: string, data: PartitionRequest, budget: WorkBudget): Admitted | PartitionResult | null {
+    const place = this.placeOf(topic, name, data.index)
+    if (!('partition' in place)) return place
+    const check = checkInPieces(data.records ?? noRecords, place.rules, Infinity, budget)
+    const step = check.next()
+    if (step.done === true) return this.admission(topic, place, step.value)
+    abandon(check)
+    return null
+  }
+
+  private async admitInTurns(
+    topic: TopicRequest,
+    name: string,
+    data: PartitionRequest,
+    pieceBytes: number,
+  ): Promise<Admitted | PartitionResult> {
+    const place = this.placeOf(topic, name, data.index)
+    if (!('partition' in place)) return place
+    const check = checkInPieces(data.records ?? noRecords, place.rules, pieceBytes)
+    return this.admission(topic, place, await runInSlices(this.around.clock, check))
+  }
+
+  private admission(topic: TopicRequest, { partition, rules }: Place, found: BatchRefused | BatchAccepted): Admitted | PartitionResult {
+    if ('error' in found) return refusedBatch(partition, found)
+    const outOfOrder = this.firstBatches.check(nameOrId(topic), partition, found.header)
+    return outOfOrder === null ? { partition, records: found.records, now: rules.now } : refusedBatch(partition, outOfOrder)
+  }
+
+  private placeOf(topic: TopicRequest, name: string, index: number): Place | PartitionResult {
+    const early = this.refusal(topic, name)
+    if (early !== null) return refused(index, early.error, early.message)
+    const partition = this.around.hosted.byName(name, index)
+    if (partition === undefined) return this.notHere(name, index)
+    const standing = partition.replica.appendError(this.request.acks)
+    if (standing !== ErrorCode.NONE) return this.refusedHere(partition, standing)
+    const settings = this.around.settings.of(name)
+    const rules = {
+      apiVersion: this.context.apiVersion,
+      maxMessageBytes: settings.log.maxMessageBytes,
+      segmentBytes: settings.log.segmentBytes,
+      compacted: settings.log.cleanupCompact,
+      timestampType: settings.log.timestampType,
+      timestampBeforeMaxMs: settings.log.timestampBeforeMaxMs,
+      timestampAfterMaxMs: settings.log.timestampAfterMaxMs,
+      compressionType: settings.log.compressionType,
+      now: this.around.clock.wall(),
+    }
+    return { partition, rules }
+  }
+
+  /** Why nothing may be appended any more to a partition for which it was admitted. */
+  private misplaced(name: string, partition: HostedPartition): PartitionResult | null {
+    if (this.around.hosted.byName(name, partition.partition) !== partition) return this.notHere(name, partition.partition)
+    const standing = partition.replica.appendError(this.request.acks)
+    return standing === ErrorCode.NONE ? null : this.refusedHere(partition, standing)
+  }
+
+  /**
+   * A request that waits for its followers has its memory anyway: what is long is lent to the log, so that it need not be read from the disk for each
+   * of them.
+   */
+  private write({ partition, records, now }: Admitted, settle: Settle, isLong = false): PartitionResult {
+    const isLent = isLong && this.request.acks === acksAll
+    try {
+      const outcome = partition.appendAsLeader(records, now, isLent)
+      if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
+      const result: PartitionResult = {
+        index: partition.partition,
+        errorCode: ErrorCode.NONE,
+        baseOffset: outcome.baseOffset,
+        logAppendTimeMs: outcome.logAppendTime,
+        logStartOffset: partition.log.logStartOffset,
+      }
+      if (this.request.acks === acksAll) this.awaitCommit(partition, outcome.lastOffset, result, settle, isLent)
+      else if (this.request.acks === acksLeader) this.awaitSettled(partition, outcome.lastOffset, result, settle)
+      return result
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.around.onDiskError(partition, error)
+      return refused(partition.partition, ErrorCode.KAFKA_STORAGE_ERROR, error.message)
+    }
+  }
+
+  private awaitCommit(partition: HostedPartition, lastOffset: number, result: PartitionResult, settle: Settle, isLent: boolean): void {
+    this.unfinished += 1
+    partition.awaitCommit(lastOffset, this.deadline, (error) => {
+      if (isLent) partition.log.letGoBelow(lastOffset + 1)
+      settle(error === ErrorCode.NONE ? result : this.refusedHere(partition, error))
+      this.oneFinished()
+    })
+  }
+
+  /** The leader's own sync, where the topic asks for one (`flush.messages`): as Kafka's, which is part of the append, it has no deadline. */
+  private awaitSettled(partition: HostedPartition, lastOffset: number, result: PartitionResult, settle: Settle): void {
+    this.unfinished += 1
+    partition.awaitSettled(lastOffset + 1, (counts) => {
+      settle(counts ? result : this.refusedHere(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+      this.oneFinished()
+    })
+  }
+
+  private oneFinished(): void {
+    this.unfinished -= 1
+    if (this.unfinished === 0) this.resolve?.(this.response())
+  }
+
+  /** What concerns the request or the topic before any partition is looked at. */
+  private refusal(topic: TopicRequest, name: string): { readonly error: ErrorCode; readonly message: string | null } | null {
+    const { acks, transactionalId } = this.request
+    if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
+    if (transactionalId !== null) {
+      return {
+        error: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+        message: 'Transactions are not supported by this broker yet: produce without a transactional id.',
+      }
+    }
+    if (topic.topicId !== NO_UUID && name === '') return { error: ErrorCode.UNKNOWN_TOPIC_ID, message: null }
+    if (internalTopics.has(name) && this.context.clientId !== adminClientId)
+      return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `${name} is internal` }
+    return null
+  }
+
+  private notHere(name: string, index: number): PartitionResult {
+    const state = this.around.image.topics.byName(name)?.partitions[index]
+    if (state === undefined) return refused(index, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
+    return { ...refused(index, ErrorCode.NOT_LEADER_OR_FOLLOWER, null), currentLeader: this.hints.note(state) }
+  }
+
+  private refusedHere(partition: HostedPartition, error: ErrorCode): PartitionResult {
+    const result = refused(partition.partition, error, null)
+    if (error !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
+    return { ...result, ...this.hints.ofPartition(partition.topicId, partition.partition) }
+  }
+}
+
+function refusedBatch(partition: HostedPartition, found: BatchRefused): PartitionResult {
+  const logStartOffset = found.isFramingError !== true && errorsWithLogStartOffset.has(found.error) ? partition.log.logStartOffset : -1
+  return { ...refused(partition.partition, found.error, found.message), logStartOffset, recordErrors: found.recordErrors ?? [] }
+}
+
+function refused(index: number, error: ErrorCode, message: string | null): PartitionResult {
+  return { index, errorCode: error, baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1, errorMessage: message }
+}
+
+function errorOf(result: PartitionResult | undefined): ErrorCode | null {
+  return result === undefined || result.errorCode === ErrorCode.NONE ? null : (result.errorCode as ErrorCode)
+}

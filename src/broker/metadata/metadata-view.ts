@@ -1,0 +1,80 @@
+import type { Clock } from '../../base/ports.ts'
+import type { Millis, Offset } from '../../base/units.ts'
+import { reconfigured } from '../../config/parse-server-config.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { ClusterChanges } from '../../metadata/changes.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { ClusterImage } from '../../metadata/image.ts'
+import { decodeRecord } from '../../metadata/record-frame.ts'
+import type { MetadataRecord } from '../../metadata/record-types.ts'
+import type { MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+
+interface OffsetWaiter {
+  readonly offset: Offset
+  complete(applied: boolean): void
+}
+import { DeletedTopics } from './deleted-topics.ts'
+
+/** What this broker knows of the cluster so far. A snapshot replaces the image as a whole: nobody keeps it across turns. */
+export class MetadataView {
+  image = new ClusterImage()
+  /** Of the last record that the image holds; -1 when none. */
+  appliedOffset: Offset = -1
+  /** The static configuration with the dynamic configuration of brokers laid over it. */
+  config: ServerConfig
+  readonly deletedTopics = new DeletedTopics()
+  private readonly given: ServerConfig
+  private readonly waiters = new Set<OffsetWaiter>()
+
+  constructor(given: ServerConfig) {
+    this.given = given
+    this.config = given
+  }
+
+  /** All of one committed batch, which ends with `lastOffset`. */
+  apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
+    for (const record of records) this.image.apply(record)
+    this.appliedOffset = lastOffset
+    const changes = this.image.takeChanges()
+    for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
+    if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
+    this.completeWaiters()
+    return changes
+  }
+
+  replaceWith(snapshot: MetadataSnapshot): void {
+    const image = new ClusterImage()
+    for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
+    image.takeChanges()
+    this.image = image
+    this.deletedTopics.onSnapshot(image.nextProducerId)
+    this.appliedOffset = snapshot.endOffset - 1
+    this.reconfigure()
+    this.completeWaiters()
+  }
+
+  /** Resolves with true once the image holds the record at `offset`, or with false after `timeoutMs`. */
+  waitForOffset(clock: Clock, offset: Offset, timeoutMs: Millis): Promise<boolean> {
+    if (offset <= this.appliedOffset) return Promise.resolve(true)
+    return new Promise((resolve) => {
+      const complete = (applied: boolean): void => {
+        timer.cancel()
+        this.waiters.delete(waiter)
+        resolve(applied)
+      }
+      const waiter = { offset, complete }
+      const timer = clock.after(timeoutMs, () => complete(false))
+      this.waiters.add(waiter)
+    })
+  }
+
+  /** Promises continue after the current call stack, so hosted partitions and groups have seen the change before any waiter runs. */
+  private completeWaiters(): void {
+    for (const waiter of this.waiters) if (waiter.offset <= this.appliedOffset) waiter.complete(true)
+  }
+
+  private reconfigure(): void {
+    const { configs } = this.image
+    this.config = reconfigured(this.given, configs.ofAllBrokers(), configs.of(ResourceType.BROKER, String(this.given.nodeId)))
+  }
+}
