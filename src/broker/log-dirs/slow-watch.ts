@@ -1,13 +1,11 @@
-import { type Clock, type Disk, DiskError, type Log, type Ports, type Timer } from '../../base/ports.ts'
+import { type Clock, type Disk, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import type { ServerConfig } from '../../config/server-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
-import type { ControllerChannel } from '../metadata/controller-channel.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import { Departures } from './departures.ts'
+import type { Departures } from './departures.ts'
 import { DiskPace } from './disk-pace.ts'
 
 export interface SlowWatchOptions {
@@ -151,31 +149,4 @@ export class SlowWatch {
     const others = state.isr.filter((id) => id !== this.options.brokerId && isActive(brokers.byId(id)))
     return others.length >= Math.max(1, this.options.minInsyncReplicas(partition.topic))
   }
-}
-
-/** Of a broker's parts. */
-export function makeSlowWatch(
-  ports: Ports,
-  config: ServerConfig,
-  parts: {
-    readonly channel: ControllerChannel
-    readonly lifecycle: { readonly brokerEpoch: number }
-    readonly view: { readonly image: ClusterImage }
-    readonly hosted: { all(): Iterable<HostedPartition> }
-    readonly settings: { of(topic: string): { readonly topic: { readonly minInsyncReplicas: number } } }
-    readonly directories: readonly LogDirectory[]
-  },
-): SlowWatch {
-  const { channel, lifecycle, view, hosted, settings, directories } = parts
-  const image = (): ClusterImage => view.image
-  const brokerEpoch = (): number => lifecycle.brokerEpoch
-  return new SlowWatch(ports, {
-    directories,
-    departures: new Departures({ log: ports.log, channel, brokerId: config.nodeId, brokerEpoch, image }),
-    brokerId: config.nodeId,
-    slowMs: config.logDirSlowSyncMs,
-    image,
-    partitions: () => hosted.all(),
-    minInsyncReplicas: (topic) => settings.of(topic).topic.minInsyncReplicas,
-  })
 }

@@ -1,14 +1,11 @@
-import { type Clock, type Disk, DiskError, type Log, type Ports, type Timer } from '../../base/ports.ts'
-import type { Millis, NodeId } from '../../base/units.ts'
+import { type Clock, type Disk, DiskError, type Log, type Timer } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
-import type { ServerConfig } from '../../config/server-config.ts'
-import type { ControllerChannel } from '../metadata/controller-channel.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
-import { Departures } from './departures.ts'
+import type { Departures } from './departures.ts'
 import { DirectoryRoom } from './directory-room.ts'
-import { LeaderStarts } from './leader-starts.ts'
+import type { LeaderStarts } from './leader-starts.ts'
 
 export interface SpaceWatchOptions {
   readonly directories: readonly LogDirectory[]
@@ -163,35 +160,4 @@ function succeeds(change: () => void): boolean {
     if (error instanceof DiskError) return false
     throw error
   }
-}
-
-/** Of a broker's parts. */
-export function makeSpaceWatch(
-  ports: Ports,
-  config: ServerConfig,
-  parts: {
-    readonly channel: ControllerChannel
-    readonly lifecycle: { readonly brokerEpoch: number }
-    readonly view: { readonly image: ClusterImage }
-    readonly hosted: HostedPartitions
-    readonly directories: readonly LogDirectory[]
-  },
-): SpaceWatch {
-  const { channel, lifecycle, view, hosted, directories } = parts
-  const image = (): ClusterImage => view.image
-  const endpointOf = (leader: NodeId) =>
-    image()
-      .brokers.byId(leader)
-      ?.endpoints.find((it) => it.name === config.interBrokerListenerName)
-  const brokerEpoch = (): number => lifecycle.brokerEpoch
-  return new SpaceWatch(ports, {
-    directories,
-    departures: new Departures({ log: ports.log, channel, brokerId: config.nodeId, brokerEpoch, image }),
-    starts: new LeaderStarts(ports, { brokerId: config.nodeId, endpointOf }),
-    lowBytes: config.logDirLowSpaceBytes,
-    intervalMs: config.logDirSpaceCheckIntervalMs,
-    image,
-    partitions: () => hosted.all(),
-    onRoom: () => hosted.openMissing(),
-  })
 }

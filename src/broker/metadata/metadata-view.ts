@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
-import type { Millis, Offset } from '../../base/units.ts'
+import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { reconfigured } from '../../config/parse-server-config.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
@@ -51,6 +51,11 @@ export class MetadataView {
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()
     this.completeWaiters()
+  }
+
+  /** The address at which other brokers reach a broker; undefined if it is not registered or has no such listener. */
+  interBrokerEndpoint(brokerId: NodeId): { readonly host: string; readonly port: number } | undefined {
+    return this.image.brokers.byId(brokerId)?.endpoints.find((it) => it.name === this.given.interBrokerListenerName)
   }
 
   /** Resolves with true once the image holds the record at `offset`, or with false after `timeoutMs`. */

@@ -1,0 +1,22 @@
+import type { ContainedErrors } from '../base/containment.ts'
+import type { Ports } from '../base/ports.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
+import type { BrokerNodeOptions } from './broker-options.ts'
+import type { MetadataView } from './metadata/metadata-view.ts'
+import type { SettingsOfTopics } from './replicas/topic-settings.ts'
+import type { WakeQueue } from './replicas/wake-queue.ts'
+
+/** The state that all subsystems of one broker share. */
+export interface BrokerContext {
+  readonly ports: Ports & { readonly containedErrors: ContainedErrors }
+  /** The static configuration. `view.config` includes dynamic changes. */
+  readonly config: ServerConfig
+  readonly options: BrokerNodeOptions
+  readonly identity: DirectoryIdentity
+  /** The entries of `log.dirs` that could be opened. */
+  readonly directories: readonly LogDirectory[]
+  readonly view: MetadataView
+  readonly settings: SettingsOfTopics
+  readonly wakeQueue: WakeQueue
+}

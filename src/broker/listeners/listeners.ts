@@ -1,0 +1,54 @@
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { HandlerTable } from '../../server/handlers.ts'
+import type { ConnectionLimits } from '../../server/limits.ts'
+import { MemoryBudget } from '../../server/memory-budget.ts'
+import { type Server, serve } from '../../server/serve.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { Gate } from '../gate.ts'
+
+const stopGraceMs = 1_000
+
+/** The broker's listeners: every entry of `listeners` except the controller's. They share one memory budget. */
+export class Listeners {
+  readonly gate = new Gate()
+  private readonly context: BrokerContext
+  private servers: readonly Server[] = []
+
+  constructor(context: BrokerContext) {
+    this.context = context
+  }
+
+  /** Rejects with NetworkError if a listener cannot bind. */
+  async start(table: HandlerTable): Promise<void> {
+    const { ports, view, options } = this.context
+    const { config } = view
+    const { listeners, controllerListenerNames, interBrokerListenerName, queuedMaxRequestBytes } = config
+    const shared = {
+      listenerKind: 'broker',
+      containedErrors: ports.containedErrors,
+      limits: { ...connectionLimits(config), requestBytesMax: config.socketRequestMaxBytes, idleMsMax: config.connectionsMaxIdleMs },
+      memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.answerBytesMax),
+      connectionLimits: () => connectionLimits(view.config),
+    } as const
+    this.servers = await Promise.all(
+      listeners
+        .filter(({ name }) => !controllerListenerNames.includes(name))
+        .map(({ name, host, port }) =>
+          serve(ports, { host, port, listenerName: name, isInterBroker: name === interBrokerListenerName, ...shared }, table),
+        ),
+    )
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.close({ graceMs: stopGraceMs })))
+  }
+}
+
+/** The limits that are dynamic broker configurations. */
+function connectionLimits(config: ServerConfig): ConnectionLimits {
+  return {
+    connectionsMax: config.maxConnections,
+    connectionsPerIpMax: config.maxConnectionsPerIp,
+    connectionsPerIpOverrides: config.maxConnectionsPerIpOverrides,
+  }
+}

@@ -1,0 +1,138 @@
+import { DiskError, isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
+import type { Offset, Uuid } from '../../base/units.ts'
+import type { LogDirectory } from '../../log/log-directory.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { MetadataManager } from '../metadata/metadata-manager.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { Departures } from './departures.ts'
+import { incarnationFrom } from './directories.ts'
+import { DirectoryFailures } from './directory-failures.ts'
+import { LeaderStarts } from './leader-starts.ts'
+import { LogCleaner } from './log-cleaner.ts'
+import { openAllLogs } from './log-loading.ts'
+import { Scrubber } from './scrubber.ts'
+import { SlowWatch } from './slow-watch.ts'
+import { SpaceWatch } from './space-watch.ts'
+import { Upkeep } from './upkeep.ts'
+
+/** Loads and closes the log directories, handles full, slow and failed disks, and runs the background tasks on the logs. */
+export class LogDirManager {
+  private readonly context: BrokerContext
+  private readonly failures: DirectoryFailures
+  private readonly spaceMonitor: SpaceWatch
+  private readonly slowDiskMonitor: SlowWatch
+  private readonly scrubber: Scrubber
+  private readonly cleaner: LogCleaner
+  private readonly tasks: Upkeep
+
+  constructor(context: BrokerContext, { channel, lifecycle }: MetadataManager, { hosted, fetchers, assignments }: ReplicaManager) {
+    const { ports, config, options, view, settings, directories } = context
+    const brokerId = config.nodeId
+    const image = () => view.image
+    const partitions = () => hosted.all()
+    // Each monitor has its own instance, so that one's request in flight does not suppress the other's.
+    const createDepartures = () => new Departures({ log: ports.log, channel, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
+    this.context = context
+    this.failures = new DirectoryFailures({
+      ...ports,
+      directories,
+      hosted,
+      unfollow: (partition) => fetchers.unfollow(partition),
+      holdsMetadata: (path) => path === config.metadataLogDir && config.processRoles.includes('controller'),
+      assignments,
+      lifecycle,
+      registered: () => view.image.brokers.byId(brokerId)?.logDirs ?? [],
+      timeoutMs: config.logDirFailureTimeoutMs,
+      onFatal: options.onFatal,
+    })
+    this.spaceMonitor = new SpaceWatch(ports, {
+      directories,
+      departures: createDepartures(),
+      starts: new LeaderStarts(ports, { brokerId, endpointOf: (leader) => view.interBrokerEndpoint(leader) }),
+      lowBytes: config.logDirLowSpaceBytes,
+      intervalMs: config.logDirSpaceCheckIntervalMs,
+      image,
+      partitions,
+      onRoom: () => hosted.openMissing(),
+    })
+    this.slowDiskMonitor = new SlowWatch(ports, {
+      directories,
+      departures: createDepartures(),
+      brokerId,
+      slowMs: config.logDirSlowSyncMs,
+      image,
+      partitions,
+      minInsyncReplicas: (topic) => settings.of(topic).topic.minInsyncReplicas,
+    })
+    this.scrubber = new Scrubber(ports, hosted, { bytesPerSecond: config.logScrubBytesPerSecond, intervalMs: config.logScrubIntervalMs })
+    this.cleaner = new LogCleaner(ports, hosted, () => view.config)
+    this.tasks = new Upkeep(ports, hosted, directories, {
+      checkpointIntervalMs: config.replicaHighWatermarkCheckpointIntervalMs,
+      retentionIntervalMs: config.logRetentionCheckIntervalMs,
+      producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
+      producerExpirationMs: () => view.config.producerIdExpirationMs,
+    })
+  }
+
+  /** Opens and recovers all logs and starts the disk monitors. Resolves with the values that the registration needs. Rejects with DiskError. */
+  async load(): Promise<{ readonly previousBrokerEpoch: Offset; readonly incarnationId: Uuid }> {
+    const { ports, directories, settings } = this.context
+    const previousBrokerEpoch = await openAllLogs(ports, directories, (topic) => settings.of(topic).log)
+    const incarnationId = incarnationFrom(ports, previousBrokerEpoch)
+    this.spaceMonitor.start()
+    this.slowDiskMonitor.start()
+    return { previousBrokerEpoch, incarnationId }
+  }
+
+  /** Starts the background tasks. They need the topic configurations, so the metadata must have caught up. */
+  start(): void {
+    this.tasks.start()
+    this.cleaner.start()
+    this.scrubber.start()
+  }
+
+  /** Stops the monitors and background tasks. The logs stay open until `close`. */
+  async stop(): Promise<void> {
+    this.tasks.stop()
+    this.spaceMonitor.stop()
+    this.slowDiskMonitor.stop()
+    await this.cleaner.stop()
+    this.scrubber.stop()
+    this.failures.stop()
+  }
+
+  /** Flushes and closes every directory, and writes its clean-shutdown marker. */
+  async close(highWatermarks: ReadonlyMap<PartitionLog, Offset>, brokerEpoch: number): Promise<void> {
+    for (const directory of this.context.directories) {
+      if (directory.failure !== null || !directory.isOpened) {
+        directory.abandon()
+        continue
+      }
+      try {
+        await directory.closeCleanly((log) => highWatermarks.get(log) ?? null, brokerEpoch)
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        const message = `Failed to close log directory ${directory.path}: ${error.message}. The next start will recover its logs.`
+        this.context.ports.log.write('error', 'log-directory-not-closed', message)
+      }
+    }
+  }
+
+  onOffline(path: string, error: DiskError): void {
+    this.failures.onOffline(path, error)
+  }
+
+  onOutOfSpace(directory: LogDirectory): void {
+    this.spaceMonitor.refused(directory)
+  }
+
+  /** An append to the partition failed. */
+  onDiskError(partition: HostedPartition, error: DiskError): void {
+    if (isOutOfSpace(error)) return this.onOutOfSpace(partition.directory)
+    // The disk port logs this at a bounded rate, with the remedy.
+    if (isOutOfFiles(error)) return
+    this.context.ports.log.write('error', 'append-failed', `Error while appending records to ${partition.name}: ${error.message}`)
+  }
+}

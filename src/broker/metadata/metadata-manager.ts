@@ -1,0 +1,99 @@
+import { type Millis, NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
+import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
+import { raftObserver } from '../../quorum/raft-observer.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { ControllerChannel } from './controller-channel.ts'
+import { BrokerLifecycle } from './lifecycle.ts'
+import { type MetadataFollowers, MetadataFollowing } from './metadata-following.ts'
+import { aliveBroker, lacksDirectories, registrationOf } from './self.ts'
+
+const heartbeatTimeoutMs: Millis = 1_000
+const controlledShutdownTimeoutMs: Millis = 10_000
+
+/** The broker's link to the controllers: follows the metadata log, registers the broker and sends its heartbeats. */
+export class MetadataManager {
+  /** Carries all requests to the controller except registrations and heartbeats. */
+  readonly channel: ControllerChannel
+  readonly lifecycle: BrokerLifecycle
+  private readonly context: BrokerContext
+  private readonly quorum: MetadataObserver
+  /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
+  private readonly heartbeatChannel: ControllerChannel
+  private readonly publisher: MetadataFollowing
+  private incarnationId: Uuid = NO_UUID
+
+  /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
+  constructor(context: BrokerContext, subscribers: () => MetadataFollowers) {
+    const { ports, config, options, view } = context
+    const { clusterId } = context.identity
+    this.context = context
+    this.quorum = options.observe?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, clusterId)
+    const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
+    this.heartbeatChannel = createChannel()
+    this.channel = createChannel()
+    this.lifecycle = this.createLifecycle()
+    this.publisher = new MetadataFollowing(ports.clock, view, this.lifecycle, subscribers, options)
+  }
+
+  /** Until this time, no other broker can have taken over this broker's leaderships. */
+  get leaseUntil(): Millis {
+    return Math.min(this.lifecycle.leaseUntil, this.quorum.sessionUntil)
+  }
+
+  /** Resolves when the controller has unfenced the broker. @throws RegistrationRefusedError */
+  async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
+    this.incarnationId = incarnationId
+    await this.quorum.start({
+      onCommitted: (batch) => this.publisher.onCommitted(batch),
+      onSnapshot: (snapshot) => this.publisher.onSnapshot(snapshot),
+      onLeader: () => {},
+      onResigned: () => {},
+      onLeaderChange: () => {
+        this.heartbeatChannel.onLeaderChange()
+        this.channel.onLeaderChange()
+      },
+    })
+    await this.lifecycle.start(previousBrokerEpoch)
+  }
+
+  /** Performs the controlled shutdown, if it is enabled, and stops the heartbeats. Metadata keeps arriving until `stop`. */
+  async beginShutdown(): Promise<void> {
+    if (this.context.config.controlledShutdownEnable) await this.lifecycle.leave(controlledShutdownTimeoutMs)
+    this.lifecycle.stop()
+  }
+
+  async stop(): Promise<void> {
+    await this.quorum.stop()
+    this.publisher.stop()
+    this.heartbeatChannel.close()
+    this.channel.close()
+  }
+
+  private createLifecycle(): BrokerLifecycle {
+    const { ports, config, options, identity, directories, view } = this.context
+    return new BrokerLifecycle(ports, this.heartbeatChannel, {
+      brokerId: config.nodeId,
+      heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
+      sessionTimeoutMs: config.brokerSessionTimeoutMs,
+      requestTimeoutMs: heartbeatTimeoutMs,
+      registrationTimeoutMs: config.initialBrokerRegistrationTimeoutMs,
+      registration: (previousBrokerEpoch) => ({
+        brokerId: config.nodeId,
+        clusterId: identity.clusterId,
+        incarnationId: this.incarnationId,
+        ...registrationOf(config),
+        logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
+        previousBrokerEpoch,
+      }),
+      metadataOffset: () => this.publisher.actedOnOffset,
+      offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
+      isUnderstated: () => lacksDirectories(view.image, config.nodeId),
+      onHeartbeat: () => options.deputy?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
+      onRegistered: () => {
+        for (const directory of directories) void directory.noteRunning(this.lifecycle.brokerEpoch)
+        this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))
+        this.publisher.hostIfCaughtUp()
+      },
+    })
+  }
+}

@@ -1,0 +1,136 @@
+import type { DiskError } from '../../base/ports.ts'
+import type { Offset } from '../../base/units.ts'
+import type { LogDirectory } from '../../log/log-directory.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { FetchSessions } from '../../replication/fetch-sessions.ts'
+import { longAppendDefaults, type LongAppendOptions } from '../api/produce/long-appends.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
+import { makeMoves } from '../log-dirs/moves/making-moves.ts'
+import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
+import type { MetadataManager } from '../metadata/metadata-manager.ts'
+import { brokerView } from '../metadata/self.ts'
+import type { HostedPartition, PartitionSurroundings } from './hosted-partition.ts'
+import { HostedPartitions } from './hosted-partitions.ts'
+import { IsrProposals } from './isr-proposals.ts'
+import { IsrStory } from './isr-story.ts'
+import { fetchingOptionsOf, ReplicaFetcherManager } from './leader-fetching.ts'
+import { Quarantine } from './quarantine.ts'
+
+const isrRetryBackoffMs = 50
+const fetchSessionEvictionMs = 120_000
+
+/** Events that other subsystems handle. */
+export interface ReplicaEvents {
+  /** A partition changed in a way other than an append, such as its role or its high watermark. */
+  onPartitionChanged(partition: HostedPartition): void
+  onDiskError(partition: HostedPartition, error: DiskError): void
+  onOutOfSpace(directory: LogDirectory): void
+}
+
+/** The replicas on this broker, with their fetchers, fetch sessions, ISR changes and moves between log directories. */
+export class ReplicaManager {
+  readonly hosted: HostedPartitions
+  readonly fetchers: ReplicaFetcherManager
+  readonly sessions: FetchSessions
+  readonly assignments: DirectoryAssignments
+  readonly moves: ReplicaMoves
+  readonly longAppends: LongAppendOptions
+
+  constructor(context: BrokerContext, metadata: MetadataManager, events: ReplicaEvents) {
+    const { ports, config, options, view, settings, directories } = context
+    const brokerId = config.nodeId
+    const brokerEpoch = (): number => metadata.lifecycle.brokerEpoch
+    this.longAppends = options.longAppends ?? longAppendDefaults
+    this.assignments = new DirectoryAssignments(ports, metadata.channel, brokerId, brokerEpoch)
+    const quarantine = new Quarantine(brokerId, this.assignments, ports.log)
+    this.moves = makeMoves(ports, config, {
+      directories,
+      settings,
+      assignments: this.assignments,
+      quarantine,
+      hosted: () => this.hosted,
+      image: () => view.image,
+      refused: (directory) => events.onOutOfSpace(directory),
+    })
+    this.hosted = new HostedPartitions({
+      brokerId,
+      replica: {
+        brokerId,
+        brokers: brokerView(brokerId, () => view.image, brokerEpoch),
+        replicaLagTimeMaxMs: config.replicaLagTimeMaxMs,
+        isrRetryBackoffMs,
+      },
+      get image() {
+        return view.image
+      },
+      settings,
+      directories,
+      someUnknown: directories.length < config.logDirs.length,
+      around: this.createPartitionDeps(context, new IsrProposals(ports, metadata.channel, brokerId, brokerEpoch), events),
+      assignments: this.assignments,
+      quarantine,
+      moves: this.moves,
+      log: ports.log,
+      onNoRoom: (directory) => events.onOutOfSpace(directory),
+      onBurst: options.onBurst,
+    })
+    this.fetchers = new ReplicaFetcherManager(
+      {
+        ports,
+        hosted: this.hosted,
+        longAppends: this.longAppends,
+        brokerEpoch,
+        endpointOf: (leader) => view.interBrokerEndpoint(leader),
+        onDiskError: (partition, error) => events.onDiskError(partition, error),
+      },
+      fetchingOptionsOf(config),
+    )
+    this.sessions = new FetchSessions({
+      slotsMax: config.maxIncrementalFetchSessionCacheSlots,
+      evictionMs: fetchSessionEvictionMs,
+      entropy: ports.entropy,
+      topics: { topicId: (name) => view.image.topics.byName(name)?.id, topicName: (id) => view.image.topics.byId(id)?.name },
+    })
+  }
+
+  /** Resolves when every replica that the metadata assigns to this broker is open. Called once the metadata has caught up. */
+  start(): Promise<void> {
+    return this.hosted.start()
+  }
+
+  /** Returns the final high watermarks, for the checkpoint that is written when the log directories close. */
+  stop(): ReadonlyMap<PartitionLog, Offset> {
+    this.fetchers.stop()
+    this.assignments.stop()
+    const highWatermarks = new Map<PartitionLog, Offset>()
+    for (const partition of this.hosted.all()) highWatermarks.set(partition.log, partition.replica.highWatermark)
+    this.hosted.stop()
+    return highWatermarks
+  }
+
+  private createPartitionDeps({ ports, wakeQueue }: BrokerContext, proposals: IsrProposals, events: ReplicaEvents): PartitionSurroundings {
+    const isrLogger = new IsrStory(ports)
+    return {
+      clock: ports.clock,
+      wakeQueue,
+      proposeIsr: (partition, effect) => proposals.propose(partition, effect),
+      follow: (partition, leader, epoch) => {
+        ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)
+        this.fetchers.follow(partition, leader, epoch)
+      },
+      unfollow: (partition) => this.fetchers.unfollow(partition),
+      isrChanged: (partition, isr) => {
+        if (partition.isLeader) isrLogger.note(partition, isr)
+      },
+      becameLeader: (partition) => {
+        ports.log.write('debug', 'became-leader', `${partition.name}: became leader at leader epoch ${partition.replica.leaderEpoch}`)
+        isrLogger.onBecameLeader(partition)
+      },
+      touched: (partition, kind) => {
+        this.sessions.touch(partition.topicId, partition.partition, kind)
+        if (kind !== 'appended') events.onPartitionChanged(partition)
+      },
+    }
+  }
+}
