@@ -1,3 +1,5 @@
+import { markReleased } from './borrowed.ts'
+
 /** Blocks of a size that was not asked for since so many others were make room for those. */
 const unusedTakes = 1_000
 /** Below this Node's own pool of small buffers is as good, and the collector is not driven by them. */
@@ -43,6 +45,7 @@ export class BufferPool {
 
   /** What `take` gave, whole. */
   giveBack(block: Buffer): void {
+    markReleased(block)
     const power = powerOf(block.length)
     if (!this.keeps(block.length) || block.length !== 2 ** power || !this.hasRoomFor(block)) return
     this.kept[power]?.push(block)

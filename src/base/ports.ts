@@ -1,3 +1,4 @@
+import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
@@ -191,7 +192,7 @@ export interface Listener {
 
 export interface ConnectionEvents {
   /** The bytes are good until this returns: their memory is then used for what comes next, on whatever connection. */
-  onData(bytes: Buffer): void
+  readonly onData: (bytes: BorrowedBytes) => void
   /** Where it would like to have the bytes that come next: good until the next `onData`. Null: anywhere. A connection may ask, or not. */
   roomForMore?(): Buffer | null
   /** What was written has been taken by the peer's kernel after `write` had said false. */

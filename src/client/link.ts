@@ -1,3 +1,4 @@
+import type { BorrowedBytes } from '../base/borrowed.ts'
 import { assert } from '../base/assert.ts'
 import type { Clock, Connection } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
@@ -14,7 +15,7 @@ export interface Outstanding {
   /** False: there will be no answer; it is done when it has been handed to the connection. */
   readonly expectsAnswer: boolean
   /** The frame is good until this returns. @throws MalformedError */
-  readonly onAnswer: (frame: Buffer) => void
+  readonly onAnswer: (frame: BorrowedBytes) => void
   readonly onError: (error: PeerError) => void
 }
 
@@ -105,7 +106,7 @@ export class Link {
     this.flush()
   }
 
-  private onData(bytes: Buffer): void {
+  private onData(bytes: BorrowedBytes): void {
     if (this.lost) return
     try {
       this.assembler.push(bytes)
@@ -118,7 +119,7 @@ export class Link {
     }
   }
 
-  private take(frame: Buffer): void {
+  private take(frame: BorrowedBytes): void {
     const request = this.inFlight[0]
     if (request === undefined || frame.length < 4) throw new MalformedError('an answer to no request')
     const correlationId = frame.readInt32BE(0)

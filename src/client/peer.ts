@@ -1,8 +1,9 @@
+import { type Borrowed, type BorrowedBytes, copyBytes } from '../base/borrowed.ts'
 import type { Connection, Ports, Timer } from '../base/ports.ts'
 import { NetworkError } from '../base/ports.ts'
 import { NEVER, type Millis } from '../base/units.ts'
 import type { Api } from '../protocol/apis.ts'
-import { readResponse, writeRequest } from '../protocol/frames.ts'
+import { readResponse, readResponseInPlace, writeRequest } from '../protocol/frames.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import { Link, type Outstanding } from './link.ts'
 import { PeerError } from './peer-error.ts'
@@ -105,7 +106,7 @@ export class Peer {
     body: Draft<Req>,
     options: RequestOptions,
   ): Promise<Message<Res>> {
-    return this.ask(api, version, body, options, true, (frame) => readResponse(api, version, Buffer.from(frame)).body)
+    return this.ask(api, version, body, options, true, (frame) => readResponse(api, version, copyBytes(frame)).body)
   }
 
   /** As `request`, for answers that are large: `take` sees the answer where it was received, and keeps none of its buffers. */
@@ -114,14 +115,14 @@ export class Peer {
     version: number,
     body: Draft<Req>,
     options: RequestOptions,
-    take: (answer: Message<Res>) => T,
+    take: (answer: Borrowed<Message<Res>>) => T,
   ): Promise<T> {
-    return this.ask(api, version, body, options, true, (frame) => take(readResponse(api, version, frame).body))
+    return this.ask(api, version, body, options, true, (frame) => take(readResponseInPlace(api, version, frame)))
   }
 
   /** As `request`, but gives the answer's frame as it came, header included, without its size. */
   requestFrame<Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>, options: RequestOptions): Promise<Buffer> {
-    return this.ask(api, version, body, options, true, (frame) => Buffer.from(frame))
+    return this.ask(api, version, body, options, true, (frame) => copyBytes(frame))
   }
 
   /** A request that has no answer (Produce with acks=0). Resolves when it has been handed to the connection. */
@@ -159,7 +160,7 @@ export class Peer {
     body: Draft<Req>,
     options: RequestOptions,
     expectsAnswer: boolean,
-    read: (frame: Buffer) => T,
+    read: (frame: BorrowedBytes) => T,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.state === 'closed') throw this.error('ESHUTDOWN', 'the peer was closed')

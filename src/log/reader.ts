@@ -1,3 +1,4 @@
+import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { Epoch, Offset } from '../base/units.ts'
@@ -84,14 +85,14 @@ function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne:
  * better sent as one.
  */
 export function readFromTail(files: OpenFiles, { appends, isLent }: Taken, bounds: ReadBounds): Read {
-  const pieces: Buffer[] = []
+  const pieces: BorrowedBytes[] = []
   const places: Place[] = []
   let sizeBytes = 0
   let startOffset = bounds.offset
   let endOffset = bounds.offset
   for (const place of appends) {
     const append = place.records
-    const cut = cutBatches(append, bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
+    const cut = cutBatches(viewBytes(append), bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
     if (cut.to > cut.from) {
       if (pieces.length === 0) startOffset = cut.baseOffset
       endOffset = cut.endOffset
@@ -102,12 +103,11 @@ export function readFromTail(files: OpenFiles, { appends, isLent }: Taken, bound
     if (cut.ended !== 'bytes') break
   }
   const isAsItIs = isLent || (bounds.isToReplica && pieces.every((piece) => piece.length >= sentAsItIsBytesMin))
-  if (isAsItIs) sendAsTheyAre(places)
-  const records = isAsItIs || pieces.length === 0 ? pieces : [joined(files, pieces, sizeBytes, bounds)]
+  const records = isAsItIs || pieces.length === 0 ? sendAsTheyAre(places, pieces) : [joined(files, pieces, sizeBytes, bounds)]
   return { kind: 'read', records, sizeBytes, startOffset, endOffset }
 }
 
-function joined(files: OpenFiles, pieces: readonly Buffer[], sizeBytes: number, bounds: ReadBounds): Buffer {
+function joined(files: OpenFiles, pieces: readonly BorrowedBytes[], sizeBytes: number, bounds: ReadBounds): Buffer {
   const into = bufferFor(files, sizeBytes, bounds)
   let at = 0
   for (const piece of pieces) at += piece.copy(into, at)

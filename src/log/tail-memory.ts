@@ -1,3 +1,4 @@
+import { type BorrowedBytes, markReleased, viewBytes } from '../base/borrowed.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Disk } from '../base/ports.ts'
 import { hold, largeFrames, letGo } from '../protocol/frame-memory.ts'
@@ -20,7 +21,7 @@ interface Block {
 
 /** Where an append lies: a copy of it, or what it was received in. */
 export interface Place {
-  readonly records: Buffer
+  readonly records: BorrowedBytes
   /** Null: no copy, but memory that is lent (`Tail.lend`). */
   readonly block: Block | null
 }
@@ -28,12 +29,13 @@ export interface Place {
 /** Where the tails of a process lie: who sends parts of them tells when they have left. */
 export type Sender = Pick<Disk, 'watchSent'>
 
-/** They are on their way to a connection, and are not written over before it has sent them. */
-export function sendAsTheyAre(places: readonly Place[]): void {
+/** Retains `places` until a connection has sent `slices`, one slice of each, and returns the slices as Buffers for that write. */
+export function sendAsTheyAre(places: readonly Place[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
   for (const { records, block } of places) {
     if (block === null) largeFrames.retain(records)
     else block.onItsWay += 1
   }
+  return viewBytes(slices)
 }
 
 /**
@@ -85,8 +87,10 @@ export class TailMemory {
     if (block === null) return largeFrames.release(records)
     block.live -= 1
     if (block.live > 0) return
-    if (block !== this.current) this.free(block)
-    else if (block.onItsWay === 0) block.used = 0
+    if (block !== this.current) return this.free(block)
+    if (block.onItsWay > 0) return
+    markReleased(block.memory, block.used)
+    block.used = 0
   }
 
   /** What would take half of a block or more has one of its own. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { viewBytes } from '../base/borrowed.ts'
 import { Prng } from '../base/prng.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import { type Place, type Sender, sendAsTheyAre } from './tail-memory.ts'
@@ -14,7 +15,7 @@ class Connections implements Sender {
   }
 
   sent(places: readonly Place[]): void {
-    for (const { records } of places) this.watched.get(records.buffer)?.()
+    for (const { records } of places) this.watched.get(viewBytes(records).buffer)?.()
   }
 }
 
@@ -60,7 +61,7 @@ test('a tail gives back what was appended, whatever came and went beside it, and
         found.map((it) => it.records.length),
         expected,
       )
-      assert.ok(found.every((it, index) => it.records.equals(Buffer.alloc(it.records.length, (from + index) & 0xff))))
+      assert.ok(found.every((it, index) => viewBytes(it.records).equals(Buffer.alloc(it.records.length, (from + index) & 0xff))))
       assert.equal(
         other.bytesFrom(from),
         expected.reduce((sum, bytes) => sum + bytes, 0),
@@ -95,12 +96,12 @@ test('what is on its way to somebody is not written over, and its memory is used
   for (let offset = 0; offset < 2_000; offset++) {
     tail.push(offset, offset, Buffer.alloc(1 + chance.below(20_000), offset & 0xff))
     const { appends } = tail.take(offset, 1)
-    sendAsTheyAre(appends)
+    sendAsTheyAre(appends, [])
     onTheirWay.push({ places: appends, offset })
     if (chance.below(50) === 0) tail.clear()
     while (onTheirWay.length > chance.below(30)) {
       const first = onTheirWay.shift()
-      assert.ok(first?.places.every(({ records }) => records.every((byte) => byte === (first.offset & 0xff))))
+      assert.ok(first?.places.every(({ records }) => viewBytes(records).every((byte) => byte === (first.offset & 0xff))))
       connections.sent(first?.places ?? [])
     }
   }
@@ -116,8 +117,8 @@ test('a large frame that has lent an append serves the next one when the tail ha
   largeFrames.release(frame)
   assert.equal(isUsedAgain(), false)
   const { appends } = tail.take(0, 1)
-  sendAsTheyAre(appends)
-  sendAsTheyAre(appends)
+  sendAsTheyAre(appends, [])
+  sendAsTheyAre(appends, [])
   tail.dropBelow(1)
   connections.sent(appends)
   assert.equal(isUsedAgain(), false)

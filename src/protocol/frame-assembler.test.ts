@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { copyBytes, viewBytes } from '../base/borrowed.ts'
 import { Prng } from '../base/prng.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { hold, letGo } from './frame-memory.ts'
@@ -27,7 +28,7 @@ test('frames come out as they went in, however the stream is cut and although wh
     const assembler = new FrameAssembler(1 << 20)
     const seen: Buffer[] = []
     const take = (atMost: number): void => {
-      for (let taken = 0, frame = null; taken < atMost && (frame = assembler.next()) !== null; taken += 1) seen.push(Buffer.from(frame))
+      for (let taken = 0, frame = null; taken < atMost && (frame = assembler.next()) !== null; taken += 1) seen.push(copyBytes(frame))
     }
     for (let at = 0; at < stream.length;) {
       const length = Math.min(1 + chance.below(chance.below(2) === 0 ? 7 : received.length), stream.length - at)
@@ -59,9 +60,9 @@ test('large frames come out as they went in, received in their place or not, and
     const seen: Buffer[] = []
     const take = (atMost: number): void => {
       for (let taken = 0, frame = null; taken < atMost && (frame = assembler.next()) !== null; taken += 1) {
-        const block = hold(frame)
-        if (block !== null) held.push({ block, part: frame, number: seed + seen.length })
-        seen.push(Buffer.from(frame))
+        const block = hold(viewBytes(frame))
+        if (block !== null) held.push({ block, part: viewBytes(frame), number: seed + seen.length })
+        seen.push(copyBytes(frame))
       }
     }
     for (let at = 0; at < stream.length;) {

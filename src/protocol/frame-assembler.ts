@@ -1,3 +1,4 @@
+import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import { letGo, sharedBytesMax, takeForFrame } from './frame-memory.ts'
 import { frameSizeBytes } from './frames.ts'
 import { MalformedError } from './reader.ts'
@@ -42,8 +43,8 @@ export class FrameAssembler {
     this.frameBytesMax = frameBytesMax
   }
 
-  push(piece: Buffer): void {
-    if (piece.length > 0) this.pieces.push(piece)
+  push(piece: BorrowedBytes): void {
+    if (piece.length > 0) this.pieces.push(viewBytes(piece))
   }
 
   /** What has not been taken of the pieces is copied: their memory is about to be used for something else. */
@@ -80,7 +81,7 @@ export class FrameAssembler {
   }
 
   /** The next whole frame, or null until more is pushed. @throws MalformedError for a negative size or one above the maximum */
-  next(): Buffer | null {
+  next(): BorrowedBytes | null {
     this.release()
     for (let piece = this.pieces[0]; piece !== undefined; piece = this.pieces[0]) {
       const frame = this.size === -1 ? this.takeSize(piece) : this.takeBody(piece)

@@ -1,3 +1,4 @@
+import { type BorrowedBytes, copyBytes, viewBytes } from '../base/borrowed.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import { LargeFrames } from './large-frames.ts'
 
@@ -18,8 +19,8 @@ const users = new WeakMap<ArrayBufferLike, number>()
  * Of a frame, or a part of one, what its receiver may keep until it says `largeFrames.release`: the bytes themselves where a frame was so large that it has memory of its own, else
  * a copy.
  */
-export function kept(bytes: Buffer): Buffer {
-  return largeFrames.retain(bytes) ? bytes : Buffer.from(bytes)
+export function retainBytes(bytes: BorrowedBytes): Buffer {
+  return largeFrames.retain(bytes) ? viewBytes(bytes) : copyBytes(bytes)
 }
 
 /** At least so many bytes, of arbitrary content, for a frame. */

@@ -1,3 +1,4 @@
+import { type Borrowed, type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import { apis, type Api } from './apis.ts'
 import { codec } from './codec.ts'
 import { requestHeader, type RequestHeader, responseHeader } from './messages/header.ts'
@@ -83,4 +84,9 @@ export function readResponse<S extends Schema>(
   const body = codec(api.response, version).read(reader)
   reader.expectEnd(api.response.name)
   return { correlationId, body }
+}
+
+/** Like `readResponse`, for a frame in reused memory. Returns the body. @throws MalformedError */
+export function readResponseInPlace<S extends Schema>(api: Api<Schema, S>, version: number, frame: BorrowedBytes): Borrowed<Message<S>> {
+  return readResponse(api, version, viewBytes(frame)).body as Borrowed<Message<S>>
 }

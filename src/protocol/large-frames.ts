@@ -1,3 +1,5 @@
+import { type BorrowedBytes, markReleased, viewBytes } from '../base/borrowed.ts'
+
 /** Sizes are rounded up to this, so that a request and the answer that takes its records to a follower fit the same block. */
 const stepBytes = 4 * 1024 * 1024
 /** Four frames of the largest size that a broker takes by default: two of producers, and one from each of two leaders. */
@@ -31,20 +33,23 @@ export class LargeFrames {
   }
 
   /** The block in which `part` lies stays as it is until one more `release`. False, and nothing happens: it lies elsewhere. */
-  retain({ buffer }: Buffer): boolean {
+  retain(part: BorrowedBytes): boolean {
+    const { buffer } = viewBytes(part)
     const before = this.users.get(buffer)
     if (before !== undefined) this.users.set(buffer, before + 1)
     return before !== undefined
   }
 
   /** By any part of the block. Nothing happens for what lies elsewhere. */
-  release({ buffer }: Buffer): void {
+  release(part: BorrowedBytes): void {
+    const { buffer } = viewBytes(part)
     const before = this.users.get(buffer)
     if (before === undefined) return
     if (before > 1) {
       this.users.set(buffer, before - 1)
     } else {
       this.users.delete(buffer)
+      markReleased(Buffer.from(buffer))
       this.unused.push(new WeakRef(buffer))
     }
   }

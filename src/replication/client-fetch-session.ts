@@ -1,3 +1,4 @@
+import type { Borrowed } from '../base/borrowed.ts'
 import { assert } from '../base/assert.ts'
 import { addTo } from '../base/grouped.ts'
 import type { Millis, Uuid } from '../base/units.ts'
@@ -92,7 +93,7 @@ export class ClientFetchSession {
    * The number of the request that was answered. `stale`: it was of a session that was given up meanwhile. `refused`: nothing in it can be
    * used, and the next request is a full one.
    */
-  answered(response: FetchResponse): number | 'refused' | 'stale' {
+  answered(response: Borrowed<FetchResponse>): number | 'refused' | 'stale' {
     const request = this.underWay.shift()
     assert(request !== undefined, 'a fetch response without a request')
     if (request.isVoid) return 'stale'
@@ -112,7 +113,7 @@ export class ClientFetchSession {
   }
 
   /** A leader that left out a partition has not put it into the session either. */
-  private opened(request: UnderWay, response: FetchResponse): void {
+  private opened(request: UnderWay, response: Borrowed<FetchResponse>): void {
     const answered = response.responses.reduce((sum, topic) => sum + topic.partitions.length, 0)
     this.id = response.sessionId
     this.epoch =

@@ -1,3 +1,4 @@
+import type { Borrowed, BorrowedBytes } from '../base/borrowed.ts'
 import { assert } from '../base/assert.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../base/units.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -50,12 +51,12 @@ interface OnPartition {
  * after `askLeaderOffsets` it must say `leaderOffsets`; until then no further request leaves. When the new position may not be claimed yet, it
  * says `settling`, and `positioned` later.
  */
-export type FetchAction =
+export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
   /**
    * Append whole batches, which begin at the log's end; stop before a batch whose partition leader epoch is above `leaderEpoch`
    * (KAFKA-18723). Then, as for `advance`: the leader's high watermark and log start.
    */
-  | (OnPartition & { readonly type: 'append'; readonly records: Buffer; readonly highWatermark: Offset; readonly logStartOffset: Offset })
+  | (OnPartition & { readonly type: 'append'; readonly records: Bytes; readonly highWatermark: Offset; readonly logStartOffset: Offset })
   /** Nothing new but what the leader said of itself. */
   | (OnPartition & { readonly type: 'advance'; readonly highWatermark: Offset; readonly logStartOffset: Offset })
   /** The logs differ: at the leader, `epoch` is the last epoch not above the follower's last one, and ends at `endOffset`. See `truncationOffset`. */
@@ -155,7 +156,7 @@ export class ReplicaFetcher {
   }
 
   /** The records of an action are slices of the response's: they live as long as it. */
-  onResponse(now: Millis, response: FetchResponse): readonly FetchAction[] {
+  onResponse(now: Millis, response: Borrowed<FetchResponse>): readonly FetchAction[] {
     const request = this.session.answered(response)
     this.isAtRest = response.errorCode === ErrorCode.NONE && response.responses.length === 0
     if (request === 'stale') return []
@@ -354,4 +355,4 @@ export class ReplicaFetcher {
 /** How long a request waits for partitions that are being synced. */
 const settlingGraceMs: Millis = 3
 
-type PartitionResponse = FetchResponse['responses'][number]['partitions'][number]
+type PartitionResponse = Borrowed<FetchResponse>['responses'][number]['partitions'][number]

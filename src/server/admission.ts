@@ -1,3 +1,4 @@
+import type { BorrowedBytes } from '../base/borrowed.ts'
 import type { ConnectionBudget, ConnectionKind, Ports, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { ConnectionLimits } from './limits.ts'
@@ -80,7 +81,7 @@ export class Admission {
   }
 
   /** `frame` is the first request, without its size. False: the connection has been closed. */
-  onFirstRequest(connection: AdmittedConnection, frame: Buffer): boolean {
+  onFirstRequest(connection: AdmittedConnection, frame: BorrowedBytes): boolean {
     const standing = this.standings.get(connection)
     if (standing === undefined || !this.options.acceptsNodes) return true
     if (isFromNode(frame)) {
@@ -149,7 +150,7 @@ export class Admission {
 }
 
 /** In every version of the request header, the client id is a string with an int16 length. */
-function isFromNode(frame: Buffer): boolean {
+function isFromNode(frame: BorrowedBytes): boolean {
   const start = clientIdAt + 2
   const length = frame.length < start ? -1 : frame.readInt16BE(clientIdAt)
   return length > 0 && length <= nodeClientIdBytesMax && nodeClientId.test(frame.toString('latin1', start, start + length))

@@ -1,3 +1,4 @@
+import type { BorrowedBytes } from '../base/borrowed.ts'
 import type { LogEvent } from '../base/log-events.ts'
 import { assert } from '../base/assert.ts'
 import type { ContainedErrors } from '../base/containment.ts'
@@ -154,7 +155,7 @@ export class ServerConnection implements ConnectionContext {
     return !this.exempt && this.listenerKind === 'broker'
   }
 
-  private onData(bytes: Buffer): void {
+  private onData(bytes: BorrowedBytes): void {
     if (this.state !== 'open') return
     this.lastActivity = this.host.now()
     this.assembler.push(bytes)
@@ -234,7 +235,7 @@ export class ServerConnection implements ConnectionContext {
     this.host.memory.hasIncomplete(this, false)
   }
 
-  private take(frame: Buffer): void {
+  private take(frame: BorrowedBytes): void {
     this.releaseIncomplete()
     if (!this.hasSentRequest && !this.host.admission.onFirstRequest(this, frame)) return
     this.hasSentRequest = true

@@ -1,3 +1,4 @@
+import { type BorrowedBytes, copyBytes, viewBytes } from '../base/borrowed.ts'
 import type { Millis } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -17,11 +18,11 @@ export class RefusedRequest extends Error {
 export function dispatch(
   table: HandlerTable,
   connection: ConnectionContext,
-  received: Buffer,
+  received: BorrowedBytes,
   receivedAt: Millis,
 ): Buffer[] | null | Promise<Buffer[] | null> {
   const keepsBytes = received.length < 2 || table.get(received.readInt16BE(0))?.keepsBytes() !== false
-  const { header, body } = readRequestHeader(keepsBytes ? Buffer.from(received) : received, (key) => table.get(key)?.api)
+  const { header, body } = readRequestHeader(keepsBytes ? copyBytes(received) : viewBytes(received), (key) => table.get(key)?.api)
   const { requestApiKey: apiKey, requestApiVersion: apiVersion, correlationId } = header
   const served = table.get(apiKey)
   if (served === undefined || !served.api.listeners.includes(connection.listenerKind)) {

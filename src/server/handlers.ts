@@ -1,3 +1,4 @@
+import type { Borrowed } from '../base/borrowed.ts'
 import { type Api, type ApiName, apis, type ListenerKind } from '../protocol/apis.ts'
 import { codec } from '../protocol/codec.ts'
 import { writeResponse } from '../protocol/frames.ts'
@@ -56,6 +57,8 @@ export const noResponse: unique symbol = Symbol('no response')
 
 export type RequestOf<Name extends ApiName> = Message<(typeof apis)[Name]['request']>
 export type ResponseDraftOf<Name extends ApiName> = Draft<(typeof apis)[Name]['response']>
+/** Only a Produce request may be decoded in place, so only its handler sees borrowed bytes. */
+type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<RequestOf<Name>> : RequestOf<Name>
 type Answer<Response> = Response | typeof noResponse
 
 /**
@@ -65,7 +68,7 @@ type Answer<Response> = Response | typeof noResponse
  * the connection. Any other exception is a bug of ours: it is logged and closes the connection; a FatalError ends the process.
  */
 export type Handler<Name extends ApiName> = (
-  request: RequestOf<Name>,
+  request: HandlerRequest<Name>,
   context: RequestContext,
 ) => Answer<ResponseDraftOf<Name>> | Promise<Answer<ResponseDraftOf<Name>>>
 
@@ -87,19 +90,20 @@ export interface ServedApi {
 /** By API key. */
 export type HandlerTable = ReadonlyMap<number, ServedApi>
 
-/** `keepsBytes`: for each request, whether the handler may keep its bytes, as it may when this is left out. */
-export function handlerTable(handlers: Handlers, keepsBytes: (name: ApiName) => boolean = () => true): HandlerTable {
+/** Every handler gets a copy of its request's frame, except that Produce is decoded in place while `copiesProduce` returns false. */
+export function handlerTable(handlers: Handlers, copiesProduce: () => boolean = () => true): HandlerTable {
   const table = new Map<number, ServedApi>()
   for (const name of Object.keys(apis) as ApiName[]) {
-    const served = servedApi(name, handlers, () => keepsBytes(name))
+    const served = servedApi(name, handlers, name === 'produce' ? copiesProduce : () => true)
     if (served !== undefined) table.set(served.api.key, served)
   }
   return table
 }
 
-function servedApi<Name extends ApiName>(name: Name, handlers: Handlers, keepsBytes: () => boolean): ServedApi | undefined {
-  const handler: Handlers[Name] = handlers[name]
-  return handler === undefined ? undefined : bind(apis[name], handler, keepsBytes)
+function servedApi(name: ApiName, handlers: Handlers, keepsBytes: () => boolean): ServedApi | undefined {
+  // The compiler cannot match a handler to its API here; the Handlers type has already done so.
+  const handler = handlers[name] as AnyHandler<Schema, Schema> | undefined
+  return handler === undefined ? undefined : bind<Schema, Schema>(apis[name], handler, keepsBytes)
 }
 
 type AnyHandler<Request extends Schema, Response extends Schema> = (

@@ -1,8 +1,10 @@
+import { markReleased } from '../base/borrowed.ts'
 import { assert } from '../base/assert.ts'
 import type { Connection, ConnectionEvents } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { MemoryNetwork } from './memory-network.ts'
 import type { Place } from './network-links.ts'
+import { reportSent } from './sent-memory.ts'
 
 export interface Address {
   readonly place: Place
@@ -12,9 +14,6 @@ export interface Address {
 
 /** On its way to an end of a connection: bytes, or the other end's end (`code` null: in order). */
 type Arrival = { readonly at: Millis } & ({ readonly bytes: Buffer } | { readonly code: string | null })
-
-/** What a receiver finds who looks at bytes that are no longer its own. */
-const overwritten = 0xdb
 
 /** Times are sums of fractions: so much before is not before. */
 const timeGrain: Millis = 1e-6
@@ -70,6 +69,7 @@ export class MemoryConnection implements Connection {
     const peer = this.peer
     if (this.state !== 'open' || peer === null) return true
     for (const buffer of buffers) peer.receive(buffer)
+    reportSent(buffers)
     this.awaitsDrain = peer.arrivingBytes >= this.network.windowBytes
     return !this.awaitsDrain
   }
@@ -124,8 +124,7 @@ export class MemoryConnection implements Connection {
       this.arrivingBytes -= next.bytes.length
       network.onDelivered?.(this.remotePlace, this.place, next.bytes)
       if (this.state === 'open') events.onData(next.bytes)
-      // as the operating system's connections do, so that whoever kept them is found out
-      next.bytes.fill(overwritten)
+      markReleased(next.bytes)
       this.peer?.drained(this.arrivingBytes)
     }
   }

@@ -1,3 +1,4 @@
+import { bufferToSend, watchSent } from './sent-memory.ts'
 import { assert } from '../base/assert.ts'
 import type { Disk, File } from '../base/ports.ts'
 import { DiskError } from '../base/ports.ts'
@@ -63,13 +64,13 @@ export class MemoryDisk implements Disk {
     this.settle = options.settle ?? (() => Promise.resolve())
   }
 
-  /** The network in memory passes buffers on as they are: nothing is used again. */
   bufferToSend(bytes: number): Buffer {
-    return Buffer.allocUnsafe(bytes)
+    return bufferToSend(bytes)
   }
 
-  /** For the same reason nothing is ever said to have left. */
-  watchSent(): void {}
+  watchSent(memory: Buffer, onSent: () => void): void {
+    watchSent(memory, onSent)
+  }
 
   /**
    * From the change with this number (counted by `changes`) on, every call throws until `kill` or `crash`. When that change is a write, its

@@ -1,3 +1,4 @@
+import { copyBytes } from '../base/borrowed.ts'
 import type { Clock, Connection, ConnectionEvents, Disk, Entropy, Listener, Log, Network, Ports, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
@@ -153,7 +154,7 @@ class HeardConnection implements Connection {
     const hear = (run: () => void): void => this.process.hear(run)
     this.inner.start({
       onData: (bytes) => {
-        const kept = this.process.isStopped ? Buffer.from(bytes) : bytes
+        const kept = this.process.isStopped ? copyBytes(bytes) : bytes
         hear(() => (this.isGivenUp ? undefined : events.onData(kept)))
       },
       onDrain: () => hear(() => (this.isGivenUp ? undefined : events.onDrain())),

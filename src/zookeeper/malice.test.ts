@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { copyBytes } from '../base/borrowed.ts'
 import type { Connection } from '../base/ports.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
@@ -38,7 +39,7 @@ class Server {
         assembler.push(bytes)
         for (let frame = assembler.next(); frame !== null; frame = assembler.next()) {
           if (isNew) connection.write([this.handshake])
-          else this.onRequest(connection, Buffer.from(frame))
+          else this.onRequest(connection, copyBytes(frame))
           isNew = false
         }
         assembler.settle()

@@ -1,3 +1,4 @@
+import { type BorrowedBytes, copyBytes } from '../base/borrowed.ts'
 import type { Clock, Connection, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
@@ -147,12 +148,12 @@ export class ServerLink {
     this.tell(xids.ping, { op: 'ping' })
   }
 
-  private onData(bytes: Buffer): void {
+  private onData(bytes: BorrowedBytes): void {
     if (this.state === 'lost') return
     this.lastHeard = this.clock.mono()
     try {
       this.assembler.push(bytes)
-      for (let frame = this.assembler.next(); frame !== null && this.isAlive(); frame = this.assembler.next()) this.take(Buffer.from(frame))
+      for (let frame = this.assembler.next(); frame !== null && this.isAlive(); frame = this.assembler.next()) this.take(copyBytes(frame))
       this.assembler.settle()
     } catch (error) {
       if (!(error instanceof ZooKeeperError) && !(error instanceof MalformedError)) throw error

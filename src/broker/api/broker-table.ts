@@ -60,7 +60,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   const others = brokerHandlers(contextOf(parts), () => table)
   const handlers = parts.gate.guard({ ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) })
   // a produce appends in its turn, unless it waits at the gate
-  const table: HandlerTable = handlerTable(handlers, (name) => name !== 'produce' || !parts.gate.isOpen)
+  const table: HandlerTable = handlerTable(handlers, () => !parts.gate.isOpen)
   return table
 }
 

@@ -1,3 +1,4 @@
+import { viewBytes } from '../../base/borrowed.ts'
 import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
@@ -6,7 +7,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
-import { kept, largeFrames } from '../../protocol/frame-memory.ts'
+import { largeFrames, retainBytes } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { FetchAction, LogPosition, ReplicaFetcherOptions } from '../../replication/replica-fetcher.ts'
 import { ReplicaFetcher } from '../../replication/replica-fetcher.ts'
@@ -181,7 +182,7 @@ export class FetchLoop {
   }
 
   /** Goes on to the end also when the connection is lost meanwhile: the fetcher waits for what becomes of each action. */
-  private async carryOutInTurns(actions: readonly FetchAction[]): Promise<void> {
+  private async carryOutInTurns(actions: readonly FetchAction<Buffer>[]): Promise<void> {
     for (const action of actions) {
       const partition = this.around.hosted.get(action.topicId, action.partition)
       if (partition !== undefined) await this.queues.inTurn(partition, () => this.carryOutLong(partition, action))
@@ -191,7 +192,7 @@ export class FetchLoop {
     this.pumpSoon()
   }
 
-  private async carryOutLong(partition: HostedPartition, action: FetchAction): Promise<void> {
+  private async carryOutLong(partition: HostedPartition, action: FetchAction<Buffer>): Promise<void> {
     const { leaderEpoch } = action
     // Followed in another epoch by now, perhaps from the same leader, it is the business of another answer
     const isVoid = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
@@ -251,7 +252,7 @@ export class FetchLoop {
   }
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
-    const outcome = partition.appendAsFollower(action.records, action.leaderEpoch)
+    const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch)
     if (outcome.kind === 'refused') {
       this.notes.tell(partition, `records of broker ${this.leader} are not appended: ${outcome.message}`)
       this.fetcher.failed(this.around.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
@@ -322,8 +323,8 @@ function recordBytesOf(actions: readonly FetchAction[]): number {
 }
 
 /** The answer's memory is somebody else's after this turn. */
-function withOwnRecords(action: FetchAction): FetchAction {
-  return action.type === 'append' ? { ...action, records: kept(action.records) } : action
+function withOwnRecords(action: FetchAction): FetchAction<Buffer> {
+  return action.type === 'append' ? { ...action, records: retainBytes(action.records) } : action
 }
 
 function positionOf(partition: HostedPartition): LogPosition {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
+import { viewBytes } from '../../base/borrowed.ts'
 import type { Connection, Listener, Log } from '../../base/ports.ts'
 import { Peer } from '../../client/peer.ts'
 import { probe } from '../../client/probe.ts'
@@ -42,7 +43,7 @@ class End {
     this.connection = connection
     connection.start({
       onData: (bytes) => {
-        this.digest.update(bytes)
+        this.digest.update(viewBytes(bytes))
         this.note(() => (this.received += bytes.length))
       },
       roomForMore: () => this.room,

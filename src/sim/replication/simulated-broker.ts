@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { viewBytes } from '../../base/borrowed.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
@@ -301,7 +302,7 @@ export class SimulatedBroker {
     const highWatermark = this.machine.highWatermark
     switch (action.type) {
       case 'append':
-        for (const entry of entriesOf(action.records)) {
+        for (const entry of entriesOf(viewBytes(action.records))) {
           assert.equal(entry.offset, this.log.end, 'a follower appends at its end')
           if (entry.epoch > action.leaderEpoch) break
           this.log.append(entry.epoch, entry.value)

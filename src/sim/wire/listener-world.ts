@@ -1,3 +1,4 @@
+import { copyBytes } from '../../base/borrowed.ts'
 import type { Connection, ConnectionBudget, LogLevel } from '../../base/ports.ts'
 import { apis } from '../../protocol/apis.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
@@ -64,7 +65,7 @@ export class TestClient {
     connection.start({
       onData: (bytes) => {
         this.assembler.push(bytes)
-        for (let frame = this.assembler.next(); frame !== null; frame = this.assembler.next()) this.frames.push(Buffer.from(frame))
+        for (let frame = this.assembler.next(); frame !== null; frame = this.assembler.next()) this.frames.push(copyBytes(frame))
         this.assembler.settle()
       },
       onDrain: () => {},

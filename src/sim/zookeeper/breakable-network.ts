@@ -1,3 +1,4 @@
+import { copyBytes } from '../../base/borrowed.ts'
 import { type Connection, type ConnectionEvents, type Listener, type Network, NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
@@ -92,7 +93,7 @@ class BreakableConnection implements Connection {
     this.events = events
     this.connection.start({
       onData: (bytes) => {
-        if (this.isSilent) this.heldIn.push(Buffer.from(bytes))
+        if (this.isSilent) this.heldIn.push(copyBytes(bytes))
         else if (!this.isDeaf) events.onData(bytes)
       },
       onDrain: () => events.onDrain(),

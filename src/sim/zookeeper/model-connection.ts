@@ -1,3 +1,4 @@
+import { type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
 import type { Connection } from '../../base/ports.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
 import { type Answer, writeAnswer, writeEvent } from '../../zookeeper/wire/answers.ts'
@@ -90,13 +91,13 @@ export class ModelConnection implements Origin {
     this.server.forget(this)
   }
 
-  private onData(bytes: Buffer): void {
+  private onData(bytes: BorrowedBytes): void {
     if (this.state === 'closed') return
     this.assembler.push(bytes)
     for (let frame = this.assembler.next(); frame !== null && this.isThere(); frame = this.assembler.next()) {
       if (frame.length > this.server.settings.requestBytesMax) this.drop()
-      else if (this.state === 'new') this.onHandshake(readConnectRequest(Buffer.from(frame)))
-      else this.onRequest(readRequest(Buffer.from(frame)))
+      else if (this.state === 'new') this.onHandshake(readConnectRequest(copyBytes(frame)))
+      else this.onRequest(readRequest(copyBytes(frame)))
     }
     this.assembler.settle()
   }

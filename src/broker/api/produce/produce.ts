@@ -1,3 +1,4 @@
+import { type Borrowed, type BorrowedBytes, viewBytes } from '../../../base/borrowed.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { DiskError } from '../../../base/ports.ts'
 import { yieldToEventLoop } from '../../../base/time-slices.ts'
@@ -6,7 +7,7 @@ import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { abandon, WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
-import { kept, largeFrames } from '../../../protocol/frame-memory.ts'
+import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../../protocol/records/leader-checks.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../server/handlers.ts'
@@ -32,8 +33,10 @@ export interface ProduceSurroundings {
 }
 
 type PartitionResult = NonNullable<NonNullable<ResponseDraftOf<'produce'>['responses']>[number]['partitionResponses']>[number]
-type TopicRequest = RequestOf<'produce'>['topicData'][number]
+type BorrowedRequest = Borrowed<RequestOf<'produce'>>
+type TopicRequest = BorrowedRequest['topicData'][number]
 type PartitionRequest = TopicRequest['partitionData'][number]
+type RetainedPartitionRequest = RequestOf<'produce'>['topicData'][number]['partitionData'][number]
 type Settle = (final: PartitionResult) => void
 type Append = (settle: Settle) => PartitionResult
 
@@ -44,9 +47,9 @@ interface Place {
 }
 
 /** What may be appended, if the partition is still led here. */
-interface Admitted {
+interface Admitted<Bytes extends BorrowedBytes = BorrowedBytes> {
   readonly partition: HostedPartition
-  readonly records: Buffer
+  readonly records: Bytes
   readonly now: Timestamp
 }
 
@@ -91,7 +94,7 @@ export function produceHandler(around: ProduceSurroundings): Handler<'produce'> 
 /** Others have their turn between its parts, but nothing that comes later over the same connection; while it is written, nothing for the same partition. */
 async function produceInTurns(
   work: ProduceWork,
-  request: RequestOf<'produce'>,
+  request: BorrowedRequest,
   context: RequestContext,
   queues: AppendQueues,
   long: LongAppendOptions,
@@ -107,13 +110,13 @@ async function produceInTurns(
   return work.answer()
 }
 
-function recordBytesOf({ topicData }: RequestOf<'produce'>): number {
+function recordBytesOf({ topicData }: BorrowedRequest): number {
   let bytes = 0
   for (const { partitionData } of topicData) for (const { records } of partitionData) bytes += records?.length ?? 0
   return bytes
 }
 
-function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: RequestOf<'produce'>): HostedPartition[] {
+function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: BorrowedRequest): HostedPartition[] {
   return topicData.flatMap((topic) => {
     const name = nameOf(topic, image)
     return topic.partitionData.flatMap(({ index }) => hosted.byName(name, index) ?? [])
@@ -121,9 +124,13 @@ function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: Req
 }
 
 /** The frame's memory is somebody else's after this turn. */
-function withOwnRecords(request: RequestOf<'produce'>): RequestOf<'produce'> {
-  const own = (data: PartitionRequest): PartitionRequest => ({ ...data, records: data.records === null ? null : kept(data.records) })
-  return { ...request, topicData: request.topicData.map((topic) => ({ ...topic, partitionData: topic.partitionData.map(own) })) }
+function withOwnRecords(request: BorrowedRequest): RequestOf<'produce'> {
+  const own = (data: PartitionRequest): RetainedPartitionRequest => ({
+    index: data.index,
+    records: data.records === null ? null : retainBytes(data.records),
+  })
+  const topicData = request.topicData.map(({ name, topicId, partitionData }) => ({ name, topicId, partitionData: partitionData.map(own) }))
+  return { transactionalId: request.transactionalId, acks: request.acks, timeoutMs: request.timeoutMs, topicData }
 }
 
 function releaseRecords({ topicData }: RequestOf<'produce'>): void {
@@ -143,7 +150,7 @@ class ProduceWork {
   private firstError: ErrorCode | null = null
   private readonly around: ProduceSurroundings
   private readonly firstBatches: FirstBatchOrder
-  private readonly request: RequestOf<'produce'>
+  private readonly request: BorrowedRequest
   private readonly context: RequestContext
   private readonly deadline: Millis
   private readonly hints: LeaderHints
@@ -151,7 +158,7 @@ class ProduceWork {
   private unfinished = 0
   private resolve: ((response: ResponseDraftOf<'produce'>) => void) | null = null
 
-  constructor(around: ProduceSurroundings, firstBatches: FirstBatchOrder, request: RequestOf<'produce'>, context: RequestContext) {
+  constructor(around: ProduceSurroundings, firstBatches: FirstBatchOrder, request: BorrowedRequest, context: RequestContext) {
     this.around = around
     this.firstBatches = firstBatches
     this.request = request
@@ -196,7 +203,7 @@ class ProduceWork {
     this.unfinished -= 1
   }
 
-  private async appendLong(name: string, admitted: Admitted, note: (append: Append) => void, pieceBytes: number): Promise<void> {
+  private async appendLong(name: string, admitted: Admitted<Buffer>, note: (append: Append) => void, pieceBytes: number): Promise<void> {
     const { partition, records, now } = admitted
     await writeAhead(this.around.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
     note((settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
@@ -215,7 +222,8 @@ class ProduceWork {
     const pending = refused(index, ErrorCode.NONE, null)
     results.push(pending)
     const first = append((final) => (results[at] = final))
-    if (first.errorCode !== ErrorCode.NONE) this.firstBatches.onRejected(nameOrId(topic), index, records ?? noRecords, first.errorCode)
+    if (first.errorCode !== ErrorCode.NONE)
+      this.firstBatches.onRejected(nameOrId(topic), index, viewBytes(records ?? noRecords), first.errorCode)
     // a commit that needs nobody else is settled already
     if (results[at] === pending) results[at] = first
     this.firstError ??= errorOf(results[at])
@@ -241,7 +249,7 @@ class ProduceWork {
   private admit(topic: TopicRequest, name: string, data: PartitionRequest, budget: WorkBudget): Admitted | PartitionResult | null {
     const place = this.placeOf(topic, name, data.index)
     if (!('partition' in place)) return place
-    const check = checkInPieces(data.records ?? noRecords, place.rules, Infinity, budget)
+    const check = checkInPieces(viewBytes(data.records ?? noRecords), place.rules, Infinity, budget)
     const step = check.next()
     if (step.done === true) return this.admission(topic, place, step.value)
     abandon(check)
@@ -251,16 +259,20 @@ class ProduceWork {
   private async admitInTurns(
     topic: TopicRequest,
     name: string,
-    data: PartitionRequest,
+    data: RetainedPartitionRequest,
     pieceBytes: number,
-  ): Promise<Admitted | PartitionResult> {
+  ): Promise<Admitted<Buffer> | PartitionResult> {
     const place = this.placeOf(topic, name, data.index)
     if (!('partition' in place)) return place
     const check = checkInPieces(data.records ?? noRecords, place.rules, pieceBytes)
     return this.admission(topic, place, await runInSlices(this.around.clock, check))
   }
 
-  private admission(topic: TopicRequest, { partition, rules }: Place, found: BatchRefused | BatchAccepted): Admitted | PartitionResult {
+  private admission(
+    topic: TopicRequest,
+    { partition, rules }: Place,
+    found: BatchRefused | BatchAccepted,
+  ): Admitted<Buffer> | PartitionResult {
     if ('error' in found) return refusedBatch(partition, found)
     const outOfOrder = this.firstBatches.check(nameOrId(topic), partition, found.header)
     return outOfOrder === null ? { partition, records: found.records, now: rules.now } : refusedBatch(partition, outOfOrder)
@@ -302,7 +314,7 @@ class ProduceWork {
   private write({ partition, records, now }: Admitted, settle: Settle, isLong = false): PartitionResult {
     const isLent = isLong && this.request.acks === acksAll
     try {
-      const outcome = partition.appendAsLeader(records, now, isLent)
+      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
       const result: PartitionResult = {
         index: partition.partition,
