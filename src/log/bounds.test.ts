@@ -6,7 +6,7 @@ import { OpenFiles } from './open-files.ts'
 import { TailBudget } from './tail.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 
-test('no more files are open than allowed, but a pinned one stays until it is let go', async () => {
+test('OpenFiles respects its limit, but keeps a pinned file open until it is unpinned', async () => {
   const disk = new MemoryDisk()
   const files = new OpenFiles(disk, 2)
   for (const path of ['a', 'b', 'c']) files.use(path, true).write(0, [Buffer.from(path)])
@@ -24,7 +24,7 @@ test('no more files are open than allowed, but a pinned one stays until it is le
   assert.ok(files.size <= 2)
 })
 
-test('a file that is used again and again stays open while others come and go', () => {
+test('OpenFiles keeps a frequently used file open', () => {
   const disk = new MemoryDisk()
   const files = new OpenFiles(disk, 3)
   const first = files.use('often', true)
@@ -39,7 +39,7 @@ async function nextTurns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await yieldToEventLoop(new StillClock())
 }
 
-test('where the system has no more files to give, those of logs make room, and only what has none is refused', () => {
+test('OpenFiles closes cached files on EMFILE, and fails only when it has none left', () => {
   const disk = new MemoryDisk()
   disk.openFilesMax = 10
   const files = new OpenFiles(disk, 100)
@@ -50,7 +50,7 @@ test('where the system has no more files to give, those of logs make room, and o
   assert.throws(() => files.use('a'), /EMFILE/)
 })
 
-test('they make room for other files too: a log is cut and flushed though they hold all that there are', async () => {
+test('a log can be truncated and flushed while cached files hold all descriptors', async () => {
   const disk = new MemoryDisk()
   const world = new LogWorld({}, disk)
   const files = new OpenFiles(disk, 100)
@@ -73,7 +73,7 @@ test('they make room for other files too: a log is cut and flushed though they h
   assert.deepEqual([log.flushedOffset, disk.descriptorWaits], [13, 0])
 })
 
-test('what a compaction or a deletion left is settled at the next start', async () => {
+test('startup completes or removes the files of an interrupted compaction or deletion', async () => {
   const world = new LogWorld()
   const log = await world.open()
   for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
@@ -82,7 +82,7 @@ test('what a compaction or a deletion left is settled at the next start', async 
   assert.ok(first !== undefined && second !== undefined)
   const kept = world.disk.readSmall(`logs/t-0/${first}`)
   const put = (name: string, content: Buffer): void => world.disk.open(`logs/t-0/${name}`, { create: true }).write(0, [content])
-  // A finished compaction of the first segment that kept its later half, an unfinished one of the second, a deletion half done.
+  // The first segment has a finished compaction that kept its second half, the second an unfinished one. A deletion is half done.
   const half = kept.subarray(kept.length / 2)
   put(`${first}.swap`, half)
   put(`${second}.cleaned`, Buffer.from('unfinished'))
@@ -94,7 +94,7 @@ test('what a compaction or a deletion left is settled at the next start', async 
   assert.deepEqual(before.subarray(0, half.length), half)
 })
 
-test('a search by time finds the first record at or after it, whatever the order of the timestamps', async () => {
+test('a timestamp lookup finds the first record at or after the timestamp, even if timestamps are out of order', async () => {
   const log = await new LogWorld({ indexIntervalBytes: 200 }).open()
   const times: number[] = []
   for (let i = 0; i < 200; i++) {
@@ -113,7 +113,7 @@ test('a search by time finds the first record at or after it, whatever the order
   assert.equal((await log.offsetForTimestamp(0))?.offset, 120)
 })
 
-test('every offset is found through the indexes as by a full scan', async () => {
+test('an index lookup finds the same batch as a full scan for every offset', async () => {
   const world = new LogWorld({ indexIntervalBytes: 200 }).withoutTail()
   const log = await world.open()
   const bases: number[] = []

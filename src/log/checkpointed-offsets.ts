@@ -3,14 +3,14 @@ import { byName, CheckpointError, type CheckpointedOffset, parseOffsets } from '
 import type { LogPorts } from './options.ts'
 import type { PartitionLog } from './partition-log.ts'
 
-/** What a checkpoint of offsets says; nothing when it is not there or cannot be read. Throws DiskError. */
+/** Reads an offset checkpoint file. A missing or malformed file has no entries. Throws DiskError. */
 export function readOffsets(ports: LogPorts, path: string): Map<string, CheckpointedOffset> {
   if (!ports.disk.exists(path)) return new Map()
   try {
     return byName(parseOffsets(ports.disk.readSmall(path).toString()))
   } catch (error) {
     if (!(error instanceof CheckpointError)) throw error
-    ports.log.write('warn', 'checkpoint-unreadable', `${path}: ${error.message}; everything it spoke of is checked anew`)
+    ports.log.write('warn', 'checkpoint-unreadable', `Cannot parse ${path}: ${error.message}. Ignoring its entries.`)
     return new Map()
   }
 }

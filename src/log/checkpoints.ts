@@ -1,7 +1,7 @@
 import { type NodeId, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
 import type { EpochStart } from './epoch-history.ts'
 
-/** A small text file that does not say what it should. */
+/** A checkpoint or metadata file is malformed, or belongs to another node. */
 export class CheckpointError extends Error {
   override readonly name = 'CheckpointError'
 }
@@ -12,21 +12,22 @@ function formatLines(lines: readonly string[]): string {
 }
 
 function parseLines(text: string): readonly (readonly string[])[] {
-  // Without its last newline the file was cut off, maybe within a number.
-  if (!text.endsWith('\n')) throw new CheckpointError('checkpoint that does not end with a line')
+  // A file without its final newline is truncated, possibly within a number.
+  if (!text.endsWith('\n')) throw new CheckpointError('the checkpoint file does not end with a newline')
   const lines = text.split('\n')
-  if (lines[0]?.trim() !== '0') throw new CheckpointError(`checkpoint of version '${lines[0] ?? ''}', expected 0`)
+  if (lines[0]?.trim() !== '0') throw new CheckpointError(`unrecognized checkpoint file version '${lines[0] ?? ''}', expected 0`)
   const count = wholeNumber(lines[1])
   const body = lines.slice(2, 2 + count)
-  if (body.length !== count) throw new CheckpointError(`checkpoint with ${body.length} of ${count} lines`)
-  if (lines.slice(2 + count).some((line) => line.trim() !== '')) throw new CheckpointError('checkpoint with lines after its end')
+  if (body.length !== count) throw new CheckpointError(`expected ${count} entries in the checkpoint file, but found only ${body.length}`)
+  if (lines.slice(2 + count).some((line) => line.trim() !== ''))
+    throw new CheckpointError('the checkpoint file has extra lines after its last entry')
   return body.map((line) => line.trim().split(/\s+/))
 }
 
 function wholeNumber(text: string | undefined): number {
   const value = Number(text)
   if (text === undefined || text.trim() === '' || !Number.isSafeInteger(value) || value < 0) {
-    throw new CheckpointError(`'${text ?? ''}' where a whole number belongs`)
+    throw new CheckpointError(`expected a non-negative integer, but found '${text ?? ''}'`)
   }
   return value
 }
@@ -49,7 +50,7 @@ export function formatOffsets(entries: readonly CheckpointedOffset[]): string {
   return formatLines(entries.map((entry) => `${entry.topic} ${entry.partition} ${entry.offset}`))
 }
 
-/** Kafka makes the file empty and writes it later (CheckpointFile): an empty one speaks of nothing. */
+/** An empty file has no entries: Kafka creates the file empty and writes it later (CheckpointFile). */
 export function parseOffsets(text: string): readonly CheckpointedOffset[] {
   if (text === '') return []
   return parseLines(text).map((words) => {
@@ -71,18 +72,18 @@ export function formatPartitionMetadata(topicId: Uuid): string {
 export function parsePartitionMetadata(text: string): Uuid {
   const lines = text.split('\n')
   const version = /^version:\s*(\S+)\s*$/.exec(lines[0] ?? '')?.[1]
-  if (version !== '0') throw new CheckpointError(`partition.metadata of version '${version ?? ''}', expected 0`)
+  if (version !== '0') throw new CheckpointError(`unrecognized partition.metadata version '${version ?? ''}', expected 0`)
   const topicId = /^topic_id:\s*([A-Za-z0-9_-]{22})\s*$/.exec(lines[1] ?? '')?.[1]
-  if (topicId === undefined) throw new CheckpointError('partition.metadata without a topic id')
+  if (topicId === undefined) throw new CheckpointError('partition.metadata has no topic id')
   return topicId
 }
 
-/** What `meta.properties` says. */
+/** The content of `meta.properties`. */
 export interface DirectoryIdentity {
   readonly clusterId: string
   readonly nodeId: NodeId
   readonly directoryId: Uuid
-  /** Where the cluster's metadata are; left out where they are in a KRaft quorum, as Kafka knows nothing of it. */
+  /** Where the cluster's metadata is stored. Omitted for a KRaft quorum, because Kafka does not have this key. */
   readonly quorum?: 'zookeeper'
 }
 
@@ -104,7 +105,7 @@ function propertiesIn(text: string): ReadonlyMap<string, string> {
   return properties
 }
 
-/** meta.properties, version 0, as Kafka's brokers over ZooKeeper write it; null for another version. */
+/** Parses version 0 of meta.properties, which Kafka writes in ZooKeeper mode. Returns null for other versions. */
 export function parseEarlierMetaProperties(text: string): Pick<DirectoryIdentity, 'clusterId' | 'nodeId'> | null {
   const properties = propertiesIn(text)
   const clusterId = properties.get('cluster.id')
@@ -116,7 +117,7 @@ export function parseEarlierMetaProperties(text: string): Pick<DirectoryIdentity
 export function parseMetaProperties(text: string): DirectoryIdentity {
   const properties = propertiesIn(text)
   if (properties.get('version') === '0')
-    throw new CheckpointError("it is of Apache Kafka over ZooKeeper, which 'odradek migrate from-zookeeper' takes over")
+    throw new CheckpointError("it was written by Apache Kafka in ZooKeeper mode; migrate it with 'odradek migrate from-zookeeper'")
   if (properties.get('version') !== '1') {
     throw new CheckpointError(`meta.properties of version '${properties.get('version') ?? ''}', expected 1 (KRaft)`)
   }
@@ -127,7 +128,7 @@ export function parseMetaProperties(text: string): DirectoryIdentity {
   return properties.get(quorumKey) === 'zookeeper' ? { ...identity, quorum: 'zookeeper' } : identity
 }
 
-/** In a log directory that was closed in order, until it is opened. */
+/** This file exists from a clean shutdown until the next startup. */
 export const cleanShutdownName = '.kafka_cleanshutdown'
 
 /** .kafka_cleanshutdown (org.apache.kafka.storage.internals.checkpoint.CleanShutdownFileHandler) */
@@ -135,18 +136,18 @@ export function formatCleanShutdown(brokerEpoch: number): string {
   return JSON.stringify({ version: 0, brokerEpoch })
 }
 
-/** What a broker notes in its directories while it runs: in which run of the machine, and under which epoch it has registered. */
+/** The marker that a running broker writes to its log directories: the machine's boot id and the broker epoch. */
 export interface RunningMark {
   readonly bootId: string
   readonly brokerEpoch: number
 }
 
-/** .odradek_running: ours alone; Kafka passes over it. */
+/** .odradek_running, which Kafka ignores. */
 export function formatRunning({ bootId, brokerEpoch }: RunningMark): string {
   return JSON.stringify({ version: 0, bootId, brokerEpoch })
 }
 
-/** Null when the mark does not say. */
+/** Returns null if the marker is malformed. */
 export function parseRunning(text: string): RunningMark | null {
   const brokerEpoch = parseCleanShutdown(text)
   if (brokerEpoch < 0) return null
@@ -155,7 +156,7 @@ export function parseRunning(text: string): RunningMark | null {
   return { bootId: mark.bootId, brokerEpoch }
 }
 
-/** The broker epoch of the last clean shutdown; -1 when the mark does not say. */
+/** Returns the broker epoch of the last clean shutdown, or -1 if the file is malformed. */
 export function parseCleanShutdown(text: string): number {
   try {
     const mark: unknown = JSON.parse(text)

@@ -3,12 +3,12 @@ import type { LogPorts } from './options.ts'
 
 const topicNameMax = 249
 
-/** Kafka's rule for topic names (org.apache.kafka.common.internals.Topic), without which a name must not become a path. */
+/** Kafka's rule for topic names (org.apache.kafka.common.internals.Topic). Only a valid name may be used in a path. */
 export function safeTopicName(name: string): boolean {
   return name !== '.' && name !== '..' && name.length <= topicNameMax && /^[A-Za-z0-9._-]+$/.test(name)
 }
 
-/** The partition that a directory's name speaks of; null for any other name. */
+/** Parses a `topic-partition` directory name. Returns null for any other name. */
 export function parsePartitionName(name: string): TopicPartition | null {
   const match = /^(.+)-(\d{1,10})$/.exec(name)
   const topic = match?.[1]
@@ -19,7 +19,7 @@ export function parsePartitionName(name: string): TopicPartition | null {
 
 const futurePattern = /^(.+-\d{1,10})\.[0-9a-zA-Z]+-future$/
 
-/** The partition of which a directory holds a copy that is to take its place (LogManager, KIP-113); null for any other name. */
+/** Parses the directory name of a future log (LogManager, KIP-113). Returns null for any other name. */
 export function parseFutureName(name: string): TopicPartition | null {
   const partition = futurePattern.exec(name)?.[1]
   return partition === undefined ? null : parsePartitionName(partition)
@@ -27,7 +27,10 @@ export function parseFutureName(name: string): TopicPartition | null {
 
 const strayPattern = /^(.+-\d{1,10})\.([0-9a-f]{16})[0-9a-f]{16}-stray$/
 
-/** What was set aside (`PartitionLog.setAsideOnDisk`), and when; null for any other name, also one that Kafka has given to what is stray. */
+/**
+ * Parses the name of a quarantined log into its partition and quarantine time. Returns null for any other name, including Kafka's `-stray`
+ * names.
+ */
 export function parseSetAsideName(name: string): { readonly partition: string; readonly at: Timestamp } | null {
   const match = strayPattern.exec(name)
   const at = Number.parseInt(match?.[2] ?? '', 16)
@@ -38,12 +41,12 @@ export function isStrayName(name: string): boolean {
   return name.endsWith('-stray')
 }
 
-/** A directory that was renamed to be removed, or that a future replica or a stray one left. */
+/** Whether the directory was renamed for deletion. */
 export function isDeletedName(name: string): boolean {
   return name.endsWith('-delete')
 }
 
-/** Of a log that does not open. Throws DiskError. */
+/** Renames the directory of a closed log to a `-stray` or `-delete` name, and returns the new path. Throws DiskError. */
 export function setAsideOnDisk(ports: LogPorts, directory: string, kind: '-delete' | '-stray' = '-stray'): string {
   const path = renamedPath(directory, ports.clock.wall(), kind)
   ports.disk.rename(directory, path)
@@ -53,8 +56,8 @@ export function setAsideOnDisk(ports: LogPorts, directory: string, kind: '-delet
 let deletions = 0
 
 /**
- * Kafka's name of a partition's directory that waits for its removal, that is stray, or that is a copy in the making (32 hexadecimal digits, here the time and a number), cut so
- * that any file system takes it.
+ * Builds Kafka's name for a deleted, stray or future log directory. Its 32 hexadecimal digits hold the time and a counter. The partition
+ * name is shortened so that the result fits in 255 characters.
  */
 export function renamedPath(directory: string, now: Timestamp, kind: '-delete' | '-stray' | '-future'): string {
   const slash = directory.lastIndexOf('/')

@@ -10,7 +10,7 @@ async function turns(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve()
 }
 
-test('two flushes at once: what one has begun to sync the other does not call durable', async () => {
+test('a second flush does not report data as durable while the first is still syncing it', async () => {
   const world = new LogWorld()
   const log = await world.open()
   const waiting: (() => void)[] = []
@@ -24,7 +24,7 @@ test('two flushes at once: what one has begun to sync the other does not call du
   void first.then(() => (firstIsOver = true))
   for (let steps = 0; !firstIsOver; steps++) {
     assert.ok(steps < 20)
-    assert.equal(log.flushedOffset, 0, `after ${steps} of the first one's syncs`)
+    assert.equal(log.flushedOffset, 0, `after ${steps} fsyncs of the first flush`)
     waiting.shift()?.()
     await turns()
   }
@@ -35,7 +35,7 @@ test('two flushes at once: what one has begun to sync the other does not call du
   assert.equal(log.flushedOffset, 2)
 })
 
-test('a blocking flush beside another that is under way syncs all again itself', async () => {
+test('a blocking flush syncs everything itself while an asynchronous flush is in progress', async () => {
   const world = new LogWorld()
   const log = await world.open()
   let go = (): void => {}
@@ -53,7 +53,7 @@ test('a blocking flush beside another that is under way syncs all again itself',
   assert.equal((await world.open()).logEndOffset, 1)
 })
 
-test('a sync that has failed is never tried again, by whichever way', async () => {
+test('after a failed fsync, no flush, close or append touches the disk', async () => {
   const world = new LogWorld()
   const log = await world.open()
   log.appendAsLeader(makeBatch(), 1, 0)
@@ -70,7 +70,9 @@ test('a sync that has failed is never tried again, by whichever way', async () =
   assert.equal(world.disk.changes, changes, 'nothing more was written')
 })
 
-/** Appends, each time awaiting the flush as `flush.messages=1` does, with appends that come while one runs; tells what was durable when the disk died. */
+/**
+ * Appends and flushes as with `flush.messages=1`, with some appends during a flush. Returns the flushed offset at the time of the crash.
+ */
 async function durableWork(log: PartitionLog, prng: Prng): Promise<Offset> {
   let durable = 0
   let failed = false
@@ -93,7 +95,7 @@ async function durableWork(log: PartitionLog, prng: Prng): Promise<Offset> {
   return durable
 }
 
-test('whatever change to the disk is the last before a power cut, all that a flush had called durable is there, over rolls and epochs', async () => {
+test('flushed data survives a power failure at any disk operation, across rolls and leader epochs', async () => {
   let points = 0
   let survived = 0
   for (let seed = 1; seed <= 3; seed++) {

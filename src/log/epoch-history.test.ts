@@ -28,7 +28,7 @@ test('a new epoch drops entries that contradict it', () => {
   assert.deepEqual(listed(epochs), [[1, 0], [3, 10], [4, 12]]) // prettier-ignore
 })
 
-test('truncation from either end keeps the epoch that spans the cut', () => {
+test('truncation from either end keeps the epoch that spans the offset', () => {
   const epochs = history([1, 0], [3, 10], [5, 20])
   assert.equal(epochs.truncateFromEnd(20), true)
   assert.equal(epochs.truncateFromEnd(15), false)
@@ -37,11 +37,11 @@ test('truncation from either end keeps the epoch that spans the cut', () => {
   assert.equal(epochs.truncateFromStart(12), false)
 })
 
-test('an epoch below all known ends where the first known begins', () => {
+test('an epoch below all known epochs ends where the first known epoch begins', () => {
   assert.deepEqual(history([4, 7], [5, 9]).endOffsetFor(2, 30), { epoch: 2, endOffset: 7 })
 })
 
-test('checkpoint files are read back, and a damaged one is noticed wherever it was cut', () => {
+test('checkpoint files round-trip, and a truncated or malformed file is rejected', () => {
   const epochs = [
     { epoch: 0, startOffset: 0 },
     { epoch: 12, startOffset: 4711 },
@@ -51,13 +51,13 @@ test('checkpoint files are read back, and a damaged one is noticed wherever it w
   const offsets = [{ topic: 'a.b_c-1', partition: 3, offset: 2 ** 41 }]
   assert.equal(formatOffsets(offsets), '0\n1\na.b_c-1 3 2199023255552\n')
   assert.deepEqual(parseOffsets(formatOffsets(offsets)), offsets)
-  assert.deepEqual(parseOffsets(''), [], 'as Kafka makes it before it has anything to say')
+  assert.deepEqual(parseOffsets(''), [], 'Kafka creates the file empty')
   const text = formatEpochs(epochs)
   for (let length = 0; length < text.length; length++) assert.throws(() => parseEpochs(text.slice(0, length)), CheckpointError)
   for (const bad of ['1\n0\n', '0\n1\nx 1\n', '0\n1\n1 -1\n', '0\n0\n1 1\n']) assert.throws(() => parseEpochs(bad), CheckpointError)
 })
 
-test('properties as Kafka writes them are understood', () => {
+test("Kafka's meta.properties and partition.metadata are parsed", () => {
   const text =
     '#\n#Mon Jun 01 10:00:00 UTC 2026\ncluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=abcdefghijklmnopqrstuv\nnode.id=7\nversion=1\n'
   assert.deepEqual(parseMetaProperties(text), { clusterId: '4L6g3nShT-eMCtK--X86sw', directoryId: 'abcdefghijklmnopqrstuv', nodeId: 7 })
@@ -66,7 +66,7 @@ test('properties as Kafka writes them are understood', () => {
   assert.throws(() => parsePartitionMetadata('version: 0\ntopic_id: short'), CheckpointError)
 })
 
-test('a history of which a digit has changed is made anew by the start, or found by a scrubbing', async () => {
+test('a flipped bit in leader-epoch-checkpoint is repaired at startup or found by the scrubber', async () => {
   const path = 'logs/t-0/leader-epoch-checkpoint'
   const filled = async () => {
     const world = new LogWorld()
@@ -87,14 +87,14 @@ test('a history of which a digit has changed is made anew by the start, or found
       assert.equal(log.logEndOffset, 30)
       const epochs = [0, 9, 10, 19, 20, 29].map((offset) => log.epochForOffset(offset))
       if (epochs.join() === '2,2,3,3,5,5') continue
-      assert.equal(epochs[5], 5, 'what the end of the log tells is made good by the start')
+      assert.equal(epochs[5], 5, 'startup repairs the epoch of the last batch')
       const { rot } = await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
       assert.match(rot?.message ?? '', /leader epoch/, `byte ${at}, bit ${bit}: ${epochs.join()}`)
     }
   }
 })
 
-test('a batch that has changed into the epoch beside it, in a log whose process died, is found by a scrubbing', async () => {
+test('after a crash, the scrubber finds a batch whose epoch has changed to the adjacent epoch', async () => {
   for (const [batch, epoch] of [
     [10, 2],
     [9, 3],
@@ -116,7 +116,7 @@ test('a batch that has changed into the epoch beside it, in a log whose process 
   }
 })
 
-test('a log start that has gone back by a death does not bring the history into doubt', async () => {
+test('a log start offset that a crash has moved back is not reported as corruption', async () => {
   const world = new LogWorld({ segmentBytes: 1_000_000 })
   const log = await world.open()
   for (let i = 0; i < 200; i++) log.appendAsLeader(makeBatch(), i < 150 ? 0 : 1, 0)
@@ -127,7 +127,7 @@ test('a log start that has gone back by a death does not bring the history into 
   assert.deepEqual([again.logStartOffset, again.doubt], [0, null])
 })
 
-test('nor do epochs whose first batches a cleaning has taken', async () => {
+test('an epoch whose first batches were compacted away is not reported as corruption', async () => {
   const world = compactedWorld()
   const log = await world.open()
   for (let i = 0; i < 10; i++) append(log, ['a=1'], { epoch: i < 5 ? 0 : 1 })
@@ -138,7 +138,7 @@ test('nor do epochs whose first batches a cleaning has taken', async () => {
   assert.equal((await world.open({ machineRanOn: true, cleanedOffset })).doubt, null)
 })
 
-test('nor do those of a copy, which has all that a cleaning has left in its active segment; a batch that has changed into a later epoch still does', async () => {
+test('a copy of a compacted log may lack the first batches of an epoch, but a batch must not precede its epoch', async () => {
   for (const [epoch, isSound] of [
     [0, true],
     [1, false],

@@ -8,14 +8,14 @@ export interface EpochStart {
 }
 
 /**
- * Which leader epoch wrote which part of the log (org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache).
+ * The start offset of each leader epoch in a log (org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache).
  *
- * Invariant: epochs and start offsets both rise strictly. An entry may stand for an epoch that has written nothing yet; such an entry
- * is lost by a crash without harm, for all others can be read off the batches again.
+ * Invariant: epochs and start offsets both increase strictly. An entry may belong to an epoch that has no batches yet. Losing such an entry
+ * in a crash is harmless, and all other entries can be rebuilt from the batches.
  */
 export class EpochHistory {
   private entries: EpochStart[]
-  /** Counts changes, so that whoever writes the checkpoint knows whether it is stale. */
+  /** Counts changes, so that the log can detect a stale checkpoint file. */
   private changes = 0
 
   constructor(entries: readonly EpochStart[]) {
@@ -36,7 +36,9 @@ export class EpochHistory {
     return this.entries
   }
 
-  /** Notes a new epoch; entries that contradict it (a later epoch, or a start at or above it) go. True when something changed. */
+  /**
+   * Adds an epoch, and removes conflicting entries: those with an equal or later epoch or start offset. Returns whether anything changed.
+   */
   assign(epoch: Epoch, startOffset: Offset): boolean {
     if (epoch < 0 || startOffset < 0) return false
     const latest = this.entries.at(-1)
@@ -47,7 +49,7 @@ export class EpochHistory {
     return true
   }
 
-  /** Adds what was found before the first entry, in order. */
+  /** Inserts epochs, given in order, before the first entry. */
   complete(earlier: readonly EpochStart[]): void {
     const known = this.entries
     this.entries = []

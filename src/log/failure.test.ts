@@ -5,8 +5,8 @@ import { Prng } from '../base/prng.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
 
-describe('a disk that fails', () => {
-  test('full in the middle of an append leaves the log as it was, and appends go on when there is room', async () => {
+describe('disk failures', () => {
+  test('ENOSPC during an append leaves the log unchanged, and appends resume once space is free', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
     for (let i = 0; i < 20; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
@@ -26,7 +26,7 @@ describe('a disk that fails', () => {
     assert.equal((await world.open()).logEndOffset, 21)
   })
 
-  test('that cannot even undo a write makes the log unusable and says so once', async () => {
+  test('a write that cannot be rolled back fails the log, and is reported once', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)
     const failures: string[] = []
@@ -40,7 +40,7 @@ describe('a disk that fails', () => {
     assert.equal(log.logEndOffset, 1)
   })
 
-  test('whose sync fails is never asked again, and nothing counts as durable', async () => {
+  test('a failed fsync is never retried, and does not advance the flushed offset', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)
     const log = await world.open()
@@ -53,7 +53,7 @@ describe('a disk that fails', () => {
     assert.equal(log.flushedOffset, 0)
   })
 
-  test('a flush that can open no file waits until it can, and syncs all that it should have', async () => {
+  test('a flush waits out EMFILE, and then syncs every file', async () => {
     for (let failing = 0, wasReached = true; wasReached; failing++) {
       const disk = new MemoryDisk()
       const world = new LogWorld({ segmentBytes: 300 }, disk)
@@ -74,7 +74,7 @@ describe('a disk that fails', () => {
     }
   })
 
-  test('that fails in the middle of a truncation makes the log unusable, and the next start finds a sound one', async () => {
+  test('an I/O error during a truncation fails the log, and the next startup recovers it', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)
     const log = await world.open()
@@ -88,7 +88,7 @@ describe('a disk that fails', () => {
     assert.ok(again.logEndOffset >= 30 && again.logEndOffset <= 100)
   })
 
-  test('that is full when a segment must be rolled refuses the append and keeps the old segment', async () => {
+  test('ENOSPC during a roll rejects the append and keeps the active segment', async () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({ segmentBytes: 400 }, disk)
     const log = await world.open()
@@ -102,8 +102,8 @@ describe('a disk that fails', () => {
   })
 })
 
-describe('bytes that are not what was written', () => {
-  test('above the recovery point are a torn tail and cut; below it the log refuses to open, unless told to cut', async () => {
+describe('invalid bytes on disk', () => {
+  test('are truncated above the recovery point; below it the log fails to open, unless truncation is allowed', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
     for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
@@ -118,7 +118,7 @@ describe('bytes that are not what was written', () => {
     assert.equal((await world.open({ onCorruption: 'cut' })).logEndOffset, 5)
   })
 
-  test('an index of nonsense is made anew, also after a clean shutdown', async () => {
+  test('in an index cause a rebuild, even after a clean shutdown', async () => {
     const world = new LogWorld()
     const log = await world.open()
     for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)

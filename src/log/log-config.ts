@@ -1,6 +1,6 @@
 import type { Millis } from '../base/units.ts'
 
-/** What a partition's log obeys; a topic's configuration by Kafka's names (`logConfigNames`). Replaceable while the log is open. */
+/** The topic configuration of a log. `logConfigNames` gives Kafka's key for each field. It can be replaced while the log is open. */
 export interface LogConfig {
   readonly segmentBytes: number
   readonly segmentMs: Millis
@@ -8,19 +8,19 @@ export interface LogConfig {
   readonly segmentIndexBytes: number
   readonly indexIntervalBytes: number
   readonly maxMessageBytes: number
-  /** -1: without limit */
+  /** -1: unlimited */
   readonly retentionMs: Millis
-  /** -1: without limit */
+  /** -1: unlimited */
   readonly retentionBytes: number
   readonly cleanupDelete: boolean
   readonly cleanupCompact: boolean
-  /** How dirty a log must be to be cleaned, 0 … 1. */
+  /** The dirty ratio, from 0 to 1, above which a log is cleaned. */
   readonly minCleanableDirtyRatio: number
   /** A record younger than this is not cleaned. */
   readonly minCompactionLagMs: Millis
-  /** One older than this is, however clean the log. */
+  /** A dirty record older than this triggers cleaning, regardless of the dirty ratio. */
   readonly maxCompactionLagMs: Millis
-  /** How long a tombstone stays after the cleaning that found it first. */
+  /** How long a tombstone is retained after the first cleaning pass that sees it. */
   readonly deleteRetentionMs: Millis
   readonly fileDeleteDelayMs: Millis
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
@@ -34,7 +34,7 @@ export interface LogConfig {
 
 export type CompressionSetting = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
-/** Kafka's name of each setting (org.apache.kafka.common.config.TopicConfig). `cleanup.policy` is a list that makes two of ours. */
+/** Kafka's name of each setting (org.apache.kafka.common.config.TopicConfig). `cleanup.policy` is a list that sets two fields. */
 export const logConfigNames: Readonly<Record<keyof LogConfig, string>> = {
   segmentBytes: 'segment.bytes',
   segmentMs: 'segment.ms',
@@ -86,7 +86,10 @@ export const defaultLogConfig: LogConfig = {
   flushMs: Number.MAX_SAFE_INTEGER,
 }
 
-/** A compacted log rolls in time for max.compaction.lag.ms: what is in its active segment cannot be cleaned (LogConfig.maxSegmentMs). */
+/**
+ * The roll interval. A compacted log rolls within max.compaction.lag.ms, because the active segment cannot be cleaned
+ * (LogConfig.maxSegmentMs).
+ */
 export function maxSegmentMs(config: LogConfig): Millis {
   return config.cleanupCompact && config.maxCompactionLagMs > 0 ? Math.min(config.maxCompactionLagMs, config.segmentMs) : config.segmentMs
 }

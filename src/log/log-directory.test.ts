@@ -20,7 +20,7 @@ describe('a log directory', () => {
     assert.throws(() => again.format({ ...identity, nodeId: 3 }), /belongs to node 2/)
   })
 
-  test('a log that was not opened is not taken for that of a topic made anew under its name', async () => {
+  test('does not reuse an unopened log for a recreated topic of the same name', async () => {
     const world = new World()
     const directory = await world.opened()
     const old = await directory.create('a', 0, 'dG9waWMtaWQtb25lLS0tLQ', config)
@@ -32,7 +32,7 @@ describe('a log directory', () => {
     assert.deepEqual([anew.topicId, anew.logEndOffset], ['dG9waWMtaWQtdHdvLS0tLQ', 0])
   })
 
-  test('writes its checkpoints when they say something new, and only then', async () => {
+  test('writes a checkpoint file only when its content changes', async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
@@ -68,10 +68,10 @@ describe('a log directory', () => {
     assert.equal(again.checkpointedHighWatermark('a.b-1', 3), 77)
     assert.equal(again.logs.size, 2)
     again.abandon()
-    assert.equal((await world.opened()).cleanShutdown, false, 'the mark counts once')
+    assert.equal((await world.opened()).cleanShutdown, false, 'the clean shutdown file is valid only once')
   })
 
-  test('keeps what was flushed over a power cut, with the checkpoint that says so', async () => {
+  test('keeps flushed data and checkpoints across a power failure', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = new World()
       const directory = await world.opened()
@@ -90,7 +90,7 @@ describe('a log directory', () => {
     }
   })
 
-  test('a truncation below a stored recovery point is not taken for a loss at the next start', async () => {
+  test('does not report a truncation below the stored recovery point as data loss at the next startup', async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
@@ -106,7 +106,7 @@ describe('a log directory', () => {
     assert.equal(again.logs.get('t-0')?.logEndOffset, 20)
   })
 
-  test('a partition created again under a removed name starts with nothing of the old one, also when the process dies', async () => {
+  test("starts a recreated partition without the old one's checkpoints, even after a crash", async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
@@ -128,7 +128,7 @@ describe('a log directory', () => {
     )
   })
 
-  test('leaves foreign names alone and refuses names that are no topics', async () => {
+  test('ignores unrelated directories and rejects invalid topic names', async () => {
     const world = new World()
     for (const name of ['lost+found', '__cluster_metadata-0', 't-01', 'x-0.00-stray', 'no-partition-'])
       world.disk.makeDirectory(`data/${name}`)
@@ -140,7 +140,7 @@ describe('a log directory', () => {
     await assert.rejects(directory.create('t', -1, topicId, config), RangeError)
   })
 
-  test('goes offline with the first sync that fails', async () => {
+  test('goes offline at the first failed fsync', async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
@@ -160,7 +160,7 @@ describe('a log directory', () => {
     assert.equal((await world.opened()).cleanShutdown, false)
   })
 
-  test('a corrupt partition does not keep the others from opening', async () => {
+  test('opens the other partitions when one is corrupt', async () => {
     const world = new World()
     const directory = await world.opened()
     for (const topic of ['a', 'b']) {
@@ -177,7 +177,7 @@ describe('a log directory', () => {
     assert.deepEqual([logs.length, failed.length, failed[0]?.topic, failed[0]?.error.name], [1, 1, 'a', 'CorruptLogError'])
   })
 
-  test('a log that was refused is refused by each start that follows, after whatever stop', async () => {
+  test('rejects a corrupt log at every startup, after a clean shutdown or a crash', async () => {
     for (const stop of ['clean', 'crash'] as const) {
       const world = new World()
       const directory = await world.opened()
@@ -204,7 +204,7 @@ describe('a log directory', () => {
     }
   })
 
-  test('a log that was refused above its recovery point is not cut after a loss of power either', async () => {
+  test('does not truncate corruption found above the recovery point, even after a later power failure', async () => {
     const world = new World()
     const directory = await world.opened()
     await directory.noteRunning(5)
@@ -218,13 +218,13 @@ describe('a log directory', () => {
     file.write(200, [Buffer.from('rot')])
     file.syncNow()
     const again = world.open()
-    assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which no process leaves that dies/)
+    assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which a process crash cannot cause/)
     world.disk.crash(new Prng(1))
     world.files.closeAll()
     assert.match((await world.open().openAll(() => config)).failed[0]?.error.message ?? '', /below the recovery point 3/)
   })
 
-  test('a log that there was no room to open is all that it was when there is', async () => {
+  test('keeps the checkpoints of a log that failed to open for lack of space', async () => {
     const world = new World()
     const directory = await world.opened()
     for (const topic of ['t', 'u']) {
@@ -251,7 +251,7 @@ describe('a log directory', () => {
     assert.equal(again.checkpointedHighWatermark('t', 0), 8)
   })
 
-  test('high watermarks outlive a stop that comes before anybody has asked for the logs', async () => {
+  test('keeps high watermarks if the broker stops before it has loaded its partitions', async () => {
     const world = new World()
     const directory = await world.opened()
     await directory.create('t', 0, topicId, config)
@@ -260,7 +260,7 @@ describe('a log directory', () => {
     assert.equal((await world.opened()).checkpointedHighWatermark('t', 0), 77)
   })
 
-  test('goes offline when its disk fails while a log is opened; want of room is no such failure', async () => {
+  test('goes offline if opening a log fails with EIO, but not with ENOSPC', async () => {
     for (const [code, isOffline] of [
       ['EIO', true],
       ['ENOSPC', false],
@@ -279,7 +279,7 @@ describe('a log directory', () => {
     }
   })
 
-  test('stays in service where no file can be opened for its checkpoints, and writes them when one can', async () => {
+  test('stays online when a checkpoint write fails with EMFILE, and writes the checkpoint later', async () => {
     const world = new World()
     const directory = await world.opened()
     await directory.create('t', 0, topicId, config)
@@ -295,7 +295,7 @@ describe('a log directory', () => {
     assert.equal((await world.opened()).checkpointedHighWatermark('t', 0), 7)
   })
 
-  test('a thousand empty partitions cost few calls, no open file, and no sync', async () => {
+  test('creates a thousand empty partitions with few disk calls, no open file and no fsync', async () => {
     const world = new World()
     const directory = await world.opened()
     world.disk.calls.clear()
@@ -308,8 +308,8 @@ describe('a log directory', () => {
   })
 })
 
-describe('a sync that fails on the way', () => {
-  test('when the torn end of a log is cut: the directory is offline, and the log is not tried again', async () => {
+describe('a failed fsync takes the directory offline', () => {
+  test('when recovery truncates a torn write, and the log is not opened again', async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
@@ -328,7 +328,7 @@ describe('a sync that fails on the way', () => {
     await assert.rejects(again.create('t', 0, topicId, config), { code: 'EIO' })
   })
 
-  test('when a checkpoint forgets what was removed: the directory is offline', async () => {
+  test('when a deleted partition is dropped from a checkpoint', async () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)

@@ -24,11 +24,12 @@ const lockName = '.lock'
 const openRetryMs: Millis = 200
 
 /**
- * One entry of `log.dirs`: who may use it (lock, meta.properties), the partitions in it, and the checkpoints that speak of all of them.
+ * One entry of `log.dirs`: its lock, its identity (meta.properties), its partitions and their checkpoint files. An I/O error in any of them
+ * takes the whole directory offline (LogManager.handleIOException).
  */
 export class LogDirectory {
   readonly path: string
-  /** There is no room: records are refused, all else goes on. Kept by who watches the disk (broker/space). */
+  /** The disk is full: the broker rejects new records, and everything else continues. The broker's free space monitor sets this. */
   isFull = false
   private readonly ports: LogPorts
   private readonly options: LogDirectoryOptions
@@ -44,7 +45,7 @@ export class LogDirectory {
   private readonly stored: DirectoryCheckpoints
   private readonly cleaned: CleanerCheckpoint
   private readonly moving: FutureLogs
-  /** Checkpoints are written one after the other. */
+  /** Serializes checkpoint writes. */
   private writing: Promise<void> = Promise.resolve()
 
   private constructor(ports: LogPorts, options: LogDirectoryOptions, lock: { release(): void }) {
@@ -61,7 +62,10 @@ export class LogDirectory {
     this.cleaned = new CleanerCheckpoint(ports, options.path, this.isThere)
   }
 
-  /** Takes the lock (DiskError EAGAIN when another process holds it) and reads meta.properties (CheckpointError when it makes no sense). */
+  /**
+   * Locks the directory and reads meta.properties. Throws DiskError (EAGAIN if another process holds the lock), or CheckpointError if the
+   * file is malformed.
+   */
   static open(ports: LogPorts, options: LogDirectoryOptions): LogDirectory {
     ports.disk.makeDirectory(options.path)
     const lock = ports.disk.lock(`${options.path}/${lockName}`)
@@ -78,17 +82,17 @@ export class LogDirectory {
     return this.known
   }
 
-  /** Null while it can be trusted. */
+  /** The error that took the directory offline, or null while it is online. */
   get failure(): DiskError | null {
     return this.trust.failure
   }
 
-  /** The last shutdown was clean. Known after `readMarks`. */
+  /** Whether the last shutdown was clean. Valid after `openAll`. */
   get cleanShutdown(): boolean {
     return this.marks.earlierRun.clean
   }
 
-  /** The broker epoch under which all that is here now was here; -1 when something may have been lost since. Known after `openAll`. */
+  /** The broker epoch of the previous process if all its data is still here; -1 if data may have been lost. Valid after `openAll`. */
   get previousBrokerEpoch(): number {
     return this.marks.earlierRun.brokerEpoch
   }
@@ -98,44 +102,44 @@ export class LogDirectory {
     return this.open
   }
 
-  /** Copies of logs of other directories, by `topic-partition`, that are to take their place. */
+  /** Open future logs by `topic-partition`: the destinations of moves from other directories. */
   get futures(): ReadonlyMap<string, PartitionLog> {
     return this.moving.open
   }
 
-  /** Logs that could not be opened although nothing is wrong with them: there was no room. */
+  /** Intact logs that failed to open for lack of disk space. */
   get closed(): Map<string, TopicPartition> {
     return this.strays.closed
   }
 
-  /** There is a log of that name, open or not. */
+  /** Whether a log of that name exists, open or not. */
   holds(name: string): boolean {
     return this.open.has(name) || this.ports.disk.exists(`${this.path}/${name}`)
   }
 
-  /** Also a copy that could not be opened. */
+  /** Includes future logs that failed to open. */
   hasFuture(name: string): boolean {
     return this.moving.has(name)
   }
 
-  /** Logs that did not open because of bytes that do not check and that no crash can have torn: they are left as they are, until they are set aside. */
+  /** Logs that failed to open because of corruption. They stay in place until they are quarantined. */
   get corrupt(): ReadonlyMap<string, CorruptLog> {
     return this.strays.corrupt
   }
 
-  /** Writes meta.properties; a CheckpointError refuses a directory that belongs to another cluster or node. */
+  /** Writes meta.properties if it is missing. Throws CheckpointError if the directory belongs to another cluster or node. */
   format(identity: DirectoryIdentity): void {
     this.known = settleIdentity(this.ports, this.path, this.known, identity)
   }
 
-  /** All that was found is open, so that it can be closed cleanly. */
+  /** Whether `openAll` has finished, so that the directory can be closed cleanly. */
   get isOpened(): boolean {
     return this.opened
   }
 
   /**
-   * Opens every partition found; notes what an earlier delete left; takes away the clean-shutdown mark. `onOpened` is told how many of how many are done. Ends
-   * early when the directory is abandoned. Rejects with DiskError.
+   * Opens every partition in the directory, queues leftover `-delete` directories for deletion, and removes the clean shutdown file.
+   * `onOpened` reports progress. Returns early if the directory is abandoned. Rejects with DiskError.
    */
   async openAll(
     configOf: (topic: string) => LogConfig,
@@ -159,15 +163,18 @@ export class LogDirectory {
     return { logs: [...this.open.values()], failed: unopened }
   }
 
-  /** From replication-offset-checkpoint as found at start; 0 when unknown. */
+  /** The partition's entry in replication-offset-checkpoint, or 0 if it has none. */
   checkpointedHighWatermark(topic: string, partition: number): Offset {
     return this.stored.offsetOf('highWatermarks', partitionName(topic, partition)) ?? 0
   }
 
-  /** A new empty partition, or the one that is there: open, or left for want of room. Throws RangeError for names that are not Kafka's; rejects with DiskError. */
+  /**
+   * Returns the partition's log, opening or creating it if necessary. Rejects with DiskError, or with RangeError for an invalid topic name
+   * or partition.
+   */
   async create(topic: string, partition: number, topicId: Uuid, config: LogConfig): Promise<PartitionLog> {
     if (!safeTopicName(topic) || !Number.isInteger(partition) || partition < 0)
-      throw new RangeError(`no partition name: ${topic}-${partition}`)
+      throw new RangeError(`Invalid topic name or partition: ${topic}-${partition}`)
     const existing = this.open.get(partitionName(topic, partition))
     if (existing !== undefined) return existing
     const path = this.prepareName(topic, partition)
@@ -177,11 +184,11 @@ export class LogDirectory {
       const log = await this.openLog(path, topic, partition, topicId, config, false)
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
-      // It was left closed for want of room, and is of a topic that was deleted since and made anew
+      // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
       this.setAside(topic, partition)
       return await this.create(topic, partition, topicId, config)
     } catch (error) {
-      // Half a partition, without its id, would be taken for another topic's by the next start
+      // The next startup would mistake a directory without a topic id for a log of another topic.
       if (isNew && isOutOfSpace(error)) this.ports.disk.removeTree(path)
       throw error
     }
@@ -192,11 +199,11 @@ export class LogDirectory {
     const name = partitionName(topic, partition)
     this.trust.check()
     this.removeReplaced(topic, partition)
-    assert(!this.moving.has(name), 'a directory has a log, or a copy of one that is elsewhere')
+    assert(!this.moving.has(name), 'a directory never holds both the current and the future log of a partition')
     return `${this.path}/${name}`
   }
 
-  /** Nothing that was here under the name is taken for what comes. */
+  /** Drops the checkpoint entries of a name, so that a new log does not inherit them. */
   private forget(name: string): void {
     this.trust.guardNow(() => {
       this.cleaned.drop(name)
@@ -204,10 +211,10 @@ export class LogDirectory {
     })
   }
 
-  /** An empty copy, to take the place of a log in another directory. Rejects with DiskError; ENOSPC leaves nothing. */
+  /** Creates an empty future log for a log in another directory. Rejects with DiskError; after ENOSPC no files remain. */
   async createFuture(of: PartitionLog, topicId: Uuid): Promise<PartitionLog> {
     const { topic, partition } = of
-    assert(!this.open.has(partitionName(topic, partition)), 'the log is here already')
+    assert(!this.open.has(partitionName(topic, partition)), 'the current log is not in this directory')
     const path = renamedPath(this.prepareName(topic, partition), this.ports.clock.wall(), '-future')
     this.forget(partitionName(topic, partition))
     try {
@@ -220,11 +227,14 @@ export class LogDirectory {
     }
   }
 
-  /** The copy takes the place of the log, which is in `from` (`PartitionLog.succeed`). `from.removeReplaced` follows when it was flushed. Throws DiskError. */
+  /**
+   * Replaces `current`, which is in `from`, with its future log (`PartitionLog.promote`). The caller flushes the result, and then calls
+   * `from.removeReplaced`. Throws DiskError.
+   */
   promoteFuture(current: PartitionLog, from: LogDirectory): PartitionLog {
     const { name } = current
     const future = this.moving.open.get(name)
-    assert(future !== undefined && from.open.get(name) === current, 'a copy takes the place of a log')
+    assert(future !== undefined && from.open.get(name) === current, 'the current log and its future log are both open')
     const log = future.succeed(current, `${this.path}/${name}`)
     this.moving.promoted(name)
     this.open.set(name, log)
@@ -233,28 +243,31 @@ export class LogDirectory {
     return log
   }
 
-  /** A copy that is not wanted any more goes, as `remove` does it. Throws DiskError. */
+  /** Like `remove`, for a future log. Throws DiskError. */
   removeFuture(topic: string, partition: number): void {
     this.doomed.push(...this.moving.remove(partitionName(topic, partition)))
   }
 
-  /** The log whose place was taken by one elsewhere goes, as `remove` does it. Throws DiskError. */
+  /** Like `remove`, for a log that a future log has replaced. Throws DiskError. */
   removeReplaced(topic: string, partition: number): void {
     this.doomed.push(...this.moving.removeReplaced(partitionName(topic, partition)))
   }
 
-  /** Looks whether the directory is still there. A disk that was pulled or unmounted fails in nothing that is open already: this is how it has failed. */
+  /**
+   * Takes the directory offline if it has disappeared. Open files keep working after a disk is removed or unmounted, so no I/O error would
+   * show it.
+   */
   checkPresence(): void {
     const path = `${this.path}/${identityFileName}`
     if (this.failure === null && !this.ports.disk.exists(path)) this.trust.lose(new DiskError('ENOENT', path, 'find'))
   }
 
-  /** Whether there are `bytes` free: asked before what must not fail half-way. Throws DiskError ENOSPC, and nothing has changed. */
+  /** Throws ENOSPC unless `bytes` are free. Call this before an operation that must not fail halfway. */
   demandRoom(bytes: number): void {
     if (this.ports.disk.space(this.path).free < bytes) throw new DiskError('ENOSPC', this.path, 'write to')
   }
 
-  /** Renames the partition's directory away; its files go with a later `removeDeleted`. Throws DiskError. */
+  /** Renames the partition's directory to a `-delete` name. `removeDeleted` deletes its files later. Throws DiskError. */
   remove(topic: string, partition: number): void {
     const name = partitionName(topic, partition)
     const log = this.open.get(name)
@@ -263,19 +276,19 @@ export class LogDirectory {
     this.doomed.push(log?.deleteOnDisk() ?? this.strays.discard(name))
   }
 
-  /** Renames the directory of a partition, open or not, to a `-stray` name that is kept for a while; another one may take its place. Throws DiskError. */
+  /** Renames a partition's directory, open or not, to a `-stray` name, so that a new log can take its place. Throws DiskError. */
   setAside(topic: string, partition: number): void {
     const name = partitionName(topic, partition)
     this.strays.setAside(name, this.open.get(name) ?? null)
     this.open.delete(name)
   }
 
-  /** What was set aside before `before` is to be removed. Throws DiskError. */
+  /** Queues the logs that were quarantined before `before` for deletion. Throws DiskError. */
   expireSetAside(before: Timestamp): void {
     for (const path of this.strays.setAsideBefore(before)) if (!this.doomed.includes(path)) this.doomed.push(path)
   }
 
-  /** Removes one renamed directory; false when none is left. One call at a time. Rejects with DiskError. */
+  /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
     const path = this.doomed[0]
     if (path === undefined) return false
@@ -284,14 +297,14 @@ export class LogDirectory {
     return true
   }
 
-  /** Recovery-point, log-start and replication offset checkpoints, durably. `highWatermarkOf` says null for "nothing new". */
+  /** Durably writes the recovery point, log start offset and high watermark checkpoints. */
   writeCheckpoints(highWatermarkOf: HighWatermarkOf): Promise<void> {
     const written = this.writing.then(() => this.writeCheckpointsNow(highWatermarkOf))
     this.writing = written.catch(() => undefined)
     return written
   }
 
-  /** Flushes what rolls left unsynced. Rejects with DiskError; the directory is then offline. */
+  /** Flushes rolled segments. Rejects with DiskError, which takes the directory offline. */
   flushRolled(): Promise<void> {
     return flushRolledOf(this.live(), this.isOpen)
   }
@@ -304,14 +317,14 @@ export class LogDirectory {
     return [...this.open.values(), ...this.futures.values()]
   }
 
-  /** The broker has registered under this epoch, and goes on with what is here. */
+  /** Records the epoch with which the broker has registered (`ShutdownMarkers`). */
   noteRunning(brokerEpoch: number): Promise<void> {
     return this.failure === null ? this.marks.noteRunning(brokerEpoch) : Promise.resolve()
   }
 
   /**
-   * Closes all logs, writes checkpoints and the clean-shutdown mark, lets the lock go. A broker that never registered (-1) leaves the epoch that it found.
-   * Rejects with DiskError: then without the mark.
+   * Closes all logs, writes the checkpoints and the clean shutdown file, and releases the lock. A broker that never registered passes -1,
+   * which keeps the previous epoch. Rejects with DiskError, without writing the clean shutdown file.
    */
   async closeCleanly(highWatermarkOf: HighWatermarkOf, brokerEpoch: number): Promise<void> {
     try {
@@ -324,7 +337,7 @@ export class LogDirectory {
     }
   }
 
-  /** Lets everything go without writing: after a failure. */
+  /** Closes all logs and releases the lock, without writing anything. */
   abandon(): void {
     this.abandoned = true
     for (const log of this.open.values()) log.abandon()
@@ -333,7 +346,7 @@ export class LogDirectory {
     this.lock.release()
   }
 
-  /** How far a log is clean, durably when this resolves. Rejects with DiskError. */
+  /** Durably checkpoints the log's cleaned offset. Rejects with DiskError. */
   async noteCleaned(log: PartitionLog): Promise<void> {
     if (log.cleanedOffset === null || !this.isOpen(log)) return
     await this.trust.guard(this.cleaned.raise(placed(log, log.cleanedOffset)))
@@ -376,13 +389,13 @@ export class LogDirectory {
       producerIdExpirationMs: this.options.producerIdExpirationMs,
       onCorruption: this.options.onCorruption,
       onFailure: (error) => this.trust.lose(error),
-      // What a copy has lost is in the log that it is made from
+      // Corruption in a future log is not reported, because the current log still has the data.
       onRot: (error) => (this.open.has(name) ? this.options.onRot?.(topic, partition, error) : undefined),
       cleanedOffset: this.cleaned.offsetOf(name),
       beforeLowering: (recoveryPoint) => this.trust.guardNow(() => this.stored.lowerRecoveryPoint(name, recoveryPoint)),
       beforeUncleaning: (offset) => this.cleaned.lower(name, offset),
     }
-    // A disk that fails here fails for all (LogManager.handleIOException): left unopened, the replica would be missed by nobody
+    // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
     const log = await this.trust.guard(this.openWithRetries(options))
     if (this.abandoned) log.abandon()
     return log

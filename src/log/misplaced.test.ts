@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LogWorld, makeBatch } from '../sim/log-world.ts'
 
-/** A log of ten batches of one size in one segment, after a crash; a batch of its file lies in the place of another. */
+/** Builds a crashed log of ten equal-sized batches in one segment, in which batch `from` has overwritten batch `to`. */
 async function crashed(from: number, to: number, keep = 10) {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
@@ -20,7 +20,7 @@ async function crashed(from: number, to: number, keep = 10) {
   return world
 }
 
-test('a batch of later in the place of another ends the log before it, not behind it', async () => {
+test('recovery truncates the log at a batch that a misdirected write has overwritten', async () => {
   for (const [from, to, keep, end] of [
     [5, 4, 10, 4],
     [8, 2, 10, 2],
@@ -29,13 +29,13 @@ test('a batch of later in the place of another ends the log before it, not behin
   ] as const) {
     const world = await crashed(from, to, keep)
     const log = await world.open({ recoveryPoint: 0 })
-    assert.deepEqual([log.logStartOffset, log.logEndOffset], [0, end], `${from} in the place of ${to}`)
-    assert.equal(log.describeProducers()[0]?.lastSequence, end - 1, 'its producer is where the log ends')
+    assert.deepEqual([log.logStartOffset, log.logEndOffset], [0, end], `batch ${from} over batch ${to}`)
+    assert.equal(log.describeProducers()[0]?.lastSequence, end - 1, 'the producer state matches the log end')
     assert.equal(log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: end }), 1, 0).kind, 'appended')
   }
 })
 
-test('below the recovery point it is rot, and nothing is cut', async () => {
+test('a misdirected write below the recovery point is corruption, and nothing is truncated', async () => {
   for (const [from, to] of [
     [5, 4],
     [2, 6],
@@ -45,7 +45,7 @@ test('below the recovery point it is rot, and nothing is cut', async () => {
   }
 })
 
-/** A log of three batches whose last one claims another offset, which no checksum covers. */
+/** Builds a log of three batches and changes the base offset of the last one, which the CRC does not cover. */
 async function renumbered(baseOffset: bigint, stop: 'crash' | 'clean') {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
@@ -61,7 +61,7 @@ async function renumbered(baseOffset: bigint, stop: 'crash' | 'clean') {
   return world
 }
 
-test('a batch that claims an offset far beyond its segment ends the log before it', async () => {
+test('a batch with a corrupt base offset is truncated above the recovery point, and is corruption below it', async () => {
   for (const offset of [9n, 1n << 40n, (1n << 62n) + 2n]) {
     const world = await renumbered(offset, 'crash')
     const config = { ...world.config, indexIntervalBytes: 0 }
@@ -71,14 +71,14 @@ test('a batch that claims an offset far beyond its segment ends the log before i
   }
 })
 
-test('after a clean shutdown too', async () => {
+test('a corrupt base offset is also detected after a clean shutdown', async () => {
   for (const offset of [9n, 1n << 40n]) {
     const world = await renumbered(offset, 'clean')
     await assert.rejects(world.open({ recoveryPoint: 3, cleanShutdown: true, onCorruption: 'refuse' }), /below the recovery point 3/)
   }
 })
 
-test('a closed segment that has lost all its bytes is rot, and not a gap that a reader is led over', async () => {
+test('an emptied segment is reported as corruption, not skipped as an offset gap', async () => {
   const world = new LogWorld({ segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
   for (let i = 0; i < 3; i++) {
@@ -96,13 +96,13 @@ test('a closed segment that has lost all its bytes is rot, and not a gap that a 
   assert.match(rot?.message ?? '', /the segment ends at offset 1, not at 2/)
 })
 
-test('a log that nobody has written to is sound, though it has no file yet', async () => {
+test('a new log without a segment file passes the scrubber', async () => {
   const world = new LogWorld()
   const log = await world.open()
   assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, rot: null })
 })
 
-test('gaps that a follower has copied from a cleaned log are not taken for misplaced batches', async () => {
+test('recovery accepts the offset gaps that a follower has copied from a compacted log', async () => {
   const world = new LogWorld()
   const log = await world.open()
   for (const baseOffset of [0, 10, 20, 30])
@@ -111,7 +111,7 @@ test('gaps that a follower has copied from a cleaned log are not taken for mispl
   assert.equal((await world.open({ machineRanOn: true })).logEndOffset, 31)
 })
 
-test('a closed segment that has lost its last batch ends the log, also where logs are compacted', async () => {
+test('recovery ends the log at a rolled segment that has lost its last batch, even in a compacted topic', async () => {
   const world = new LogWorld({ cleanupCompact: true, segmentBytes: 1_000_000 })
   const log = await world.open()
   for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
@@ -123,7 +123,7 @@ test('a closed segment that has lost its last batch ends the log, also where log
   assert.equal((await world.open()).logEndOffset, 2)
 })
 
-test('a gap that is wider than a segment can be was never a lost end', async () => {
+test('recovery accepts a gap that is wider than the offset range of a segment', async () => {
   const world = new LogWorld()
   const log = await world.open()
   for (const baseOffset of [0, 2 ** 32]) log.appendAsFollower(makeBatch({ baseOffset, leaderEpoch: 1 }), 1)

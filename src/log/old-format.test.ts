@@ -57,7 +57,7 @@ for (const [magic, valueBytes] of [
       }
     })
 
-    test('at the end of the log is no torn write', async () => {
+    test('at the end of the log is not treated as a torn write', async () => {
       const { world, open } = await logStartingWith((original) => original)
       const content = Buffer.concat([world.disk.readSmall(segmentPath(2)), message(3)])
       overwrite(world, segmentPath(2), content)
@@ -65,7 +65,7 @@ for (const [magic, valueBytes] of [
       assert.ok(world.disk.readSmall(segmentPath(2)).equals(content))
     })
 
-    test('fails reads and compaction by name, with one warning, while later segments are served', async () => {
+    test('fails reads and compaction with an error that names the format and one warning, while later segments are served', async () => {
       const { world, content, corruptions, open } = await logStartingWith(() => message(0))
       const log = await open()
       assert.equal(log.doubt, null)
@@ -77,7 +77,7 @@ for (const [magic, valueBytes] of [
       assert.ok(world.disk.readSmall(segmentPath(0)).equals(content))
     })
 
-    test('is passed over by the scrubber, which still finds corruption after it', async () => {
+    test('is skipped by the scrubber, which still finds corruption after it', async () => {
       const { world, corruptions, open } = await logStartingWith(() => message(0))
       const log = await open()
       assert.equal((await log.scrub(scrubbing)).rot, null)
@@ -87,7 +87,7 @@ for (const [magic, valueBytes] of [
       assert.equal((await log.scrub(scrubbing)).rot?.path, segmentPath(1))
     })
 
-    test('from a leader is refused by name', async () => {
+    test('from a leader is rejected with an error that names the format', async () => {
       const log = await compactedWorld().open()
       const outcome = log.appendAsFollower(message(0), 0)
       assert.ok(outcome.kind === 'refused')

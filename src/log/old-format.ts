@@ -14,8 +14,8 @@ const remedy =
 export class OldFormatError extends CorruptLogError {}
 
 /**
- * An OldFormatError if such a message caused `error`, otherwise `error`. Reads the segment, so it is for failure paths only. Without a free
- * file descriptor the cause stays unknown, and the DiskError is returned so that nobody acts on a guess.
+ * Returns an OldFormatError if such a message caused `error`, otherwise `error`. It reads the segment, so use it only on failure paths.
+ * Without a free file descriptor the cause stays unknown, and the DiskError is returned so that the caller does not act on a guess.
  */
 export function explainUnreadable(files: OpenFiles, error: CorruptLogError): CorruptLogError | DiskError {
   const { path, position, soundUntil } = error

@@ -7,7 +7,7 @@ interface OpenFile {
   pins: number
 }
 
-/** So many files may be held at once in one turn, by whoever reads or writes. */
+/** The most files that a caller uses at once without pinning them. */
 const heldMax = 4
 
 /** Files closed at a time when the process is out of descriptors; the surplus leaves room to accept a connection. */
@@ -15,16 +15,15 @@ const releasedFiles = 8
 const slotsMin = 4
 
 /**
- * The files a process keeps open for its logs, at most `openFilesMax` of them, and fewer when the system has no more to give: the one unused for
- * longest is closed first.
- * A file in use across a turn is pinned; pinned files do not count as closable, so reads and flushes, of which thousands can start at once, wait for a slot.
+ * The process's LRU cache of open log files. It holds at most `openFilesMax` files, and fewer when descriptors are short. A file that is
+ * used across an `await` is pinned and cannot be evicted. Thousands of reads and flushes can start at once, so they wait for a slot.
  */
 export class OpenFiles {
   readonly readSlots: Slots
   readonly flushSlots: Slots
   private readonly disk: Disk
   private readonly openFilesMax: () => number
-  /** In order of use: a Map iterates in insertion order. */
+  /** Least recently used first: a Map iterates in insertion order. */
   private readonly open = new TurnoverMap<string, OpenFile>()
 
   constructor(disk: Disk, openFilesMax: number | (() => number)) {
@@ -40,17 +39,17 @@ export class OpenFiles {
     return this.open.size
   }
 
-  /** As Disk.bufferToSend. */
+  /** See Disk.bufferToSend. */
   bufferToSend(bytes: number): Buffer {
     return this.disk.bufferToSend(bytes)
   }
 
-  /** Valid in this turn only. Throws DiskError. */
+  /** Returns the open file, which is valid only until the next `await`. Throws DiskError. */
   use(path: string, create = false): File {
     return this.touch(path, create).file
   }
 
-  /** Keeps the file open while `work` runs, also when the path is renamed or removed meanwhile. */
+  /** Keeps the file open while `work` runs, even if the path is renamed or removed. */
   async pinned<T>(path: string, work: (file: File) => Promise<T>): Promise<T> {
     const entry = this.touch(path, false)
     entry.pins += 1
@@ -62,7 +61,7 @@ export class OpenFiles {
     }
   }
 
-  /** Closes the file if it is open: before it is renamed, removed, or replaced. */
+  /** Closes the file if it is open. Call this before the file is renamed, removed or replaced. */
   forget(path: string): void {
     const entry = this.open.get(path)
     if (entry === undefined) return
@@ -88,7 +87,7 @@ export class OpenFiles {
     return entry
   }
 
-  /** Closes the least recently used files, except those that a caller may hold in this turn. False: there are none. */
+  /** Closes the least recently used files, except those that a caller may still be using. Returns false if there are none. */
   private release(): boolean {
     const unused: string[] = []
     let left = this.open.size - heldMax
@@ -101,7 +100,7 @@ export class OpenFiles {
     return unused.length > 0
   }
 
-  /** False: all are pinned. */
+  /** Returns false if all files are pinned. */
   private closeOne(): boolean {
     for (const [path, { pins }] of this.open) {
       if (pins > 0) continue

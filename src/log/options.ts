@@ -7,7 +7,7 @@ import type { TailBudget } from './tail.ts'
 
 export const partitionMetadataName = 'partition.metadata'
 
-/** In the place of a recovery point: nobody knows one. */
+/** The value of `recoveryPoint` when none is stored. */
 export const NONE_STORED: Offset = -1
 
 export interface LogPorts {
@@ -16,47 +16,55 @@ export interface LogPorts {
   readonly log: Log
 }
 
-/** What the partitions of one process share. */
+/** The resources that all logs of a process share. */
 export interface LogShared {
-  /** At most so many files are open at once. */
+  /** The cache of open files. */
   readonly files: OpenFiles
-  /** At most so many bytes of recent batches are kept in memory. */
+  /** The memory budget for recent batches. */
   readonly tail: TailBudget
 }
 
 export interface PartitionLogOptions {
-  /** Path of the partition's own directory (`<log.dir>/<topic>-<partition>`); made when it is not there. */
+  /** The partition's directory, `<log.dir>/<topic>-<partition>`. It is created if it is missing. */
   readonly directory: string
   readonly topic: string
   readonly partition: number
   /** Written to `partition.metadata` when the directory is new. Null: none is written (the metadata quorum's log). */
   readonly topicId: Uuid | null
   readonly config: LogConfig
-  /** Offsets below are known to be on stable storage; NONE_STORED. */
+  /** Offsets below this are known to be durable. NONE_STORED if there is no checkpoint entry. */
   readonly recoveryPoint: Offset
   readonly logStartOffset: Offset
-  /** The files were closed in order: skip recovery, trust checkpoints and indexes. */
+  /** The last shutdown was clean: skip recovery, and use the checkpoints and indexes as they are. */
   readonly cleanShutdown: boolean
   readonly shared: LogShared
-  /** Producers that were silent for longer are forgotten (`producer.id.expiration.ms`). */
+  /** `producer.id.expiration.ms` */
   readonly producerIdExpirationMs: number
-  /** After any stop: every byte is checked, below the recovery point too, and every index made anew (a small log that must be right). */
+  /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */
   readonly checksAll?: boolean
-  /** What to do with bad bytes below the recovery point: reject with CorruptLogError, or cut them off as Kafka does. */
+  /** The handling of invalid bytes below the recovery point: reject with CorruptLogError, or truncate them as Kafka does. */
   readonly onCorruption: 'refuse' | 'cut'
-  /** The machine has run on since the log was last written, and with it the page cache: bad bytes are a tear only at the end of a write (`isTear`). */
+  /**
+   * The machine has not rebooted since the log was last written. Invalid bytes can then be a torn write only at the very end of the log
+   * (`isTornWrite`).
+   */
   readonly machineRanOn?: boolean
-  /** From cleaner-offset-checkpoint: the log is clean below. */
+  /** From cleaner-offset-checkpoint: the log is clean below this offset. */
   readonly cleanedOffset?: Offset | null
-  /** Told once, before the call that failed throws: a sync failed, or a failed write could not be undone. Nothing in the directory may be trusted. */
+  /**
+   * Called once, before the failing call throws, when an fsync fails or a failed write cannot be rolled back. The directory must go
+   * offline.
+   */
   readonly onFailure?: (error: DiskError) => void
-  /** Told each time bytes of the log do not check, before the call that came across them throws. */
+  /** Called each time corruption is found, before the call that found it throws. */
   readonly onRot?: (error: CorruptLogError) => void
   /**
-   * A truncation is about to go below the recovery point (or start the log elsewhere): a stored recovery point above `recoveryPoint` must
-   * be lowered, durably, before this returns, or the next start would take the truncation for a loss. Throws DiskError.
+   * Called before a truncation or an index rebuild below the recovery point. It must durably lower the stored recovery point to
+   * `recoveryPoint`, or the next startup would report data loss. Throws DiskError.
    */
   readonly beforeLowering?: (recoveryPoint: Offset) => void
-  /** A truncation is about to take away what was clean: what is stored of that must be lowered to `cleanedOffset`, durably. Throws DiskError. */
+  /**
+   * Called before a truncation below the cleaned offset. It must durably lower the cleaner checkpoint to `cleanedOffset`. Throws DiskError.
+   */
   readonly beforeUncleaning?: (cleanedOffset: Offset) => void
 }

@@ -2,7 +2,7 @@ import type { Int64 } from '../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 
-/** What became of an append. Exactly one shape per `kind`. */
+/** The result of a leader's append. */
 export type AppendOutcome = Appended | Duplicate | Refused
 
 export interface Appended {
@@ -12,11 +12,11 @@ export interface Appended {
   /** -1 unless message.timestamp.type is LogAppendTime */
   readonly logAppendTime: Timestamp
   readonly bytes: number
-  /** Records in the batches, by their headers */
+  /** The sum of the record counts in the batch headers. */
   readonly recordCount: number
 }
 
-/** An idempotent producer sent again what the log holds: success, with the place where it is. Nothing was appended. */
+/** An idempotent producer resent a batch that the log already holds. Nothing was appended; the offsets are those of the original. */
 export interface Duplicate {
   readonly kind: 'duplicate'
   readonly baseOffset: Offset
@@ -24,14 +24,14 @@ export interface Duplicate {
   readonly logAppendTime: Timestamp
 }
 
-/** Nothing was appended, nothing has changed. */
+/** The append was rejected, and the log is unchanged. */
 export interface Refused {
   readonly kind: 'refused'
   readonly error: ErrorCode
   readonly message: string
 }
 
-/** What a follower's append did. `appended` with 0 batches: all were of a later epoch, or a cut-off batch was all there was. */
+/** The result of a follower's append. `batches` is 0 if the first batch is incomplete or has a later epoch. */
 export interface FollowerAppended {
   readonly kind: 'appended'
   readonly batches: number
@@ -45,17 +45,17 @@ export interface FollowerAppended {
 
 export type FollowerOutcome = FollowerAppended | Refused
 
-/** What a read found. `read` with no records: the log ends there, or the first batch is above the bounds. */
+/** The result of a read. A `read` has no records at the log end, or if the first batch exceeds the read's bounds. */
 export type ReadOutcome = Read | OutOfRange
 
 export interface Read {
   readonly kind: 'read'
-  /** Whole batches in order; the first holds the offset that was asked for, or is the first after it. They must not be changed. */
+  /** Whole batches in order. The first holds or follows the requested offset. The bytes must not be modified. */
   readonly records: readonly Buffer[]
   readonly sizeBytes: number
-  /** Base offset of the first batch; the offset asked for when there is none. */
+  /** The base offset of the first batch, or the requested offset if there is none. */
   readonly startOffset: Offset
-  /** The offset after the last batch returned; the offset asked for when there is none. */
+  /** The offset after the last batch, or the requested offset if there is none. */
   readonly endOffset: Offset
 }
 
@@ -66,7 +66,7 @@ export interface OutOfRange {
   readonly logEndOffset: Offset
 }
 
-/** `(-1, -1)` when the log knows nothing of the epoch. */
+/** `(-1, -1)` if the epoch is unknown. */
 export interface EpochEnd {
   readonly epoch: Epoch
   readonly endOffset: Offset
@@ -90,12 +90,14 @@ export interface ProducerDescription {
   readonly currentTxnStartOffset: Offset
 }
 
-/** Bytes below the recovery point that do not check: not a torn tail but rot. The replica must refetch, never cut silently (S-5). */
+/**
+ * The log has invalid bytes that a torn write cannot explain. The replica must fetch the data again, and never truncate it silently (S-5).
+ */
 export class CorruptLogError extends Error {
   override readonly name = 'CorruptLogError'
   readonly path: string
   readonly position: number
-  /** Offset up to which the log is sound. */
+  /** The log is valid below this offset. */
   readonly soundUntil: Offset
   readonly reason: string
   constructor(path: string, position: number, soundUntil: Offset, reason: string) {

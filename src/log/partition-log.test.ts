@@ -4,7 +4,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import { asRead, LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
 
 describe('appending and reading', () => {
-  test('a leader gives batches their offsets and epoch and reads them back, from memory and from the file', async () => {
+  test('a leader assigns offsets and its epoch to batches, and reads them back from memory and from the file', async () => {
     for (const world of [new LogWorld(), new LogWorld().withoutTail()]) {
       const log = await world.open()
       const written: Buffer[] = []
@@ -36,7 +36,7 @@ describe('appending and reading', () => {
     }
   })
 
-  test('a first batch above the bytes asked for comes whole, but only when one message is wanted at any size', async () => {
+  test('a first batch larger than maxBytes is returned only with minOneMessage', async () => {
     for (const world of [new LogWorld({ segmentBytes: 1 << 20 }), new LogWorld({ segmentBytes: 1 << 20 }).withoutTail()]) {
       const log = await world.open()
       log.appendAsLeader(makeBatch({ valueBytes: 50_000 }), 0, world.clock.now)
@@ -47,7 +47,7 @@ describe('appending and reading', () => {
     }
   })
 
-  test('offsets outside the log are told apart from an empty read', async () => {
+  test('an out-of-range offset is distinguished from an empty read', async () => {
     const log = await new LogWorld().open()
     log.appendAsLeader(makeBatch(), 0, 0)
     assert.equal((await log.read(2, 100, 9, true)).kind, 'out-of-range')
@@ -56,7 +56,7 @@ describe('appending and reading', () => {
     assert.equal((await log.read(0, 100, 9, true)).kind, 'out-of-range')
   })
 
-  test('LogAppendTime overwrites the timestamp and mends the checksum', async () => {
+  test('LogAppendTime overwrites the timestamp and updates the CRC', async () => {
     const world = new LogWorld({ timestampType: 'LogAppendTime' })
     const log = await world.open()
     const outcome = log.appendAsLeader(makeBatch({ timestamp: 5 }), 0, 777)
@@ -65,14 +65,14 @@ describe('appending and reading', () => {
     assert.equal(asRead(again).sizeBytes > 0, true)
   })
 
-  test('a batch that is too large is refused and nothing has changed', async () => {
+  test('an oversized batch is rejected and leaves the log unchanged', async () => {
     const log = await new LogWorld({ maxMessageBytes: 500 }).open()
     const outcome = log.appendAsLeader(makeBatch({ valueBytes: 600 }), 0, 0)
     assert.equal(outcome.kind === 'refused' && outcome.error, ErrorCode.MESSAGE_TOO_LARGE)
     assert.equal(log.logEndOffset, 0)
   })
 
-  test('the oldest appends leave the memory first, and reads go on from the files', async () => {
+  test('appends that are evicted from the tail are read from the files', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
     const written: Buffer[] = []
@@ -91,7 +91,7 @@ async function reopened(world: LogWorld): ReturnType<LogWorld['open']> {
 }
 
 describe('a follower', () => {
-  test('keeps offsets and epochs as they come, gaps and all, and ignores a cut-off last batch', async () => {
+  test("keeps the leader's offsets, gaps and epochs, and ignores an incomplete last batch", async () => {
     const log = await new LogWorld().open()
     const batches = [makeBatch({ baseOffset: 0, leaderEpoch: 1 }), makeBatch({ baseOffset: 5, leaderEpoch: 2, records: 2 })]
     const outcome = log.appendAsFollower(Buffer.concat([...batches, makeBatch({ baseOffset: 7, leaderEpoch: 2 }).subarray(0, 70)]), 2)
@@ -102,7 +102,7 @@ describe('a follower', () => {
     assert.equal(read.startOffset, 5)
   })
 
-  test('leaves out batches of a later epoch than the one it fetches under', async () => {
+  test('skips batches whose epoch is later than the epoch of its fetch', async () => {
     const log = await new LogWorld().open()
     const batches = [makeBatch({ baseOffset: 0, leaderEpoch: 1 }), makeBatch({ baseOffset: 1, leaderEpoch: 2 })]
     const outcome = log.appendAsFollower(Buffer.concat(batches), 1)
@@ -110,7 +110,7 @@ describe('a follower', () => {
     assert.equal(log.logEndOffset, 1)
   })
 
-  test('refuses a wrong checksum and an offset below its end', async () => {
+  test('rejects a CRC mismatch and an offset below its log end offset', async () => {
     const log = await new LogWorld().open()
     const bad = makeBatch({ leaderEpoch: 0 })
     bad[bad.length - 1] = 0x7a
@@ -124,7 +124,7 @@ describe('a follower', () => {
 })
 
 describe('truncation', () => {
-  test('cuts across segments, forgets later epochs, and the log goes on where it was cut', async () => {
+  test('across segments drops later epochs, and appends continue at the new end', async () => {
     const world = new LogWorld()
     const log = await world.open()
     for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), i < 50 ? 1 : 2, 0)
@@ -139,7 +139,7 @@ describe('truncation', () => {
     assert.equal((await readAll(await reopened(world))).length, size)
   })
 
-  test('within a batch takes the whole batch', async () => {
+  test('within a batch removes the whole batch', async () => {
     const log = await new LogWorld().open()
     log.appendAsLeader(makeBatch({ records: 10 }), 1, 0)
     log.appendAsLeader(makeBatch({ records: 10 }), 1, 0)
@@ -156,7 +156,7 @@ describe('truncation', () => {
     assert.equal(log.logEndOffset, 1)
   })
 
-  test('fully starts the log anew at an offset, also after a restart', async () => {
+  test('of the whole log restarts it at the given offset, which survives a restart', async () => {
     const world = new LogWorld()
     const log = await world.open()
     for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
@@ -168,7 +168,7 @@ describe('truncation', () => {
     assert.equal(again.logEndOffset, 5001)
   })
 
-  test('while a read of the file is under way lets it see only what is left', async () => {
+  test('during a file read makes the read return only the remaining batches', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 }).withoutTail()
     const log = await world.open()
     for (let i = 0; i < 50; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
@@ -182,7 +182,7 @@ describe('truncation', () => {
 })
 
 describe('epochs', () => {
-  test('the end of an epoch is told by the rules of OffsetForLeaderEpoch', async () => {
+  test('epoch end offsets follow the rules of OffsetForLeaderEpoch', async () => {
     const log = await new LogWorld().open()
     for (const [epoch, count] of [
       [2, 3],
@@ -230,7 +230,7 @@ describe('retention', () => {
     assert.ok(log.sizeBytes >= 6000 && log.sizeBytes < 6000 + 4096)
   })
 
-  test('a raised log start deletes what lies wholly below it', async () => {
+  test('advancing the log start offset deletes the segments entirely below it', async () => {
     const log = await new LogWorld().open()
     for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
     assert.equal(log.advanceLogStartOffset(50), true)
@@ -263,7 +263,7 @@ describe('rolling', () => {
 })
 
 describe('a deleted log', () => {
-  test('never shows what a new one holds under its name, and a flush under way does no harm', async () => {
+  test('never returns data of a new log of the same name, and a flush in progress does not fail the directory', async () => {
     const world = new LogWorld({ segmentBytes: 400 }).withoutTail()
     const failures: string[] = []
     const log = await world.open({ onFailure: (error) => failures.push(error.code) })
@@ -282,7 +282,7 @@ describe('a deleted log', () => {
   })
 })
 
-test('what is lent to it is read where it lies until it lets go, and from the file then', async () => {
+test('a lent buffer is read in place until it is released, and from the file afterwards', async () => {
   const log = await new LogWorld({ segmentBytes: 1 << 20 }).open()
   const lent = makeBatch({ valueBytes: 200_000 })
   log.appendAsLeader(makeBatch(), 1, 0)
@@ -299,7 +299,7 @@ test('what is lent to it is read where it lies until it lets go, and from the fi
   assert.deepEqual(await readAll(log), all)
 })
 
-test('replicas are sent what is in memory as it lies there, if it is large, and consumers a copy', async () => {
+test('replicas receive large batches from the tail without a copy, and consumers receive a copy', async () => {
   const log = await new LogWorld({ segmentBytes: 1 << 20 }).open()
   for (const valueBytes of [20_000, 100]) log.appendAsLeader(makeBatch({ valueBytes }), 1, 0)
   const memoryOf = (offset: number, isToReplica: boolean): unknown => {
@@ -313,7 +313,7 @@ test('replicas are sent what is in memory as it lies there, if it is large, and 
   assert.notEqual(memoryOf(1, true), memoryOf(0, true))
 })
 
-test('whoever led a log that never held anything leaves no file of epochs behind, which the next start would have to mend', async () => {
+test('a log that has always been empty writes no leader-epoch-checkpoint', async () => {
   const world = new LogWorld()
   const log = await world.open()
   log.assignEpochStart(3, 0)

@@ -18,17 +18,17 @@ import { type FoundEnd, isTear } from './torn.ts'
 
 export const epochFileName = 'leader-epoch-checkpoint'
 
-/** What a log is when it opens. */
+/** The state of a log after loading. */
 export interface RecoveredLog {
   readonly segments: Segment[]
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
-  /** Below it all is durable, indexes included: not above what was stored. */
+  /** Data and indexes are durable below this offset. It never exceeds the stored recovery point. */
   readonly recoveryPoint: Offset
   readonly epochs: EpochHistory
   readonly producers: ProducerState
   readonly snapshots: ProducerSnapshots
-  /** The log opens, but cannot be all that it was. */
+  /** Evidence of corruption that does not prevent the log from opening. */
   readonly doubt: CorruptLogError | null
 }
 
@@ -41,22 +41,23 @@ interface Recovery extends RecoveredLog {
   logEndOffset: Offset
   recoveryPoint: Offset
   doubt: CorruptLogError | null
-  /** Between batches, as far as they were walked. */
+  /** The number of offset gaps between the batches scanned so far. */
   gaps: number
 }
 
 /**
- * Finds the log in a directory (org.apache.kafka.storage.internals.log.LogLoader).
+ * Loads a log from its directory (org.apache.kafka.storage.internals.log.LogLoader).
  *
- * 1. What a compaction or a deletion left is settled.
- * 2. After a crash every batch from the segment of the recovery point on is checked (CRC, order of offsets and epochs) and the indexes,
- *    the epoch history and the producers are made anew from it. The first bad byte ends the log, and so does a segment that does not begin
- *    where the one before it ends (its unsynced end was lost at a batch boundary; compaction too leaves such gaps); later segments go.
- *    When that byte lies below the recovery point, or could not have been left by the death of a process while the machine ran on, it is rot and not a
- *    torn tail: CorruptLogError, unless the caller wants it cut.
- * 3. After a clean shutdown only the end is looked at, and a segment whose index files are missing or impossible is treated as in 2.
+ * 1. Interrupted compactions and deletions are completed or discarded.
+ * 2. After a crash, every batch from the segment of the recovery point onwards is verified (CRC, offset order, epoch order), and the
+ *    indexes, leader epochs and producer state are rebuilt. The log ends at the first invalid byte, or at a segment that does not begin
+ *    where the previous one ends, because that one has lost unflushed batches. Later segments are deleted.
+ * 3. An invalid byte is corruption, not a torn write, if it lies below the recovery point, or if the page cache has survived and a process
+ *    crash cannot explain it. Loading then rejects with CorruptLogError, unless `onCorruption` allows truncation.
+ * 4. After a clean shutdown only the end of the log is verified. A segment with missing or invalid indexes is recovered as in step 2.
  *
- * `isNew`: the directory was made just now, nothing can be in it. It may itself be cut short anywhere and run again: nothing is dropped but what step 2 would drop again.
+ * `isNew` means that the directory was just created and has no segments. Loading may be interrupted at any point and repeated: it deletes
+ * only data that step 2 would delete again.
  */
 export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<RecoveredLog> {
   const { disk } = ports
@@ -94,19 +95,23 @@ export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, 
   return recovery
 }
 
-/** Null: the file is missing or does not make sense, and the history must be read off the batches. */
+/** Returns null if the file is missing or malformed. The epochs must then be rebuilt from the batches. */
 function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: ReadonlySet<string>): ReturnType<typeof parseEpochs> | null {
   if (!names.has(epochFileName)) return null
   try {
     return parseEpochs(ports.disk.readSmall(`${options.directory}/${epochFileName}`).toString())
   } catch (error) {
     if (!(error instanceof CheckpointError)) throw error
-    ports.log.write('warn', 'checkpoint-unreadable', `${options.directory}/${epochFileName}: ${error.message}; rebuilt from the log`)
+    ports.log.write(
+      'warn',
+      'checkpoint-unreadable',
+      `Cannot parse ${options.directory}/${epochFileName}: ${error.message}. Rebuilding it from the log.`,
+    )
     return null
   }
 }
 
-/** Index of the first segment whose batches must be checked; the number of segments when none must. */
+/** The index of the first segment to recover, or the number of segments if none needs it. */
 function firstToRecover(recovery: Recovery): number {
   const { segments, options } = recovery
   if (options.checksAll === true) return 0
@@ -115,7 +120,10 @@ function firstToRecover(recovery: Recovery): number {
   return Math.min(insane < 0 ? segments.length : insane, firstUnflushed(recovery))
 }
 
-/** Index of the segment that holds the recovery point. Where none is stored of a log that was closed in order all is durable, and only the end is to be found. */
+/**
+ * The index of the segment that holds the recovery point. After a clean shutdown without a stored recovery point, all data is durable and
+ * only the last segment is scanned.
+ */
 function firstUnflushed({ segments, options }: Recovery): number {
   if (options.cleanShutdown && options.recoveryPoint === NONE_STORED) return segments.length - 1
   return Math.max(
@@ -125,8 +133,8 @@ function firstUnflushed({ segments, options }: Recovery): number {
 }
 
 /**
- * Indexes that are made anew below the recovery point are not durable yet. Should this start die, the next one must not find them half
- * written and take them for good.
+ * Rebuilt indexes are not durable yet. If they lie below the recovery point, it is lowered first, so that a startup after another crash
+ * does not use half-written indexes.
  */
 function lowerRecoveryPoint(recovery: Recovery, first: number): void {
   const base = recovery.segments[first]?.baseOffset
@@ -137,7 +145,7 @@ function lowerRecoveryPoint(recovery: Recovery, first: number): void {
   recovery.recoveryPoint = base
 }
 
-/** An index is never trusted further than this: entries within the segment, and for a large segment at least one. */
+/** A cheap sanity check: both index files exist, and their last entries point into the segment. */
 function indexesAreSane(segment: Segment): boolean {
   if (segment.size === 0) return segment.index.file.entries === 0 && segment.timeIndex.file.entries === 0
   const last = segment.index.last()
@@ -171,8 +179,8 @@ async function findEnd(recovery: Recovery, first: number): Promise<void> {
 }
 
 /**
- * The log does not open, and so the next stop in order does not close it, though the directory's mark will say so. A segment without an index sends every start back
- * to it.
+ * Deletes the offset index of a segment whose recovery has failed. The next shutdown may mark the directory as clean although this log
+ * never opened; the missing index makes every later startup recover the segment again.
  */
 async function leaveUnrecovered({ ports, options }: Recovery, { index }: Segment, error: unknown): Promise<never> {
   options.shared.files.forget(index.file.path)
@@ -182,8 +190,8 @@ async function leaveUnrecovered({ ports, options }: Recovery, { index }: Segment
 }
 
 /**
- * Apache Kafka's compaction leaves gaps between segments, ours does not: nothing was lost below the recovery point, or where the log was clean. Nor was more than a
- * segment can hold.
+ * Whether an offset gap before the segment is legitimate. Apache Kafka's cleaner leaves gaps between segments; Odradek's does not. A gap
+ * cannot be lost data if it is below the recovery point or the cleaned offset, or wider than a segment's offset range.
  */
 function mayFollowGap({ options, logEndOffset }: Recovery, { baseOffset }: Segment): boolean {
   if (baseOffset - logEndOffset > relativeOffsetMax) return true
@@ -195,9 +203,10 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   const last = segments.at(-1)
   if (last === undefined) return
   const end = last.readCleanEnd()
-  // The offset of a batch is under no checksum, but a log that was closed in order ends at its recovery point. One that there was no room to open was not closed
+  // The CRC does not cover a batch's base offset, but a cleanly closed log ends at its recovery point. A log that failed to open for lack
+  // of space was not closed, and may end elsewhere.
   if (end.problem !== null || end.nextOffset !== recovery.recoveryPoint) return findEnd(recovery, firstUnflushed(recovery))
-  // A history that was written whole and has changed since still makes sense to whoever reads it alone
+  // The epoch checkpoint has no checksum, so a corrupt file may still parse. Compare it with the last batch.
   if (end.leaderEpoch >= 0 && recovery.epochs.epochForOffset(end.nextOffset - 1) !== end.leaderEpoch) {
     tellOfHistory(recovery)
     lowerRecoveryPoint(recovery, 0)
@@ -207,7 +216,7 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   if (segments.some((segment) => segment.size > 0)) await loadProducers(recovery, end.nextOffset)
 }
 
-/** Producers as they were just before `offset`: the newest snapshot, and the batches since. */
+/** Loads the producer state just before `offset`, from the newest snapshot and the batches after it. */
 async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> {
   const { snapshots, producers, segments, options, now } = recovery
   snapshots.removeAbove(offset)
@@ -224,12 +233,12 @@ async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> 
 }
 
 /**
- * False when the log ends in this segment. Whole batches at or above `nextBase` are what a truncation cut off before that next segment was
- * begun: they go, and the next segment stays.
+ * Verifies a segment and rebuilds its indexes. Returns false if the log ends in this segment. Batches at or above `nextBase` are remains of
+ * a truncation that preceded the next segment: they are removed, and the next segment stays.
  *
- * A batch of later in the place of another shows only by the one after it, which is not later, or by the end of the log behind it: then the log ends before the
- * batch that came after a gap, not behind it. `misplacedAt`: found so in a first walk. One gap is a misplaced batch, more of them are what a follower copies from a
- * log that was cleaned: whether this is one is not known yet.
+ * A misdirected write can put a later, valid batch in place of an earlier one. It shows as an offset gap followed by an out-of-order batch
+ * or by the log end. The segment is then scanned again with `misplacedAt` set, so that the log ends before that batch. This applies only to
+ * a single gap: several gaps are normal for a follower that has copied a compacted log.
  */
 async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Offset, misplacedAt: number | null = null): Promise<boolean> {
   const { epochs, producers, options } = recovery
@@ -240,12 +249,15 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   let afterGap: number | null = null
   const scan = scanBatches({ from: 0, until: size, checkCrc: true, windowBytes: recoveryWindowBytes }, (header, position, batch) => {
     if (recovery.logEndOffset === nextBase) return 'stop'
-    if (position === misplacedAt) return { problem: `offset ${header.baseOffset} where ${recovery.logEndOffset} belongs` }
-    if (header.lastOffset >= nextBase) return { problem: `offset ${header.lastOffset} in a segment before that of ${nextBase}` }
-    if (header.baseOffset < recovery.logEndOffset) return { problem: `offset ${header.baseOffset} after ${recovery.logEndOffset - 1}` }
+    if (position === misplacedAt) return { problem: `found offset ${header.baseOffset}, expected ${recovery.logEndOffset}` }
+    if (header.lastOffset >= nextBase)
+      return { problem: `offset ${header.lastOffset} belongs to the next segment, which starts at ${nextBase}` }
+    if (header.baseOffset < recovery.logEndOffset)
+      return { problem: `offset ${header.baseOffset} is out of order after ${recovery.logEndOffset - 1}` }
     if (header.lastOffset - segment.baseOffset > relativeOffsetMax)
-      return { problem: `offset ${header.lastOffset} in the segment of ${segment.baseOffset}` }
-    if (header.leaderEpoch < epochs.latestEpoch) return { problem: `leader epoch ${header.leaderEpoch} after ${epochs.latestEpoch}` }
+      return { problem: `offset ${header.lastOffset} is too far from the segment's base offset ${segment.baseOffset}` }
+    if (header.leaderEpoch < epochs.latestEpoch)
+      return { problem: `leader epoch ${header.leaderEpoch} is out of order after ${epochs.latestEpoch}` }
     const isAfterGap = header.baseOffset > recovery.logEndOffset
     if (isAfterGap) recovery.gaps += 1
     afterGap = isAfterGap ? position : null
@@ -264,7 +276,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     await beginAnew(recovery, startOffset)
     return recoverSegment(recovery, segment, nextBase, afterGap)
   }
-  const problem = end.problem ?? (end.position < size ? 'truncated before the next segment began' : null)
+  const problem = end.problem ?? (end.position < size ? 'found batches that an earlier truncation had removed' : null)
   if (problem !== null && !superseded) {
     const isLastSegment = nextBase === Infinity
     await refuseRot(recovery, segment, { position: end.position, size, problem, isLastSegment }, end.problem !== null)
@@ -281,7 +293,7 @@ function refuseOldFormat({ options, logEndOffset }: Recovery, segment: Segment, 
   if (cause !== finding) throw cause
 }
 
-/** As before the segment was walked. */
+/** Resets the recovery to `offset`, so that the segment can be scanned again. */
 async function beginAnew(recovery: Recovery, offset: Offset): Promise<void> {
   recovery.logEndOffset = offset
   recovery.epochs.truncateFromEnd(offset)
@@ -289,7 +301,10 @@ async function beginAnew(recovery: Recovery, offset: Offset): Promise<void> {
   await loadProducers(recovery, offset)
 }
 
-/** Rejects with CorruptLogError where what does not check was whole once: below the recovery point, and all but a tear while the machine has run on. */
+/**
+ * Rejects with CorruptLogError unless a crash can explain the invalid bytes. It cannot below the recovery point; and if the page cache has
+ * survived, it explains only a torn last write.
+ */
 async function refuseRot({ options, logEndOffset }: Recovery, segment: Segment, end: FoundEnd, isBad: boolean): Promise<void> {
   if (options.onCorruption === 'cut') return
   const refuse = (why: string): never => {
@@ -297,17 +312,22 @@ async function refuseRot({ options, logEndOffset }: Recovery, segment: Segment, 
   }
   if (logEndOffset < options.recoveryPoint) refuse(`below the recovery point ${options.recoveryPoint}`)
   if (options.machineRanOn !== true || !isBad) return
-  if (!(await options.shared.files.pinned(segment.logPath, (file) => isTear(file, end)))) refuse('which no process leaves that dies')
+  if (!(await options.shared.files.pinned(segment.logPath, (file) => isTear(file, end)))) refuse('which a process crash cannot cause')
 }
 
-/** Synced at once, so that a second crash cannot bring the bytes back into what is appended in their place. */
+/** Fsyncs immediately, so that a second crash cannot mix the truncated bytes with those appended in their place. */
 async function cutTail(recovery: Recovery, segment: Segment, position: number, problem: string): Promise<void> {
   const { options, ports, logEndOffset } = recovery
   const bytes = segment.size - position
-  ports.log.write('warn', 'log-tail-cut', `${segment.logPath}: ${problem}; ${bytes} bytes cut at offset ${logEndOffset}`, {
-    bytes,
-    position,
-  })
+  ports.log.write(
+    'warn',
+    'log-tail-cut',
+    `Truncating ${bytes} invalid bytes from ${segment.logPath} at offset ${logEndOffset}: ${problem}`,
+    {
+      bytes,
+      position,
+    },
+  )
   segment.cutAt(position)
   try {
     await options.shared.files.pinned(segment.logPath, (file) => file.sync())
@@ -317,16 +337,20 @@ async function cutTail(recovery: Recovery, segment: Segment, position: number, p
   }
 }
 
-/** From the last one back, so that a crash on the way leaves a log without a hole. */
+/** Deletes segments from the last one backwards, so that a crash leaves no hole in the log. */
 function dropFrom(recovery: Recovery, first: number): void {
   const { segments, ports } = recovery
   for (const segment of segments.splice(first).reverse()) {
-    ports.log.write('warn', 'segment-dropped', `${segment.logPath}: dropped, the log ends before it at ${recovery.logEndOffset}`)
+    ports.log.write(
+      'warn',
+      'segment-dropped',
+      `Deleting segment ${segment.logPath} during recovery, with the log ending at offset ${recovery.logEndOffset}`,
+    )
     segment.remove(ports.disk)
   }
 }
 
-/** The recovery point says how far the log was durable; files that end before it have been lost, not torn. */
+/** A log that ends below its recovery point has lost durable data. */
 function refuseLoss(recovery: Recovery): void {
   const { options, logEndOffset } = recovery
   if (options.onCorruption === 'cut' || logEndOffset >= options.recoveryPoint) return
@@ -340,10 +364,12 @@ function refuseLoss(recovery: Recovery): void {
 }
 
 /**
- * No checksum covers the leader epoch of a batch, and where two epochs meet it may change and still be in order. The history in its file may be old, but what it knew
- * of when the process died was so: no batch at or behind the beginning of an epoch is of an earlier one, none before it is of that one. But the first epoch that it
- * knew began at the log start, which may have gone back by the death; and a cleaning, also of the log that this is a copy of, may have taken the batches that an
- * epoch began with.
+ * Compares the rebuilt leader epochs with the checkpoint file. The CRC does not cover a batch's leader epoch, so a batch at an epoch
+ * boundary can be corrupt and still be in order. The file may be stale, but its entries were true: no batch at or after an epoch's start
+ * has an earlier epoch, and no batch before it has that epoch.
+ *
+ * There are two exceptions. The file's first epoch starts at the log start offset, which a crash may have moved back. And compaction, here
+ * or in the log that this one was copied from, may have removed the first batches of an epoch.
  */
 function doubtOf({ epochs, logEndOffset, logStartOffset, options }: Recovery, found: readonly EpochStart[]): CorruptLogError | null {
   const isCleaned = (options.cleanedOffset ?? null) !== null
@@ -353,13 +379,13 @@ function doubtOf({ epochs, logEndOffset, logStartOffset, options }: Recovery, fo
     const isLate = !isCleaned && epochs.epochForOffset(startOffset) < epoch
     const isEarly = i > 0 && begins < startOffset
     if (!isLate && !isEarly) continue
-    const reason = `leader epoch ${epoch} began at ${startOffset}, and not where its batches are now`
+    const reason = `leader epoch ${epoch} is checkpointed as starting at offset ${startOffset}, which does not match the batches`
     return new CorruptLogError(`${options.directory}/${epochFileName}`, 0, Math.min(begins, startOffset), reason)
   }
   return null
 }
 
-/** A log that ends before its start holds nothing that may be read. */
+/** Empties a log that ends below its start offset, and creates a segment if there is none. */
 function startAtLogStart(recovery: Recovery): void {
   const { segments, options, now } = recovery
   const files = options.shared.files
@@ -376,12 +402,16 @@ function startAtLogStart(recovery: Recovery): void {
 }
 
 function tellOfHistory({ ports, options }: Recovery): void {
-  ports.log.write('warn', 'checkpoint-unreadable', `${options.directory}/${epochFileName} is not what the log says; made anew from it`)
+  ports.log.write(
+    'warn',
+    'checkpoint-unreadable',
+    `${options.directory}/${epochFileName} does not match the log. Rebuilding it from the batches.`,
+  )
 }
 
 /**
- * A history that begins above the log: a digit of it has changed, or the log start, which was raised and noted nowhere else yet, has gone back by a death. The
- * batches below tell who wrote them.
+ * Adds the epochs of batches that precede the first known epoch. Such batches exist if the checkpoint file is corrupt, or if a crash has
+ * moved back a log start offset that was not checkpointed yet.
  */
 async function completeEpochs(recovery: Recovery): Promise<void> {
   const { epochs, segments, options, logStartOffset } = recovery
@@ -409,7 +439,7 @@ function settleEpochs(recovery: Recovery, found: ReturnType<typeof parseEpochs> 
   const text = formatEpochs(epochs.list())
   const known = formatEpochs(found ?? [])
   if (text !== known) writeSmall(ports.disk, `${options.directory}/${epochFileName}`, text)
-  // One of a history that is gone would be taken for the present one's as soon as the log has grown beyond it
+  // A snapshot of lost batches would be used as soon as the log has grown past its offset.
   snapshots.removeAbove(recovery.logEndOffset)
   snapshots.removeStray(new Set(segments.map((segment) => segment.baseOffset)))
 }

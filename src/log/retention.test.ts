@@ -19,7 +19,7 @@ async function emptiedByKafka() {
   return world.open({ recoveryPoint: 3, cleanShutdown: true })
 }
 
-test('a segment with nothing in it goes with what follows it, and not before', async () => {
+test('an empty segment is deleted together with the next segment, and not before', async () => {
   const log = await emptiedByKafka()
   assert.equal(log.segmentCount, 4)
   assert.equal(log.deleteOldSegments(3, 1_000_500), 0)

@@ -7,7 +7,10 @@ import type { PartitionLog } from './partition-log.ts'
 const batches = 40
 const start = 1_000_000
 
-/** Forty batches of one record in a closed segment, each with an entry in both indexes, none in memory; and one in the active segment. */
+/**
+ * Builds a rolled segment of forty single-record batches with an index entry for each, and an active segment with one batch. The tail is
+ * disabled.
+ */
 async function closedSegment() {
   const world = new LogWorld({ indexIntervalBytes: 0, segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
@@ -28,7 +31,7 @@ function spoil(world: LogWorld, suffix: string, change: (content: Buffer) => Buf
   file.close()
 }
 
-/** From the last one back: a reader who goes on where he was needs no index. */
+/** Reads backwards, because a sequential reader uses read hints instead of the index. */
 async function everyOffsetIsFound(log: PartitionLog, what: string): Promise<void> {
   for (let offset = batches - 1; offset >= 0; offset--) {
     const found = asRead(await log.read(offset, 1, batches + 1, true))
@@ -43,7 +46,7 @@ async function everyTimeIsFound(log: PartitionLog, what: string): Promise<void> 
   }
 }
 
-test('an index entry that leads out of its segment does not lead a reader past it', async () => {
+test('reads ignore index entries that point beyond the segment', async () => {
   const { world, log } = await closedSegment()
   spoil(world, '.index', (content) => {
     for (let at = 0; at < content.length; at += 8) content.writeUInt32BE(1_000_000, at + 4)
@@ -52,7 +55,7 @@ test('an index entry that leads out of its segment does not lead a reader past i
   await everyOffsetIsFound(log, 'all positions are too large')
 })
 
-test('whatever is in index files, all that is in the log is found, by offset and by time', async () => {
+test('offset and timestamp lookups find every record despite corrupt indexes', async () => {
   for (let seed = 1; seed <= 60; seed++) {
     const prng = new Prng(seed)
     const { world, log } = await closedSegment()
@@ -69,7 +72,7 @@ test('whatever is in index files, all that is in the log is found, by offset and
   }
 })
 
-test('a log is cut where it should be, whatever its indexes say, and goes on', async () => {
+test('truncation and later appends work despite corrupt indexes', async () => {
   for (let seed = 1; seed <= 60; seed++) {
     const prng = new Prng(seed)
     const { world, log } = await closedSegment()
@@ -84,6 +87,6 @@ test('a log is cut where it should be, whatever its indexes say, and goes on', a
     log.truncateTo(end)
     assert.equal(log.logEndOffset, end, `seed ${seed}`)
     for (let i = end; i < batches; i++) log.appendAsLeader(makeBatch({ timestamp: start + i * 10 }), 2, 0)
-    await everyOffsetIsFound(log, `seed ${seed}, cut at ${end}`)
+    await everyOffsetIsFound(log, `seed ${seed}, truncated to ${end}`)
   }
 })

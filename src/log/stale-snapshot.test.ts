@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LogWorld, makeBatch } from '../sim/log-world.ts'
 
-test('producers of a history that a power cut has taken are not found again when the log has grown beyond their snapshot', async () => {
+test('a snapshot of batches lost in a power failure is not loaded after the log has grown past its offset', async () => {
   const world = new LogWorld()
   const log = await world.open()
   log.appendAsLeader(makeBatch({ records: 5, producerId: 7, baseSequence: 0 }), 1, 0)
@@ -24,7 +24,7 @@ test('producers of a history that a power cut has taken are not found again when
   )
 })
 
-test('a start that cannot know what producers wrote behind rot says so', async () => {
+test('startup reports corruption that prevents it from rebuilding the producer state', async () => {
   for (const isDamaged of [false, true]) {
     const world = new LogWorld()
     const log = await world.open()

@@ -27,7 +27,7 @@ export function findTimestamp(log: LogState, timestamp: Int64): Promise<Timestam
   })
 }
 
-/** The first record that has the greatest timestamp of all; null when there is none with a timestamp. */
+/** The first record with the log's max timestamp, or null if no record has a timestamp. */
 export function findMaxTimestamp(log: LogState): Promise<TimestampedOffset | null> {
   return untilUndisturbed(log, async () => {
     const latest = segmentWithGreatestTimestamp(log)
@@ -53,7 +53,7 @@ function segmentWithGreatestTimestamp(log: LogState): Segment | null {
   return latest
 }
 
-/** What a truncation or a deletion has disturbed is looked for again. */
+/** Repeats the search if a truncation, deletion or cleaning changes the segments while it runs. */
 async function untilUndisturbed(log: LogState, search: () => Promise<TimestampedOffset | null>): Promise<TimestampedOffset | null> {
   for (;;) {
     log.checkOpen()
@@ -72,7 +72,7 @@ interface Search {
   readonly isWanted: (record: RecordTime) => boolean
 }
 
-/** Headers are walked; only a batch that may hold the record is read and, if need be, decompressed. Rejects with DiskError, CorruptLogError. */
+/** Scans the headers, and reads and decompresses only batches that may hold the record. Rejects with DiskError, CorruptLogError. */
 async function searchSegment(log: LogState, segment: Segment, search: Search): Promise<TimestampedOffset | null> {
   const { files } = log.options.shared
   const until = segment.size

@@ -4,7 +4,7 @@ import { NO_UUID, type Uuid } from '../base/units.ts'
 import { CheckpointError, formatPartitionMetadata, parsePartitionMetadata } from './checkpoints.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 
-/** What partition.metadata says; for a new partition, what it is to say. */
+/** Reads the topic id from partition.metadata, or writes it for a new partition. Returns null if the file is missing or malformed. */
 export function settleTopicId(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Uuid | null {
   const path = `${options.directory}/${partitionMetadataName}`
   if (isNew && options.topicId !== null) {

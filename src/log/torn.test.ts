@@ -4,7 +4,7 @@ import { LogWorld, makeBatch } from '../sim/log-world.ts'
 
 const batches = 10
 
-/** Ten batches of one size in one segment, whose process has died; then its file is changed. */
+/** Builds a log of ten equal-sized batches in one segment, kills the process, and applies `change` to the file. */
 async function died(change: (content: Buffer, size: number) => Buffer) {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
@@ -33,8 +33,8 @@ function misplaced(content: Buffer, size: number): Buffer {
   return content
 }
 
-describe('a log whose process has died while the machine ran on', () => {
-  test('ends with its last whole batch, wherever the last write was cut off', async () => {
+describe('recovery after a process crash without a reboot', () => {
+  test('truncates a torn write at any position to the last complete batch', async () => {
     for (const left of [1, 16, 17, 60, 61, 64]) {
       const world = await died((content, size) => content.subarray(0, 9 * size + left))
       assert.equal((await world.open(start)).logEndOffset, 9, `${left} bytes`)
@@ -43,20 +43,20 @@ describe('a log whose process has died while the machine ran on', () => {
 
   const rot: readonly (readonly [string, (content: Buffer, size: number) => Buffer])[] = [
     ['a flipped bit in the middle', (content, size) => flip(4 * size + 63, content)],
-    ['a flipped bit in its last batch', (content, size) => flip(9 * size + 63, content)],
-    ['a length that reaches beyond the end, in the middle', (content, size) => flip(4 * size + 9, content)],
-    ['a length that reaches beyond the end, in its last batch', (content, size) => flip(9 * size + 9, content)],
+    ['a flipped bit in the last batch', (content, size) => flip(9 * size + 63, content)],
+    ['an oversized length in the middle', (content, size) => flip(4 * size + 9, content)],
+    ['an oversized length in the last batch', (content, size) => flip(9 * size + 9, content)],
     ['a block of zeros', (content, size) => content.fill(0, 9 * size)],
-    ['a magic that is none', (content, size) => flip(9 * size + 16, content)],
-    ['a batch of later in the place of another', (content, size) => misplaced(content, size)],
+    ['an invalid magic byte', (content, size) => flip(9 * size + 16, content)],
+    ['a misdirected write', (content, size) => misplaced(content, size)],
   ]
   for (const [name, change] of rot) {
-    test(`is not cut for ${name}`, async () => {
+    test(`reports ${name} as corruption`, async () => {
       const world = await died(change)
-      await assert.rejects(world.open(start), /which no process leaves that dies/)
+      await assert.rejects(world.open(start), /which a process crash cannot cause/)
     })
 
-    test(`is cut for ${name} when the machine has not run on`, async () => {
+    test(`would truncate ${name} after a reboot`, async () => {
       const world = await died(change)
       assert.ok((await world.open({ ...start, machineRanOn: false })).logEndOffset < batches)
     })

@@ -3,23 +3,23 @@ import { batchCrcIsValid, batchHeaderBytes } from '../protocol/records/batch-hea
 import { headerOrProblem } from './segments/batch.ts'
 import { isCutOff } from './segments/scan.ts'
 
-/** Read at a time when a tail is looked through. */
+/** Bytes per read when the end of a segment is searched for batches. */
 const windowBytes = 1024 * 1024
 
-/** What a start finds where a log stops to check. */
+/** The point at which recovery found the first invalid batch. */
 export interface FoundEnd {
-  /** Byte of the first batch that does not check, or is not all there. */
+  /** The position of the invalid or incomplete batch. */
   readonly position: number
-  /** Of the segment's file. */
+  /** The size of the segment file. */
   readonly size: number
   readonly problem: string
   readonly isLastSegment: boolean
 }
 
 /**
- * Whether this is what a process leaves that dies: a write that did not come to its end, and so the beginning of a batch at the end of the last file. All
- * else was whole when it died: the page cache forgets nothing while the machine runs on. A batch behind that place, or one that only claims to be longer
- * than the file, was written to its end. Rejects with DiskError.
+ * Whether a process crash explains the invalid bytes. While the page cache survives, a crash can leave only an incomplete batch at the end
+ * of the last segment. If a valid batch follows, or only the length field is wrong, the write was complete and the bytes are corrupt.
+ * Rejects with DiskError.
  */
 export async function isTear(file: File, { position, size, problem, isLastSegment }: FoundEnd): Promise<boolean> {
   if (!isLastSegment || !isCutOff(problem)) return false
@@ -35,10 +35,10 @@ export async function isTear(file: File, { position, size, problem, isLastSegmen
   return true
 }
 
-/** So much of a window is looked at again with the next one: a batch that reaches beyond both is not found. */
+/** Consecutive windows overlap by this much. A larger batch that crosses a window boundary may be missed. */
 const overlapBytes = windowBytes / 2
 
-/** The checksum covers all that follows it, and not the length. */
+/** The CRC covers the bytes after it, but not the length field. */
 function isWholeButForItsLength(bytes: Buffer): boolean {
   return bytes.length >= batchHeaderBytes && batchCrcIsValid(bytes, 0, bytes.length)
 }

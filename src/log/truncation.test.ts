@@ -4,8 +4,8 @@ import { Prng } from '../base/prng.ts'
 import { LogWorld, makeBatch } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
-test('a log that ends lower than where it was cut opens again after a death', async () => {
-  // Within a batch, which goes as a whole; and behind a gap, as compaction leaves them
+test('a log that ends below the truncation offset reopens after a crash', async () => {
+  // The first case truncates within a batch, and the second after a gap left by compaction.
   for (const [cut, end] of [
     [12, 10],
     [40, 15],
@@ -17,11 +17,11 @@ test('a log that ends lower than where it was cut opens again after a death', as
     world.recoveryPoint = log.recoveryPoint
     log.truncateTo(cut)
     log.abandon()
-    assert.equal((await world.open()).logEndOffset, end, `cut at ${cut}`)
+    assert.equal((await world.open()).logEndOffset, end, `truncated to ${cut}`)
   }
 })
 
-/** Four idempotent producers take turns as they like, now and then with a new epoch; a fifth begins late. */
+/** Appends random batches from four idempotent producers that sometimes bump their epochs. A fifth producer starts late. */
 async function written(prng: Prng, batches: number) {
   const world = new LogWorld({ segmentBytes: 1 << 20, indexIntervalBytes: 1000 }).withoutTail()
   const log = await world.open()
@@ -40,7 +40,7 @@ async function written(prng: Prng, batches: number) {
 
 const byId = (log: PartitionLog) => [...log.describeProducers()].sort((a, b) => a.producerId - b.producerId)
 
-test('what is known of producers after a truncation is what the log tells', async () => {
+test('the producer state after a truncation equals the state rebuilt from the log', async () => {
   for (let seed = 1; seed <= 100; seed++) {
     const prng = new Prng(seed)
     const { world, log } = await written(prng, 200)
@@ -52,7 +52,7 @@ test('what is known of producers after a truncation is what the log tells', asyn
   }
 })
 
-test('a truncation of little does not read the whole segment', async () => {
+test('a short truncation does not read the whole segment', async () => {
   const world = new LogWorld({ segmentBytes: 1 << 30 }).withoutTail()
   const log = await world.open()
   for (let i = 0; i < 3000; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i, valueBytes: 2000 }), 1, 0)

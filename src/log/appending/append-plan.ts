@@ -13,7 +13,7 @@ import { nextEntry } from '../producers/producer-state.ts'
 export interface AppendPlan {
   readonly kind: 'plan'
   readonly batches: readonly BatchHeader[]
-  /** The bytes of `batches`, at the start of what was given. */
+  /** The total size of `batches`, which are a prefix of the input. */
   readonly bytes: number
   readonly recordCount: number
 }
@@ -26,7 +26,7 @@ export interface LeaderAppend {
   readonly config: LogConfig
 }
 
-/** Decides on a leader's append; changes nothing, not even the bytes (`stamp` does that). */
+/** Validates a leader's append. It changes no state and no bytes; `assignOffsets` does the latter. */
 export function planLeaderAppend(append: LeaderAppend, producers: ProducerState): AppendPlan | Duplicate | Refused {
   const { records, config } = append
   const batches: BatchHeader[] = []
@@ -35,9 +35,13 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
   let recordCount = 0
   for (let at = 0; at < records.length;) {
     const header = wholeBatch(records, at)
-    if (header === null) return refused(ErrorCode.CORRUPT_MESSAGE, `no whole batch at byte ${at} of ${records.length}`)
+    if (header === null)
+      return refused(ErrorCode.CORRUPT_MESSAGE, `incomplete or malformed record batch at byte ${at} of ${records.length}`)
     if (header.sizeBytes > config.maxMessageBytes) {
-      return refused(ErrorCode.MESSAGE_TOO_LARGE, `batch of ${header.sizeBytes} bytes, max.message.bytes is ${config.maxMessageBytes}`)
+      return refused(
+        ErrorCode.MESSAGE_TOO_LARGE,
+        `the record batch has ${header.sizeBytes} bytes, which exceeds max.message.bytes (${config.maxMessageBytes})`,
+      )
     }
     const data = producerAppendOf(header, header.isControl ? records.subarray(at, at + header.sizeBytes) : null, offset)
     const verdict = data === null ? null : checkProducer(data, producers, changed, config.timestampType === 'LogAppendTime')
@@ -47,9 +51,12 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
     recordCount += header.recordCount
     at += header.sizeBytes
   }
-  if (batches.length === 0) return refused(ErrorCode.INVALID_RECORD, 'no batch')
+  if (batches.length === 0) return refused(ErrorCode.INVALID_RECORD, 'the records contain no batch')
   if (records.length > config.segmentBytes) {
-    return refused(ErrorCode.RECORD_LIST_TOO_LARGE, `${records.length} bytes, segment.bytes is ${config.segmentBytes}`)
+    return refused(
+      ErrorCode.RECORD_LIST_TOO_LARGE,
+      `the records have ${records.length} bytes, which exceeds segment.bytes (${config.segmentBytes})`,
+    )
   }
   return { kind: 'plan', batches, bytes: records.length, recordCount }
 }
@@ -72,7 +79,7 @@ function checkProducer(
   return null
 }
 
-/** Gives the planned batches their place, in the bytes themselves; the plan that comes back says what they have become. */
+/** Writes base offsets, the leader epoch and any LogAppendTime into the batches in place. Returns the plan with the updated headers. */
 export function stamp(append: LeaderAppend, plan: AppendPlan): AppendPlan {
   const { records, leaderEpoch, config, now } = append
   const batches: BatchHeader[] = []
@@ -94,8 +101,8 @@ export interface FollowerPlan extends AppendPlan {
 }
 
 /**
- * Decides on batches that come as a leader made them: what is whole, sound, in order and not of a later epoch. Changes nothing.
- * `isSound`: their checksums have been looked at.
+ * Validates a follower's append, without changing anything. It accepts the batches that are complete, have a valid CRC, are in order and
+ * have an epoch of at most `maxEpoch`. `crcVerified` skips the CRC check.
  */
 export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpoch: Epoch, isSound = false): FollowerPlan | Refused {
   const batches: BatchHeader[] = []
@@ -108,13 +115,13 @@ export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpo
     if (typeof header === 'string') return oldFormatRefusal(records, at) ?? refused(ErrorCode.CORRUPT_MESSAGE, header)
     if (at + header.sizeBytes > records.length) break
     if (!isSound && !batchCrcIsValid(records, at, header.sizeBytes))
-      return refused(ErrorCode.CORRUPT_MESSAGE, `CRC-32C of the batch at offset ${header.baseOffset}`)
+      return refused(ErrorCode.CORRUPT_MESSAGE, `CRC-32C does not match in the batch at offset ${header.baseOffset}`)
     if (header.leaderEpoch > maxEpoch) {
       skippedBatches = 1
       break
     }
     if (header.baseOffset < next)
-      return refused(ErrorCode.OFFSET_OUT_OF_RANGE, `offset ${header.baseOffset} where ${next} or later comes next`)
+      return refused(ErrorCode.OFFSET_OUT_OF_RANGE, `found offset ${header.baseOffset}, expected ${next} or later`)
     batches.push(header)
     next = header.lastOffset + 1
     recordCount += header.recordCount

@@ -13,14 +13,14 @@ async function opened(): Promise<{ readonly world: LogWorld; readonly log: Parti
   return { world, log }
 }
 
-/** As after kill -9: what a process leaves that dies is never taken for rot. */
+/** Reopens the log after kill -9. Opening fails if recovery takes the leftover chunks for corruption. */
 async function afterDeath(world: LogWorld): Promise<PartitionLog> {
   world.disk.kill()
   return world.open({ machineRanOn: true })
 }
 
-describe('an append that is written ahead', () => {
-  test('is the one that a single write makes, as a leader and as a follower', async () => {
+describe('a chunked append', () => {
+  test('writes the same bytes as a single write, on a leader and on a follower', async () => {
     const [plain, leader, follower] = await Promise.all([opened(), opened(), opened()])
     plain.log.appendAsLeader(long(), 1, 0)
     const expected = await readAll(plain.log)
@@ -40,27 +40,27 @@ describe('an append that is written ahead', () => {
     }
   })
 
-  test('is not there before it is appended, whenever the process dies', async () => {
+  test('is invisible until it completes, even after a crash between any two chunks', async () => {
     for (let pieces = 1; pieces < 9; pieces++) {
       const { world, log } = await opened()
       const records = long()
       for (let i = 0; i < pieces; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
       assert.equal(log.logEndOffset, 3)
       assert.equal((await readAll(log)).length, 3 * makeBatch().length)
-      assert.equal((await afterDeath(world)).logEndOffset, 3, `${pieces} pieces`)
+      assert.equal((await afterDeath(world)).logEndOffset, 3, `${pieces} chunks`)
     }
   })
 
   const meanwhile: readonly (readonly [string, (log: PartitionLog) => unknown])[] = [
     ['another append', (log) => log.appendAsLeader(makeBatch({ fill: 0x62 }), 1, 0)],
     ['a truncation', (log) => log.truncateTo(2)],
-    ['a truncation of everything', (log) => log.truncateFullyAndStartAt(100)],
-    ['a new segment', (log) => log.roll(0)],
-    ['a deletion of all there is', (log) => log.advanceLogStartOffset(3)],
-    ['nothing but second thoughts', (log) => log.forgetAhead()],
+    ['a full truncation', (log) => log.truncateFullyAndStartAt(100)],
+    ['a roll', (log) => log.roll(0)],
+    ['the deletion of all records', (log) => log.advanceLogStartOffset(3)],
+    ['an explicit abort', (log) => log.forgetAhead()],
   ]
   for (const [name, change] of meanwhile) {
-    test(`gives way to ${name}, and begins anew`, async () => {
+    test(`starts over after ${name}`, async () => {
       const { world, log } = await opened()
       const records = long()
       for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
@@ -75,7 +75,7 @@ describe('an append that is written ahead', () => {
     })
   }
 
-  test('leaves nothing in a log that is closed in order', async () => {
+  test('leaves no chunks behind after a clean shutdown', async () => {
     const { world, log } = await opened()
     const records = long()
     for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
@@ -86,7 +86,7 @@ describe('an append that is written ahead', () => {
     assert.deepEqual(world.warnings, [])
   })
 
-  test('is refused by the append, not before, and leaves the log as it was', async () => {
+  test('is rejected by the final append, and leaves the log unchanged', async () => {
     const { log } = await opened()
     const records = makeBatch({ valueBytes: 2000, producerId: 5, baseSequence: 7 })
     log.appendAsLeader(makeBatch({ producerId: 5 }), 1, 0)
@@ -95,7 +95,7 @@ describe('an append that is written ahead', () => {
     assert.equal(log.logEndOffset, 4)
   })
 
-  test('is refused to a follower whose bytes are not what the leader sent, with nothing left of them', async () => {
+  test('with a CRC mismatch is rejected by a follower, and leaves no chunks behind', async () => {
     for (const at of [100, 1_900]) {
       const { world, log } = await opened()
       const before = await readAll(log)
@@ -109,7 +109,7 @@ describe('an append that is written ahead', () => {
     }
   })
 
-  test('on a disk that is full leaves nothing behind, and can be tried again', async () => {
+  test('leaves no chunks behind on a full disk, and can be retried', async () => {
     const { world, log } = await opened()
     const records = long()
     log.writeAheadAsLeader(records, 1, 0, pieceBytes)
@@ -121,7 +121,7 @@ describe('an append that is written ahead', () => {
     assert.equal((await afterDeath(world)).logEndOffset, 4)
   })
 
-  test('is taken away also where a full disk has no room for a new segment, with the next append', async () => {
+  test('is discarded by the next append if a full disk prevented the abort', async () => {
     const { world, log } = await opened()
     const [records, other] = [long(), makeBatch()]
     for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)

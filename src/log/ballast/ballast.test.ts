@@ -23,7 +23,7 @@ function setUp(bytes = 64 * kibibyte) {
 }
 
 describe('the ballast', () => {
-  test('is taken at the start, no more than a fortieth of the disk', async () => {
+  test('is allocated at startup, and uses at most a fortieth of the disk', async () => {
     const { ballast, clock, size } = setUp()
     ballast.start()
     await clock.advance(10)
@@ -34,7 +34,7 @@ describe('the ballast', () => {
     assert.equal(large.size(), 160 * kibibyte)
   })
 
-  test('is given up for a write that finds no room, and the write is made whole', async () => {
+  test('is released when a write fails with ENOSPC, and the retried write succeeds', async () => {
     const { ballast, ballasted, clock, disk, size, fill, lines } = setUp()
     ballast.start()
     await clock.advance(10)
@@ -50,7 +50,7 @@ describe('the ballast', () => {
     assert.deepEqual(lines, ['ballast-given-up'])
   })
 
-  test('gives room for no more than its size: then a write fails as on any full disk', async () => {
+  test('frees only its own size: a larger write still fails with ENOSPC', async () => {
     const { ballast, ballasted, clock, fill } = setUp()
     ballast.start()
     await clock.advance(10)
@@ -59,7 +59,7 @@ describe('the ballast', () => {
     assert.throws(() => file.write(0, [Buffer.alloc(65 * kibibyte)]), { code: 'ENOSPC' })
   })
 
-  test('is taken again when four times its size is free, and not while the disk is full', async () => {
+  test('is allocated again when four times its size is free, but not while the disk is full', async () => {
     const { ballast, clock, disk, size, fill } = setUp()
     ballast.start()
     await clock.advance(10)
@@ -73,7 +73,7 @@ describe('the ballast', () => {
     ballast.stop()
   })
 
-  test('is left alone by writes of records where only small files may have it, and by other failures', async () => {
+  test('is not released for record writes in small-files mode, or for errors other than ENOSPC', async () => {
     const { ballast, clock, disk, size, fill } = setUp()
     ballast.start()
     await clock.advance(10)

@@ -7,26 +7,28 @@ export interface BallastPorts {
   readonly log: Log
 }
 
-/** In the metadata log directory. */
+/** The file lives in the metadata log directory. */
 export const ballastFileName = '.odradek-ballast'
 
-/** Written at a time, so that taking the ballast never holds up its thread. */
+/** Bytes per write, so that allocating the ballast never blocks the thread for long. */
 const sliceBytes = 256 * 1024
 const retakeMs: Millis = 2_000
-/** At most so much of the disk: half of what a broker leaves free by itself (broker/space). */
+/** The largest share of the disk that the ballast uses: half of the space that a broker keeps free. */
 const shareOfDisk = 1 / 40
-/** It is taken (again) only when so many times its size is free: not by who has just got rid of it. */
+/** The ballast is allocated only when this multiple of its size is free, so that it does not take back the space it has just released. */
 const roomForTaking = 4
 
 /**
- * A file without meaning that holds room on the disk of the metadata log. When a write there finds none, the file goes and the write is made again
- * (`BallastedDisk`), so that votes and metadata stay durable on a disk that somebody else has filled; when there is room again it is taken anew.
+ * A filler file that reserves space on the disk of the metadata log (decision 0014). When a write to that disk fails for lack of space, the
+ * file is deleted and the write is retried (`BallastedDisk`). Votes and metadata therefore stay durable on a disk that another program has
+ * filled.
  *
- *   none --start, or later: enough is free--> held --a write finds no room--> none
+ *   absent --enough space is free--> allocated --a write runs out of space--> absent
  *
- * What it gives room for is bounded by its size. A write that finds no room without it fails as on any full disk.
+ * Once the released space is used up, writes fail as on any full disk.
  *
- * Several may stand on one file: a starting process, its controller and its broker give it up as each finds no room; the controller's takes it (`start`).
+ * Several instances may share one file. The starting process, the controller and the broker can each release it; only the controller
+ * allocates it (`start`).
  */
 export class Ballast {
   private readonly ports: BallastPorts
@@ -42,7 +44,7 @@ export class Ballast {
     this.bytesMax = bytesMax
   }
 
-  /** Takes it in the background, and again whenever it was given up. */
+  /** Allocates the file in the background, and again after each release. */
   start(): void {
     if (this.bytesMax === 0) return
     void this.look()
@@ -53,18 +55,22 @@ export class Ballast {
     this.timer?.cancel()
   }
 
-  /** Returns whether there was something to give up. */
+  /** Deletes the file. Returns false if it did not exist or could not be deleted. */
   giveUp(why: DiskError): boolean {
     const { disk, log } = this.ports
     try {
       if (!disk.exists(this.path)) return false
-      // Not `remove`: the write is made again at once, and needs the room then
+      // `remove` may free the space later, but the write is retried immediately.
       disk.removeTree(this.path)
     } catch (error) {
       if (error instanceof DiskError) return false
       throw error
     }
-    log.write('warn', 'ballast-given-up', `no room to ${why.message}: ${this.path} is given up for it. Free some space on this disk.`)
+    log.write(
+      'warn',
+      'ballast-given-up',
+      `Disk is full (${why.message}). Deleted the reserve file ${this.path} to continue. Free some space on this disk.`,
+    )
     return true
   }
 
@@ -87,7 +93,7 @@ export class Ballast {
     if (free < bytes * roomForTaking) return
     const file = disk.open(this.path, { create: true })
     try {
-      // One that an earlier process has left may be shorter
+      // A file left by an earlier process may be too short.
       if (file.size() < bytes) await fill(file, bytes, () => this.stopped)
       this.heldBytes = bytes
     } finally {
@@ -96,7 +102,7 @@ export class Ballast {
   }
 }
 
-/** Not with zeros: a file system may store those without room for them. */
+/** Writes pseudo-random bytes, because a file system may store zeros without allocating space. */
 async function fill(file: File, bytes: number, isOver: () => boolean): Promise<void> {
   const slice = Buffer.allocUnsafe(Math.min(sliceBytes, bytes))
   let word = 0x9e3779b9

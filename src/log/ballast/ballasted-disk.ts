@@ -1,12 +1,12 @@
 import { type Disk, type File, isOutOfSpace } from '../../base/ports.ts'
 import type { Ballast } from './ballast.ts'
 
-/** `all`: every write; `small files`: those that are replaced whole, and the rest finds the disk as it is. */
+/** The writes that may release the ballast: `all`, or only the atomic replacement of `small files`. */
 export type BallastedWrites = 'all' | 'small files'
 
 /**
- * A disk whose writes, when they find no room, are made once more after the ballast was given up. All of them say where they write, and may be made
- * twice. A sync is not: one that has failed must not be asked again.
+ * A disk that releases the ballast and retries once when a write runs out of space. Writes are positional, so repeating them is safe. A
+ * failed fsync is never retried.
  */
 export class BallastedDisk implements Disk {
   private readonly disk: Disk
@@ -172,7 +172,7 @@ class BallastedFile implements File {
   }
 }
 
-/** Makes the change, and once more if it found no room and there was ballast to give up. */
+/** Runs `change`. If it runs out of space and the ballast can be released, runs it once more. */
 export function insisting<T>(ballast: Ballast, change: () => T): T {
   try {
     return change()

@@ -26,43 +26,43 @@ import { RecordCursor } from '../../protocol/records/record-cursor.ts'
 import type { OffsetMap } from './offset-map.ts'
 import { canRebase, maxTimestampOf, rebased, type RecordSpan } from './record-timestamps.ts'
 
-/** The rules of one cleaning for all records. */
+/** The inputs that apply to every record of one cleaning pass. */
 export interface RecordFilterRules {
   readonly map: OffsetMap
   readonly now: Timestamp
   readonly deleteRetentionMs: Millis
 }
 
-/** What has been found out about one batch before its records are looked at (BatchRetentionResult). */
+/** The decisions made for a batch before its records are read (BatchRetentionResult). */
 export interface BatchFindings {
-  /** None of its records stays: it was aborted, or it is a marker whose time is over. */
+  /** No record is retained: the batch was aborted, or it is an expired transaction marker. */
   readonly discardRecords: boolean
-  /** It is a marker whose transaction has gone: like a tombstone it is kept for delete.retention.ms from now on. */
+  /** The batch is a marker whose transaction has no batches left. Like a tombstone, it is kept for delete.retention.ms from now. */
   readonly markerOfEmptyTransaction: boolean
   /**
-   * What is to be left when no record stays: nothing; its `offsets`, so that nothing seems to be missing there; or all but the records, for the
-   * `sequence` of its producer.
+   * The remainder of a batch that retains no record: `nothing`; an empty batch that covers its `offsets`, so that recovery sees no gap; or
+   * an empty batch that also keeps the producer's `sequence`.
    */
   readonly leave: 'nothing' | 'offsets' | 'sequence'
 }
 
-/** What becomes of a batch. */
+/** The result of filtering one batch. */
 export type BatchFate =
   | { readonly kind: 'kept' }
   | { readonly kind: 'dropped' }
   | { readonly kind: 'rewritten'; readonly batch: Buffer; readonly header: 'records' | 'empty'; readonly codec: Codec }
 
-/** Codec of batches that this Node cannot write in their own: one that it always can, and that comes close to zstd. */
+/** The codec used when a batch's own codec is unavailable. gzip is always available and compresses nearly as well as zstd. */
 const substituteCodec: Codec = 'gzip'
 const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
 
 /**
- * Goes through one whole batch and says what becomes of it (MemoryRecords.filterTo, Cleaner.shouldRetainRecord). A record stays when no later one
- * has its key; without a value it goes once the batch's delete horizon is past; without a key it goes, for nothing could ever supersede it.
- * Records that the map has not seen yet stay. What stays keeps its offset, and the batch its first and last offset, epoch, and sequence.
+ * Filters the records of one batch (MemoryRecords.filterTo, Cleaner.shouldRetainRecord). A record is removed if a later record has the same
+ * key, if it has no key, or if it is a tombstone past the batch's delete horizon. Records beyond the range of the offset map are retained.
+ * Retained records keep their offsets, and the batch keeps its base offset, last offset, epoch and sequence.
  *
- * A batch in which tombstones stay, or a marker whose transaction has gone, gets its delete horizon the first time it is seen: the base timestamp then
- * is that instant, and the records' deltas count from it (KIP-534).
+ * The first pass that retains a tombstone, or the marker of an empty transaction, sets the batch's delete horizon. The horizon replaces the
+ * base timestamp, and the records' timestamp deltas are recomputed from it (KIP-534).
  * @throws MalformedError, CodecUnavailableError
  */
 export class BatchFilter {
@@ -87,7 +87,7 @@ export class BatchFilter {
     if (findings.discardRecords) this.looked = header.recordCount
   }
 
-  /** Looks at `countMax` more records; true when all have been looked at. */
+  /** Filters up to `countMax` more records. Returns true when all records are done. */
   walk(countMax: number): boolean {
     const { cursor, header } = this
     const until = Math.min(header.recordCount, this.looked + countMax)
@@ -101,7 +101,7 @@ export class BatchFilter {
     return this.looked >= header.recordCount
   }
 
-  /** Call it when all records have been looked at. */
+  /** Call this after `walk` has returned true. */
   *fate(budget: WorkBudget): Sliced<BatchFate> {
     const { header, kept, findings } = this
     if (kept.length === 0) {
@@ -149,8 +149,9 @@ export class BatchFilter {
   }
 
   /**
-   * Without records: first and last offset, leader epoch and greatest timestamp stay, producer and sequence where they matter
-   * (DefaultRecordBatch.writeEmptyHeader). Where only offsets matter it belongs to no transaction any more, whose marker may then go.
+   * Builds a batch without records (DefaultRecordBatch.writeEmptyHeader). It keeps the offset range, leader epoch and max timestamp. If
+   * only the offsets are needed, it drops the producer id and leaves its transaction, so that the transaction's marker can be removed
+   * later.
    */
   private emptyBatch(): Buffer {
     const { findings, header } = this

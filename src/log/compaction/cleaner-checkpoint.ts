@@ -5,9 +5,9 @@ import { CheckpointError, type CheckpointedOffset, formatOffsets, parseOffsets }
 const fileName = 'cleaner-offset-checkpoint'
 
 /**
- * Up to where each log of a directory is clean (LogCleanerManager's allCleanerCheckpoints). An entry must never be too high: a range that is taken for
- * clean and is not would let a tombstone go before the value that it deletes. So it is lowered, durably, before a truncation, and dropped
- * before another log gets the name; it is raised only when the cleaned segments are durable.
+ * The cleaned offset of each log in a log directory (LogCleanerManager.allCleanerCheckpoints). An entry must never be too high: if a dirty
+ * range counted as clean, a tombstone could be removed before the value that it deletes. An entry is therefore lowered durably before a
+ * truncation, dropped before another log reuses the name, and raised only after the cleaned segments are durable.
  */
 export class CleanerCheckpoint {
   private readonly ports: LogPorts
@@ -17,14 +17,14 @@ export class CleanerCheckpoint {
   private writing: Promise<void> = Promise.resolve()
   private changes = 0
 
-  /** `isThere`: the directory holds a log of that name, open or not; others are left out when the file is written. */
+  /** `hasLog` reports whether the directory holds a log of that name, open or not. Other entries are left out of the file. */
   constructor(ports: LogPorts, directory: string, isThere: (name: string) => boolean) {
     this.ports = ports
     this.isThere = isThere
     this.path = `${directory}/${fileName}`
   }
 
-  /** At the start of the directory. Throws DiskError. */
+  /** Reads the file at startup. Throws DiskError. */
   load(): void {
     const { disk, log } = this.ports
     this.entries.clear()
@@ -34,16 +34,20 @@ export class CleanerCheckpoint {
         this.entries.set(partitionName(entry.topic, entry.partition), entry)
     } catch (error) {
       if (!(error instanceof CheckpointError)) throw error
-      log.write('warn', 'checkpoint-unreadable', `${this.path}: ${error.message}; every log in it is taken for dirty`)
+      log.write(
+        'warn',
+        'checkpoint-unreadable',
+        `Cannot parse ${this.path}: ${error.message}. Treating all logs in this directory as dirty.`,
+      )
     }
   }
 
-  /** Null: nothing is known to be clean. */
+  /** Returns null if no part of the log is known to be clean. */
   offsetOf(name: string): Offset | null {
     return this.entries.get(name)?.offset ?? null
   }
 
-  /** After a cleaning. Durable when it resolves; rejects with DiskError. */
+  /** Records the result of a cleaning pass. The entry is durable when the promise resolves. Rejects with DiskError. */
   raise(entry: CheckpointedOffset): Promise<void> {
     this.entries.set(partitionName(entry.topic, entry.partition), entry)
     const written = this.writing.then(() => this.write())
@@ -51,7 +55,7 @@ export class CleanerCheckpoint {
     return written
   }
 
-  /** Before a truncation. Throws DiskError. */
+  /** Call this before a truncation. Throws DiskError. */
   lower(name: string, offset: Offset): void {
     const known = this.entries.get(name)
     if (known === undefined || known.offset <= offset) return
@@ -59,7 +63,7 @@ export class CleanerCheckpoint {
     this.writeNow()
   }
 
-  /** Before another log gets the name. Throws DiskError. */
+  /** Call this before another log reuses the name. Throws DiskError. */
   drop(name: string): void {
     if (this.entries.delete(name)) this.writeNow()
   }
@@ -67,7 +71,7 @@ export class CleanerCheckpoint {
   private async write(): Promise<void> {
     const { changes } = this
     await this.ports.disk.replaceSmall(this.path, this.text())
-    // What was lowered meanwhile may have been written over.
+    // This write may have overwritten an entry that was lowered in the meantime.
     if (this.changes !== changes) this.writeNow()
   }
 

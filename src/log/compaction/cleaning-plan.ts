@@ -2,32 +2,31 @@ import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import type { LogState } from '../log-state.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/** What a cleaning of a log would do now (LogToClean). */
+/** The range of a log that can be cleaned now (LogToClean). */
 export interface CleaningPlan {
-  /** Below it the log is clean: no two records of one key. */
+  /** Below this offset, no two records have the same key. */
   readonly firstDirtyOffset: Offset
-  /** From it on nothing is touched yet; where a segment begins. */
+  /** The base offset of the first segment that must not be cleaned yet. */
   readonly firstUncleanableOffset: Offset
   /** Bytes of segments below the first dirty offset. */
   readonly cleanBytes: number
   /** Bytes of segments between the two offsets. */
   readonly cleanableBytes: number
-  /** cleanable / (clean + cleanable), 0 … 1. */
+  /** cleanable / (clean + cleanable), from 0 to 1. */
   readonly dirtyRatio: number
-  /** Something has waited longer than max.compaction.lag.ms. */
+  /** A dirty segment is older than max.compaction.lag.ms. */
   readonly isOverdue: boolean
 }
 
-/** Is it worth it now? (LogCleanerManager.grabFilthiestCompactedLog) */
+/** Whether the log qualifies for cleaning (LogCleanerManager.grabFilthiestCompactedLog). */
 export function isDueForCleaning(plan: CleaningPlan, minCleanableDirtyRatio: number): boolean {
   if (plan.cleanableBytes === 0) return false
   return plan.isOverdue || plan.dirtyRatio > minCleanableDirtyRatio
 }
 
 /**
- * LogCleanerManager.cleanableOffsets, LogToClean. `committed` is the high watermark. What may be cleaned ends before the active segment, before
- * the first offset that may still be undone or that belongs to an open transaction, and before the first segment that has a record younger than
- * min.compaction.lag.ms. Throws DiskError.
+ * Computes the cleanable range (LogCleanerManager.cleanableOffsets). The range ends before the active segment, at or below the last stable
+ * offset, and before the first segment with a record younger than min.compaction.lag.ms. Throws DiskError.
  */
 export function planCleaning(log: LogState, committed: Offset, now: Timestamp): CleaningPlan {
   const firstDirtyOffset = firstDirty(log)
@@ -49,18 +48,18 @@ export function planCleaning(log: LogState, committed: Offset, now: Timestamp): 
   }
 }
 
-/** A checkpoint outside of the log says nothing of it. */
+/** A checkpointed offset outside the log's range is ignored. */
 function firstDirty(log: LogState): Offset {
   const { cleanedOffset } = log
   return cleanedOffset === null || cleanedOffset < log.start || cleanedOffset > log.end ? log.start : cleanedOffset
 }
 
-/** The last stable offset: what is committed, but not what belongs to a transaction that is still open. */
+/** The high watermark, or the first offset of an open transaction if that is lower. */
 function stableEnd(log: LogState, committed: Offset): Offset {
   return Math.min(committed, log.producers.firstOpenTransaction)
 }
 
-/** Base of the segment that holds the offset; of the active one for offsets beyond. */
+/** The base offset of the segment that holds `offset`; that of the active segment for offsets beyond the log end. */
 export function segmentStart(log: LogState, offset: Offset): Offset {
   return log.segments[log.segmentIndexFor(offset)]?.baseOffset ?? 0
 }
@@ -84,7 +83,7 @@ function dirtySegments(log: LogState, firstDirtyOffset: Offset): readonly Segmen
   return log.segments.slice(log.segmentIndexFor(firstDirtyOffset), -1)
 }
 
-/** Segments that hold something of [from, to). */
+/** The segments that overlap [from, to). */
 export function segmentsBetween(log: LogState, from: Offset, to: Offset): readonly Segment[] {
   if (to <= from) return []
   const first = log.segmentIndexFor(from)

@@ -7,19 +7,22 @@ import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 import { readSliceBytes, runInSlices } from '../run-in-slices.ts'
 
-/** The log was truncated, trimmed or closed while it was being cleaned, or whoever asked for it wants no more: nothing has been lost, try again later. */
+/**
+ * The cleaner was stopped, or the log was truncated, closed or had segments deleted during the pass. No data is lost, and the pass can be
+ * retried.
+ */
 export class CleaningAborted extends Error {
   override readonly name = 'CleaningAborted'
 }
 
-/** How long the work of a cleaning keeps the event loop at most, but for a single compressed batch. */
+/** The longest time that the cleaner blocks the event loop, except within a single compressed batch. */
 const sliceMs: Millis = 3
-/** How long the throttle waits before it looks whether the cleaning is to end. */
+/** While throttled, the cleaner checks at this interval whether it must abort. */
 const pauseMaxMs: Millis = 200
-/** The throttle lets this much run up before it makes somebody wait. */
+/** The throttle accumulates this much delay before it makes the cleaner wait. */
 const throttleGrainMs: Millis = 20
 
-/** `log.cleaner.io.max.bytes.per.second`, for all cleanings of a broker together: bytes read and written. */
+/** Enforces `log.cleaner.io.max.bytes.per.second` on the bytes read and written by all cleaners of a broker. */
 export class CleanerThrottle {
   private readonly clock: Clock
   private freeAt: Millis = 0
@@ -28,7 +31,7 @@ export class CleanerThrottle {
     this.clock = clock
   }
 
-  /** How long to wait after `bytes` more. */
+  /** Accounts for `bytes`, and returns how long the caller must wait. */
   spend(bytes: number, bytesPerSecondMax: number): Millis {
     const now = this.clock.mono()
     this.freeAt = Math.max(this.freeAt, now) + (bytes * 1000) / bytesPerSecondMax
@@ -36,24 +39,24 @@ export class CleanerThrottle {
   }
 }
 
-/** What a cleaning may use. */
+/** The resources and limits of one cleaning pass. */
 export interface CleaningMeans {
-  /** `log.cleaner.dedupe.buffer.size`, the share of this cleaning. */
+  /** This pass's share of `log.cleaner.dedupe.buffer.size`. */
   readonly dedupeBytesMax: number
   /** `log.cleaner.io.buffer.load.factor` */
   readonly loadFactor: number
-  /** `log.cleaner.io.buffer.size`, the share of this cleaning. */
+  /** This pass's share of `log.cleaner.io.buffer.size`. */
   readonly ioBufferBytes: number
   readonly throttle: CleanerThrottle
   /** `log.cleaner.io.max.bytes.per.second` */
   readonly bytesPerSecondMax: number
-  /** 16 secret bytes. */
+  /** The 16-byte key of `KeyHash`. */
   readonly hashSecret: Buffer
-  /** True: end it. */
+  /** Returns true to abort the pass. */
   readonly isStopped: () => boolean
 }
 
-/** What all steps of one cleaning share: pauses, the throttle, and the question whether to go on at all. */
+/** The state that all steps of one cleaning pass share: time slicing, throttling, the read buffer and the abort check. */
 export class CleaningRun {
   readonly log: LogState
   readonly means: CleaningMeans
@@ -71,18 +74,18 @@ export class CleaningRun {
     this.sliceEnds = this.clock.mono() + sliceMs
   }
 
-  /** The log is not what it was when the cleaning last looked. */
+  /** The pass was stopped, or the log has been closed, has failed or has lost batches since the pass began. */
   get isDisturbed(): boolean {
     const { log } = this
     return log.closed || log.failure !== null || log.generation !== this.generation || this.means.isStopped()
   }
 
-  /** Call it in the turn in which a file is opened by its name, and before anything of the log is changed. @throws CleaningAborted */
+  /** Call this before changing the log, and in the same event-loop iteration as opening a file by name. @throws CleaningAborted */
   check(): void {
-    if (this.isDisturbed) throw new CleaningAborted('the log was truncated, trimmed or closed')
+    if (this.isDisturbed) throw new CleaningAborted('the cleaner was stopped, or the log was truncated, closed or had segments deleted')
   }
 
-  /** The cleaning itself has replaced segments: that is no reason to end it. */
+  /** Call this after the pass itself has replaced segments, so that the change does not abort it. */
   goOn(): void {
     this.generation = this.log.generation
   }
@@ -91,7 +94,7 @@ export class CleaningRun {
     return this.clock.mono() >= this.sliceEnds
   }
 
-  /** Lets everybody else have a turn. @throws CleaningAborted */
+  /** Yields to the event loop. @throws CleaningAborted */
   async breathe(): Promise<void> {
     await this.pause(0)
   }
@@ -101,15 +104,15 @@ export class CleaningRun {
     return runInSlices(this.clock, work(new WorkBudget(readSliceBytes)), () => this.breathe())
   }
 
-  /** Bytes read or written: waits as the throttle says. @throws CleaningAborted */
+  /** Accounts for bytes read or written, and waits if the throttle requires it. @throws CleaningAborted */
   async spend(bytes: number): Promise<void> {
     const wait = this.means.throttle.spend(bytes, this.means.bytesPerSecondMax)
     if (wait > 0 || this.isDue) await this.pause(wait)
   }
 
   /**
-   * Bytes of a segment from `position` on: a buffer full, or `atLeast` if that is more. They are valid until the next call.
-   * Rejects with DiskError, CorruptLogError, CleaningAborted.
+   * Reads one I/O buffer of a segment from `position`, or `atLeast` bytes if that is more. The result is valid until the next call. Rejects
+   * with DiskError, CorruptLogError, CleaningAborted.
    */
   async read(segment: Segment, position: number, atLeast: number): Promise<Buffer> {
     this.check()
@@ -125,7 +128,7 @@ export class CleaningRun {
     return window
   }
 
-  /** Walks the headers of a segment. Rejects with DiskError, CleaningAborted. */
+  /** Runs a scan of a segment under the throttle. Rejects with DiskError, CleaningAborted. */
   async scan(segment: Segment, scan: Scan): Promise<ScanEnd> {
     this.check()
     return this.log.options.shared.files.pinned(segment.logPath, async (file) => {

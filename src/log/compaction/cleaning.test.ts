@@ -5,7 +5,7 @@ import { decodeRecords } from '../../protocol/records/records.ts'
 import { readAll } from '../../sim/log-world.ts'
 import { append, batchesSeen, clean, compactedWorld, recordsOf, start, tryToClean } from './fixture.test.ts'
 
-test('of each key the last record stays, with its offset, and the log ends where it ended', async () => {
+test('compaction keeps the last record of each key at its offset, and does not move the log end offset', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'b=1', 'a=2'])
@@ -20,11 +20,11 @@ test('of each key the last record stays, with its offset, and the log ends where
   assert.deepEqual(
     (await batchesSeen(log)).map((it) => it.range),
     ['0-2', '3-4', '5-5'],
-    'batches keep first and last offset',
+    'batches keep their base and last offsets',
   )
 })
 
-test('the active segment is left alone', async () => {
+test('the active segment is not cleaned', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'a=2'])
@@ -32,7 +32,7 @@ test('the active segment is left alone', async () => {
   assert.deepEqual(await recordsOf(log), ['0 a=1', '1 a=2'])
 })
 
-test('what is not committed supersedes nothing', async () => {
+test('records above the high watermark do not supersede earlier records', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])
@@ -45,7 +45,7 @@ test('what is not committed supersedes nothing', async () => {
   assert.deepEqual(await tryToClean(world, log, {}, 1), { kind: 'nothing' })
 })
 
-test('a record without a key goes', async () => {
+test('records without a key are removed', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['=1', 'a=1', '=2'])
@@ -54,7 +54,7 @@ test('a record without a key goes', async () => {
   assert.deepEqual(await recordsOf(log), ['1 a=1'])
 })
 
-test('a batch of which nothing stays goes, but for the last one of a segment', async () => {
+test('a batch with no retained records is removed, unless it is the last batch of its segment', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])
@@ -71,10 +71,10 @@ test('a batch of which nothing stays goes, but for the last one of a segment', a
     ],
   )
   const again = await world.open()
-  assert.equal(again.logEndOffset, 4, 'also after a start')
+  assert.equal(again.logEndOffset, 4, 'the log end offset survives a restart')
 })
 
-test('a tombstone stays for delete.retention.ms after the first cleaning that saw it, and then goes', async () => {
+test('a tombstone is removed delete.retention.ms after the first pass that saw it', async () => {
   const world = compactedWorld({ deleteRetentionMs: 1000 })
   const log = await world.open()
   append(log, ['a=1', 'b=1'])
@@ -89,7 +89,7 @@ test('a tombstone stays for delete.retention.ms after the first cleaning that sa
   )
   const content = await readAll(log)
   const times = [...batchHeaders(content)].flatMap(({ at }) => decodeRecords(content, at).map((it) => it.timestamp))
-  assert.deepEqual(times, [start + 1, start, start + 1], 'timestamps are what they were')
+  assert.deepEqual(times, [start + 1, start, start + 1], 'record timestamps are unchanged')
   append(log, ['d=1'])
   log.roll(start)
   world.clock.now = start + 50_999
@@ -102,7 +102,7 @@ test('a tombstone stays for delete.retention.ms after the first cleaning that sa
   assert.deepEqual(await recordsOf(log), ['1 b=1', '3 c=1', '4 d=1', '5 e=1'])
 })
 
-test('the greatest timestamp of a batch is that of a record that is there', async () => {
+test('the max timestamp of a rewritten batch belongs to a retained record', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'b=1', 'c=1'])
@@ -116,7 +116,7 @@ test('the greatest timestamp of a batch is that of a record that is there', asyn
   assert.deepEqual(await log.offsetOfMaxTimestamp(), { timestamp: start + 1, offset: 4, leaderEpoch: 0 })
 })
 
-test('an empty batch has no time that anybody could look for', async () => {
+test('timestamp lookups ignore empty batches', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])
@@ -130,7 +130,7 @@ test('an empty batch has no time that anybody could look for', async () => {
   assert.deepEqual(await (await world.open()).offsetOfMaxTimestamp(), { timestamp: start, offset: 0, leaderEpoch: 0 })
 })
 
-test('a batch is compressed in its own codec', async () => {
+test('a rewritten batch keeps its codec', async () => {
   const world = compactedWorld()
   const log = await world.open()
   const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
@@ -147,7 +147,7 @@ test('a batch is compressed in its own codec', async () => {
   assert.equal((await recordsOf(log)).length, 5)
 })
 
-test('the last batch of a producer stays, empty, for its sequence; the one before it goes', async () => {
+test("a producer's last batch is kept empty to preserve its sequence, and its earlier batches are removed", async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'b=1'], { producerId: 7, baseSequence: 0 })
@@ -171,7 +171,7 @@ test('the last batch of a producer stays, empty, for its sequence; the one befor
   )
 })
 
-test('min.compaction.lag.ms keeps a segment from being cleaned while a record in it is younger', async () => {
+test('a segment is not cleaned while it has a record younger than min.compaction.lag.ms', async () => {
   const world = compactedWorld({ minCompactionLagMs: 5000 })
   const log = await world.open()
   append(log, ['a=1', 'a=2'], { timestamp: start })
@@ -183,7 +183,7 @@ test('min.compaction.lag.ms keeps a segment from being cleaned while a record in
   assert.equal((await clean(world, log)).cleanedOffset, 2)
 })
 
-test('max.compaction.lag.ms makes a cleaning due, however clean the log, and the next append closes the active segment', async () => {
+test('max.compaction.lag.ms rolls the active segment on the next append, and makes the log overdue for cleaning', async () => {
   const world = compactedWorld({ maxCompactionLagMs: 10_000 })
   const log = await world.open()
   append(log, ['a=1'], { timestamp: start })
@@ -195,7 +195,7 @@ test('max.compaction.lag.ms makes a cleaning due, however clean the log, and the
   assert.equal(log.planCleaning(1, start + 10_001)?.isOverdue, true)
 })
 
-test('the dirty ratio is the share of the bytes that no cleaning has seen', async () => {
+test('the dirty ratio is the share of bytes that have not been cleaned', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])
@@ -211,7 +211,7 @@ test('the dirty ratio is the share of the bytes that no cleaning has seen', asyn
   assert.equal(log.planCleaning(4, start)?.dirtyRatio, 0.5)
 })
 
-test('segments become one while they fit into segment.bytes, and are found as one after a start', async () => {
+test('segments are merged up to segment.bytes, and stay merged after a restart', async () => {
   const world = compactedWorld()
   const log = await world.open()
   for (let i = 0; i < 10; i++) {
@@ -230,10 +230,10 @@ test('segments become one while they fit into segment.bytes, and are found as on
   append(small, ['z=1'])
   small.roll(start)
   await clean(world, small)
-  assert.equal(small.segmentCount, 3, 'what is larger than the limit stays alone')
+  assert.equal(small.segmentCount, 3, 'a segment above the limit is not merged')
 })
 
-test('a map that is full ends the round, and the next ones bring the same', async () => {
+test('a full offset map ends the pass, and further passes reach the same result', async () => {
   const world = compactedWorld()
   const log = await world.open()
   for (let i = 0; i < 30; i++) {
@@ -250,7 +250,7 @@ test('a map that is full ends the round, and the next ones bring the same', asyn
   assert.equal(log.logEndOffset, 60)
 })
 
-test('what comes after a full map is not judged in that round', async () => {
+test('records beyond a full offset map are retained in that pass', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'b=1', 'c=1', '=x', 'c=2'])
@@ -261,7 +261,7 @@ test('what comes after a full map is not judged in that round', async () => {
   assert.deepEqual(await recordsOf(log), ['0 a=1', '1 b=1', '4 c=2'])
 })
 
-test('what does not check is not rewritten: the cleaning ends, the log is as it was', async () => {
+test('a CRC mismatch ends the pass and leaves the log unchanged', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'a=2'])
@@ -276,7 +276,7 @@ test('what does not check is not rewritten: the cleaning ends, the log is as it 
   )
 })
 
-test('a full disk ends the cleaning, and it goes better when there is space', async () => {
+test('a full disk ends the pass, and a later pass succeeds once space is free', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'b=2', 'a=2'])
@@ -292,7 +292,7 @@ test('a full disk ends the cleaning, and it goes better when there is space', as
   assert.deepEqual(await recordsOf(log), ['1 b=2', '2 a=2', '3 c=1'])
 })
 
-test('a sync that fails retires the directory', async () => {
+test('a failed fsync takes the log offline', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'a=2'])
@@ -302,7 +302,7 @@ test('a sync that fails retires the directory', async () => {
   assert.equal(log.failure?.code, 'EIO')
 })
 
-test('batches of a follower that are empty, or leave gaps, are taken as they are', async () => {
+test('a follower accepts empty batches and offset gaps from a compacted leader', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])
@@ -318,7 +318,7 @@ test('batches of a follower that are empty, or leave gaps, are taken as they are
   assert.deepEqual(await recordsOf(follower), await recordsOf(log))
 })
 
-test('segments adjoin after a cleaning: the log is whole also when its topic is compacted no more, and it starts after a crash', async () => {
+test('cleaned segments are contiguous, so the log recovers from a crash even after compaction is turned off', async () => {
   const world = compactedWorld({ segmentBytes: 300 })
   const log = await world.open()
   for (let i = 0; i < 30; i++) append(log, ['a=1', 'b=1', ...(i % 9 === 0 ? [`k${i}=1`] : [])])
@@ -332,7 +332,7 @@ test('segments adjoin after a cleaning: the log is whole also when its topic is 
   assert.equal(again.logEndOffset, log.logEndOffset)
 })
 
-test('with compact,delete old segments go, and what is left is compacted', async () => {
+test('cleanup.policy=compact,delete deletes old segments and compacts the rest', async () => {
   const world = compactedWorld({ cleanupDelete: true, retentionMs: 10_000, segmentMs: 5000 })
   const log = await world.open()
   append(log, ['a=1', 'a=2', 'b=1'])

@@ -15,27 +15,27 @@ import { readTransactionEnds } from './transactions.ts'
 
 export interface Cleaned extends CleaningTally {
   readonly kind: 'cleaned'
-  /** Below it the log is clean now, durably. */
+  /** The log is now durably clean below this offset. */
   readonly cleanedOffset: Offset
   readonly bytesRead: number
 }
 
-/** How a cleaning ended. After each but `cleaned` the log holds what it held, maybe cleaned in part. */
+/** The result of a cleaning pass. After any result but `cleaned`, the log is intact and may be partly cleaned. */
 export type CleaningOutcome =
   | Cleaned
-  /** There was nothing that may be cleaned. */
+  /** The log has no cleanable range. */
   | { readonly kind: 'nothing' }
-  /** The log was truncated, trimmed or closed meanwhile. */
+  /** See `CleaningAborted`. */
   | { readonly kind: 'aborted' }
-  /** The world failed: no space, perhaps. It may go better later. */
+  /** A disk operation failed, for example for lack of space. A later pass may succeed. */
   | { readonly kind: 'failed'; readonly error: DiskError }
-  /** What is in the log cannot be read: no cleaning will do until somebody looks at it. */
+  /** The log's content cannot be read. Retrying does not help. */
   | { readonly kind: 'uncleanable'; readonly error: Error }
 
 /**
- * Cleans a log once (Cleaner.doClean): the dirty part up to what may be touched, or up to where the map is full, is read for its keys, then all
- * segments from the start of the log up to there are rewritten. Reads, appends, truncations and deletions go on meanwhile. Never two at once for one log.
- * `committed` is the high watermark.
+ * Runs one cleaning pass (Cleaner.doClean). It builds an offset map from the cleanable range, or from as much of it as the map holds, and
+ * then rewrites all segments from the log start to that point. Reads, appends, truncations and deletions may run concurrently, but a second
+ * pass on the same log must not.
  */
 export async function cleanLog(log: LogState, means: CleaningMeans, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
   const run = new CleaningRun(log, means)
@@ -45,7 +45,7 @@ export async function cleanLog(log: LogState, means: CleaningMeans, committed: O
   } catch (error) {
     if (error instanceof CleaningAborted) return { kind: 'aborted' }
     if (!(error instanceof DiskError) && !isUnreadable(error)) throw error
-    // A file that is gone, or cut, under the hands of the cleaning
+    // A segment was deleted or truncated during the pass.
     if (run.isDisturbed && log.failure === null) return { kind: 'aborted' }
     return error instanceof DiskError ? { kind: 'failed', error } : { kind: 'uncleanable', error: log.noted(error) }
   }
@@ -88,8 +88,8 @@ async function clean(run: CleaningRun, plan: CleaningPlan, committed: Offset, no
 }
 
 /**
- * Only when the new names are durable may anybody say that the log is clean, or a power cut would bring back values whose tombstones a later cleaning
- * has already dropped. Rejects with DiskError (the log has then failed), CleaningAborted.
+ * The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
+ * pass has already removed. Rejects with CleaningAborted, or with DiskError, which fails the log.
  */
 async function syncNames(run: CleaningRun): Promise<void> {
   const { log } = run

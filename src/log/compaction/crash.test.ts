@@ -14,7 +14,7 @@ interface Story {
   readonly writer: RandomWriter
 }
 
-/** A log with several segments, of which some were cleaned before: the same for the same seed. All is durable. */
+/** Builds a fully flushed log of several segments, some of them already cleaned. The same seed gives the same log. */
 async function begin(seed: number): Promise<Story> {
   const world = compactedWorld({ segmentBytes: 1200, deleteRetentionMs: 1000, indexIntervalBytes: 200 })
   const log = await world.open()
@@ -54,18 +54,21 @@ async function check({ world, writer }: Story, log: PartitionLog, end: number): 
     assert.ok(header.baseOffset >= next, `batch at ${header.baseOffset} after ${next - 1}`)
     next = header.lastOffset + 1
   }
-  assert.deepEqual(await latestIn(log, writer.model.abortedOffsets), writer.model.latest, 'as found')
+  assert.deepEqual(await latestIn(log, writer.model.abortedOffsets), writer.model.latest, 'after recovery')
   assert.deepEqual(
     world.disk.list('logs/t-0').filter((it) => /cleaned|swap|deleted/.test(it)),
     [],
   )
   const outcome = await tryToClean(world, log)
   assert.ok(outcome.kind === 'cleaned' || outcome.kind === 'nothing', outcome.kind)
-  assert.deepEqual(await latestIn(log), writer.model.latest, 'after another cleaning')
+  assert.deepEqual(await latestIn(log), writer.model.latest, 'after another cleaning pass')
   assert.equal(log.logEndOffset, end)
 }
 
-/** Dies at the change with number `at` of the cleaning, then (if `again` is not 0) at that of the recovery. False: the cleaning ended before. */
+/**
+ * Crashes at disk operation `at` of the cleaning pass and then, unless `again` is 0, at operation `again` of recovery. Returns false if the
+ * pass finished before the crash.
+ */
 async function crashAt(seed: number, at: number, again: number, powerCut: boolean): Promise<boolean> {
   const story = await begin(seed)
   const { world } = story
@@ -86,7 +89,7 @@ async function crashAt(seed: number, at: number, again: number, powerCut: boolea
 }
 
 for (const powerCut of [false, true]) {
-  test(`${powerCut ? 'a power cut' : 'a death'} at any change to the disk that a cleaning makes loses no value and no offset`, async () => {
+  test(`${powerCut ? 'a power failure' : 'a process crash'} at any disk operation of a cleaning pass loses no value and no offset`, async () => {
     for (let seed = 1; seed <= 2; seed++) {
       let at = 0
       while (await crashAt(seed, at, 0, powerCut)) at += 1
@@ -94,7 +97,7 @@ for (const powerCut of [false, true]) {
     }
   })
 
-  test(`${powerCut ? 'a power cut' : 'a death'} in the recovery after that loses nothing either`, async () => {
+  test(`${powerCut ? 'a power failure' : 'a process crash'} during the subsequent recovery loses nothing either`, async () => {
     for (const again of [1, 3, 6]) {
       let at = 0
       while (await crashAt(5, at, again, powerCut)) at += 1
@@ -102,7 +105,7 @@ for (const powerCut of [false, true]) {
   })
 }
 
-test('values that were deleted do not come back by a crash between two cleanings', async () => {
+test('a crash between two cleaning passes does not restore deleted values', async () => {
   for (let seed = 1; seed <= 25; seed++) {
     const prng = new Prng(seed)
     const story = await begin(seed)

@@ -5,7 +5,7 @@ import { makeBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { append, clean, compactedWorld, start, tryToClean } from './fixture.test.ts'
 
-test('a read that was under way when segments were exchanged looks again', async () => {
+test('a read in progress is retried when the cleaner replaces its segment', async () => {
   const world = compactedWorld()
   const log = await world.open()
   for (let i = 0; i < 40; i++) append(log, ['a=1', `k${i}=1`])
@@ -29,10 +29,10 @@ test('a read that was under way when segments were exchanged looks again', async
 for (const [what, disturb] of [
   ['a truncation', (log: PartitionLog) => log.truncateTo(30)],
   ['a full truncation', (log: PartitionLog) => log.truncateFullyAndStartAt(500)],
-  ['a rise of the log start', (log: PartitionLog) => log.advanceLogStartOffset(45)],
+  ['advancing the log start offset', (log: PartitionLog) => log.advanceLogStartOffset(45)],
   ['a close', (log: PartitionLog) => log.abandon()],
 ] as const) {
-  test(`${what} ends a cleaning, whenever it comes, and nothing of the cleaning is left`, async () => {
+  test(`${what} at any point aborts a cleaning pass, which leaves no files behind`, async () => {
     for (let after = 0, ended = false; !ended; after++) {
       const world = compactedWorld({ segmentBytes: 400 })
       const log = await world.open()

@@ -73,7 +73,7 @@ export async function clean(
   committed: Offset = log.logEndOffset,
 ): Promise<Cleaned> {
   const outcome = await tryToClean(world, log, changes, committed)
-  if (outcome.kind !== 'cleaned') throw new Error(`the cleaning ended with ${outcome.kind}`, { cause: outcome })
+  if (outcome.kind !== 'cleaned') throw new Error(`the cleaning pass ended with ${outcome.kind}`, { cause: outcome })
   return outcome
 }
 
@@ -86,7 +86,7 @@ export function tryToClean(
   return log.clean(means(changes), committed, world.clock.wall())
 }
 
-/** '12 a=1' for each record, in order. */
+/** Returns the log's records in order, each formatted like '12 a=1'. */
 export async function recordsOf(log: PartitionLog): Promise<readonly string[]> {
   const content = await readAll(log)
   return [...batchHeaders(content)].flatMap(({ at, header }) =>

@@ -13,7 +13,7 @@ function hashOf(length: number): string {
   return out.toString('hex')
 }
 
-test("the hash of a key is SipHash-2-4-128, by its authors' vectors", () => {
+test('the key hash matches the reference vectors of SipHash-2-4-128', () => {
   assert.equal(hashOf(0), 'a3817f04ba25a8e66df67214c7550293')
   assert.equal(hashOf(1), 'da87c1d86b99af44347659119b22fc45')
   assert.equal(hashOf(7), 'a1f1ebbed8dbc153c0b84aa61ff08239')

@@ -1,4 +1,4 @@
-/** Bytes of the secret that makes the hash one that nobody else can compute. */
+/** The length of the secret SipHash key. */
 export const hashSecretBytes = 16
 
 const compressionRounds = 2
@@ -11,11 +11,11 @@ const V2 = 4
 const V3 = 6
 
 /**
- * SipHash-2-4 with 128 bits of output. Kafka uses MD5 here; a keyed hash is as short, needs no native call for each record, and spares the thought
- * of two keys that were made to collide: a client that does not know the secret cannot find any, so one key can never make another one vanish.
+ * SipHash-2-4 with 128 bits of output. Kafka uses MD5 here. SipHash has the same length and needs no native call per record. It is also
+ * keyed: a client that does not know the secret cannot craft colliding keys to make the cleaner delete another key's record.
  */
 export class KeyHash {
-  /** The hash of the key that `of` was called with last, as four 32-bit numbers. */
+  /** The result of the last call to `compute`, as four 32-bit words. */
   readonly words = new Uint32Array(4)
   private readonly state = new Int32Array(8)
   private readonly initial = new Int32Array(8)
@@ -53,7 +53,7 @@ export class KeyHash {
   }
 }
 
-/** Up to four bytes, little endian. */
+/** Reads up to four bytes, little endian. */
 function partOf(bytes: Buffer, from: number, end: number): number {
   let part = 0
   for (let i = Math.min(from + 4, end) - 1; i >= from; i--) part = (part << 8) | (bytes[i] as number)

@@ -17,7 +17,9 @@ interface ModelBatch {
   readonly horizon: Timestamp | null
 }
 
-/** The rules in as few words as they go, on lists. One data batch is one transaction's part; markers are judged by what came before them. */
+/**
+ * A reference model of compaction on in-memory lists. A marker applies to the batches that its producer wrote since the previous marker.
+ */
 export class CompactionModel {
   batches: readonly ModelBatch[] = []
 
@@ -62,7 +64,7 @@ export class CompactionModel {
     })
   }
 
-  /** Of each key the last value that a reader of committed records sees; a deleted key is not there. */
+  /** The last committed value of each key. Deleted keys are absent. */
   get latest(): ReadonlyMap<string, string> {
     return latestOf(this.batches.flatMap((batch) => (this.aborted.has(batch) ? [] : batch.records)))
   }
@@ -87,7 +89,7 @@ function latestOf(records: readonly ModelRecord[]): ReadonlyMap<string, string> 
   return new Map([...latest].filter(([key]) => key !== '').sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** What a random writer does: plain batches, batches of idempotent producers, transactions that overlap. */
+/** Writes a random mix of plain batches, idempotent batches and overlapping transactions to a log and to the model. */
 export class RandomWriter {
   readonly model = new CompactionModel()
   private readonly prng: Prng
@@ -142,12 +144,12 @@ export class RandomWriter {
   }
 }
 
-/** Data records only: markers are the log's own matter. */
+/** The log's records without transaction markers. */
 export async function dataOf(log: PartitionLog): Promise<readonly string[]> {
   return (await recordsOf(log)).filter((it) => !/ (ABORT|COMMIT)$/.test(it))
 }
 
-/** As `CompactionModel.latest`, of a log; `ignored` are its records that were aborted. */
+/** Like `CompactionModel.latest`, but read from a log. `ignored` holds the offsets of aborted records. */
 export async function latestIn(log: PartitionLog, ignored: ReadonlySet<Offset> = new Set()): Promise<ReadonlyMap<string, string>> {
   const lines = await dataOf(log)
   const records = lines.map((line) => {

@@ -36,10 +36,10 @@ function byId(list: ReturnType<PartitionLog['describeProducers']>): unknown {
     .map(({ producerId, lastSequence, currentTxnStartOffset }) => [producerId, lastSequence, currentTxnStartOffset])
 }
 
-/** More on demand: COMPACTION_SEEDS="from-to". */
+/** Set COMPACTION_SEEDS="from-to" to run other seeds. */
 const [seedFrom, seedTo] = (process.env['COMPACTION_SEEDS'] ?? '1-60').split('-').map(Number)
 
-test('whatever was written, a cleaning leaves what a simple model says', async () => {
+test('cleaning a random log gives the same records as the reference model', async () => {
   for (let seed = seedFrom ?? 1; seed <= (seedTo ?? 60); seed++) {
     await oneSeed(seed).catch((error: unknown) => {
       throw new Error(`seed ${seed}: ${String(error)}`, { cause: error })
@@ -47,7 +47,7 @@ test('whatever was written, a cleaning leaves what a simple model says', async (
   }
 })
 
-test('many small rounds leave the same values as one', async () => {
+test('many small passes retain the same values as one large pass', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const one = compactedWorld({ deleteRetentionMs: 1e9 })
     const many = compactedWorld({ deleteRetentionMs: 1e9 })

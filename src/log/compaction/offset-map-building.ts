@@ -11,18 +11,18 @@ import type { CleaningRun } from './cleaning-run.ts'
 import type { OffsetMap } from './offset-map.ts'
 import type { TransactionEnds } from './transactions.ts'
 
-/** Records looked at between two looks at the clock. */
+/** Records processed between two checks of the time slice. */
 export const recordsPerLook = 256
 
 export interface BatchInSegment {
   readonly header: BatchHeader
-  /** The whole batch, valid until the next one is asked for. */
+  /** The whole batch. It is valid until the next batch is requested. */
   readonly batch: Buffer
-  /** Byte behind it. */
+  /** The position after the batch. */
   readonly endPosition: number
 }
 
-/** The whole batches of a segment from a byte on where one begins. Rejects with DiskError, CorruptLogError, CleaningAborted. */
+/** Yields the batches of a segment, starting at the batch boundary `from`. Rejects with DiskError, CorruptLogError, CleaningAborted. */
 export async function* batchesOf(run: CleaningRun, segment: Segment, from: number): AsyncGenerator<BatchInSegment> {
   let position = from
   let needed = batchHeaderBytes
@@ -43,7 +43,7 @@ export async function* batchesOf(run: CleaningRun, segment: Segment, from: numbe
   }
 }
 
-/** Null when the header is not all in the window. A batch's size is believed as far as the segment goes. */
+/** Returns null if the window does not hold the whole header. Throws CorruptLogError if the batch extends beyond the segment. */
 function headerAt(segment: Segment, window: Buffer, position: number, at: number): BatchHeader | null {
   const left = segment.size - position - at
   if (left < batchHeaderBytes) throw cutOff(segment, position + at)
@@ -55,12 +55,12 @@ function headerAt(segment: Segment, window: Buffer, position: number, at: number
 }
 
 function cutOff(segment: Segment, position: number): CorruptLogError {
-  return new CorruptLogError(segment.logPath, position, segment.baseOffset, 'a batch reaches beyond the end of its segment')
+  return new CorruptLogError(segment.logPath, position, segment.baseOffset, 'a batch extends beyond the end of its segment')
 }
 
 /**
- * Reads keys and their last offsets of [from, until) into the map, until it is full: `map.latestOffset` says how far it has come
- * (Cleaner.buildOffsetMap). What was aborted supersedes nothing. Rejects as `batchesOf`, and with what decompression throws.
+ * Puts the last offset of each key in [from, until) into the map, and stops early if the map fills up (Cleaner.buildOffsetMap).
+ * `map.latestOffset` is the last offset covered. Aborted batches are skipped. Rejects like `readBatches`, and with decompression errors.
  */
 export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: TransactionEnds, from: Offset, until: Offset): Promise<void> {
   for (const segment of segmentsBetween(run.log, from, until)) {
@@ -68,7 +68,7 @@ export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: Tra
     for await (const { header, batch } of batchesOf(run, segment, start)) {
       if (header.lastOffset < from) continue
       if (!batchCrcIsValid(batch, 0, batch.length))
-        throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match: its keys supersede nothing')
+        throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match')
       if (!header.isControl && !ends.isAborted(header) && !(await addBatch(run, map, header, batch, from))) return
       map.lookedAt(header.lastOffset)
       if (run.isDue) await run.breathe()
@@ -77,7 +77,7 @@ export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: Tra
   map.lookedAt(until - 1)
 }
 
-/** False when the map is full. */
+/** Returns false when the map is full. */
 async function addBatch(run: CleaningRun, map: OffsetMap, header: BatchHeader, batch: Buffer, from: Offset): Promise<boolean> {
   const plain = await run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
   const cursor = new RecordCursor(plain)

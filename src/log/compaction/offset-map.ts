@@ -7,26 +7,26 @@ const wordsPerKey = 4
 export const offsetMapEntryBytes = 24
 
 export interface OffsetMapSize {
-  /** `log.cleaner.dedupe.buffer.size`, the share of one cleaning. */
+  /** One pass's share of `log.cleaner.dedupe.buffer.size`. */
   readonly bytesMax: number
-  /** `log.cleaner.io.buffer.load.factor`: how full the map may get before it is said to be full. */
+  /** `log.cleaner.io.buffer.load.factor`: the fraction of used slots at which the map counts as full. */
   readonly loadFactor: number
-  /** There are no more keys than this: the map need not be larger. */
+  /** An upper bound on the number of keys, which limits the allocation. */
   readonly keysMax: number
 }
 
 /**
- * The last offset of each key of the dirty part of a log (org.apache.kafka.storage.internals.log.SkimpyOffsetMap): of the keys it holds hashes
- * only, in open addressing with linear probing, and nothing is ever removed.
+ * Maps each key in the dirty part of a log to its last offset (org.apache.kafka.storage.internals.log.SkimpyOffsetMap). It stores only key
+ * hashes, uses open addressing with linear probing, and never removes an entry.
  */
 export class OffsetMap {
-  /** Greatest offset that the map speaks of; -1 while there is none. What comes after it is not known here. */
+  /** The highest offset that the map covers, or -1. */
   latestOffset: Offset = -1
   private readonly hash: KeyHash
   private readonly slots: number
   private readonly sizeMax: number
   private readonly keys: Uint32Array
-  /** Offset + 1; 0: the slot is free. */
+  /** Offset + 1, or 0 for a free slot. */
   private readonly offsets: Float64Array
   private count = 0
 
@@ -47,7 +47,7 @@ export class OffsetMap {
     return this.count >= this.sizeMax
   }
 
-  /** Must not be full. */
+  /** The map must not be full. */
   put(bytes: Buffer, at: number, length: number, offset: Offset): void {
     assert(!this.isFull, 'the offset map is full')
     const slot = this.slotOf(bytes, at, length)
@@ -59,18 +59,18 @@ export class OffsetMap {
     this.latestOffset = offset
   }
 
-  /** -1: the dirty part does not have the key. */
+  /** Returns -1 if the key is not in the map. */
   lastOffsetOf(bytes: Buffer, at: number, length: number): Offset {
     if (this.count === 0) return -1
     return (this.offsets[this.slotOf(bytes, at, length)] ?? 0) - 1
   }
 
-  /** Also what has no key was looked at, up to here. */
+  /** Extends the covered range over records that add no key. */
   lookedAt(offset: Offset): void {
     this.latestOffset = Math.max(this.latestOffset, offset)
   }
 
-  /** That of the key, or the free one where it would go. */
+  /** Returns the key's slot, or the free slot where it belongs. */
   private slotOf(bytes: Buffer, at: number, length: number): number {
     const { slots, offsets, hash } = this
     hash.of(bytes, at, length)

@@ -6,7 +6,7 @@ import { LogWorld, StillClock } from '../../sim/log-world.ts'
 import { CleanerThrottle } from './cleaning-run.ts'
 import { append, recordsOf, start, tryToClean } from './fixture.test.ts'
 
-/** Every look at it takes a tenth of a millisecond; a timer comes when its time has come. */
+/** A clock that advances by 0.1 ms on every read, and by the full delay for every timer. */
 class BusyClock extends StillClock {
   looks = 0
   waited: Millis = 0
@@ -37,7 +37,7 @@ async function dirtyLog() {
   return { world, log }
 }
 
-test('a cleaning pauses again and again, also within a batch', async () => {
+test('the cleaner yields to the event loop regularly, even within a batch', async () => {
   const { world, log } = await dirtyLog()
   const outcome = await tryToClean(world, log, { ioBufferBytes: 1 << 20, throttle: new CleanerThrottle(world.clock) })
   assert.equal(outcome.kind, 'cleaned')
@@ -58,7 +58,7 @@ test('log.cleaner.io.max.bytes.per.second is not exceeded', async () => {
   assert.ok(world.clock.mono() >= (outcome.bytesRead / 100_000) * 1000 * 0.95, `${world.clock.waited} ms for ${outcome.bytesRead} bytes`)
 })
 
-test('whoever wants no more of it has it ended within a moment, also while the throttle waits', async () => {
+test('a stopped cleaner aborts promptly, even while it is throttled', async () => {
   const { world, log } = await dirtyLog()
   const outcome = await tryToClean(world, log, {
     throttle: new CleanerThrottle(world.clock),

@@ -11,17 +11,17 @@ import { batchesOf, type BatchInSegment, recordsPerLook } from './offset-map-bui
 import type { OffsetMap } from './offset-map.ts'
 import { controlRecordOf, MarkerWatch, type TransactionEnds } from './transactions.ts'
 
-/** What one cleaning has done so far. */
+/** The counters of one cleaning pass. */
 export interface CleaningTally {
   bytesBefore: number
   bytesAfter: number
   recordsBefore: number
   batchesRewritten: number
-  /** Batches that this Node cannot compress in their own codec. */
+  /** Batches recompressed with gzip because their own codec is unavailable. */
   batchesInSubstituteCodec: number
 }
 
-/** What a batch may write before it is written. */
+/** Output is buffered up to this size before it is written. */
 const outputBytesMax = 1024 * 1024
 
 export interface RewriteRules {
@@ -29,13 +29,13 @@ export interface RewriteRules {
   readonly ends: TransactionEnds
   readonly now: Timestamp
   readonly deleteRetentionMs: Millis
-  /** Where the round ends: the batch before it is left with its sequence, as Kafka does. */
+  /** The end offset of the pass. As in Kafka, the last batch below it is always kept with its sequence. */
   readonly endOfRound: Offset
 }
 
 /**
- * Rewrites segments into `.cleaned` files, one group after the other, in the order of the log: a marker is judged by the batches that came before it
- * (Cleaner.cleanSegments, cleanInto).
+ * Rewrites groups of segments into `.cleaned` files (Cleaner.cleanSegments, cleanInto). Groups must be passed in log order, because the
+ * batches before a transaction marker decide whether it is retained.
  */
 export class Rewriting {
   readonly tally: CleaningTally = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInSubstituteCodec: 0 }
@@ -53,10 +53,10 @@ export class Rewriting {
   }
 
   /**
-   * One group into one new segment, whose files are on stable storage but not yet in anybody's place. Null when nothing would be other than it is.
-   * The last batch of the group stays, empty if need be: neighbours adjoin, and the end of the log stands still.
-   * Rejects with DiskError, CorruptLogError, CleaningAborted, MalformedError, DecompressedTooLargeError, CodecUnavailableError; the files are
-   * gone then.
+   * Rewrites a group into one new segment, which is fsynced but not yet part of the log. Returns null if the result would equal the input.
+   * The group's last batch is always kept, empty if necessary, so that segments stay contiguous and the log end offset does not move.
+   * Rejects with DiskError, CorruptLogError, CleaningAborted, MalformedError, DecompressedTooLargeError or CodecUnavailableError, after
+   * deleting the new files.
    */
   async rewrite(group: readonly Segment[]): Promise<Segment | null> {
     const { log } = this.run
@@ -79,7 +79,7 @@ export class Rewriting {
     }
   }
 
-  /** Takes back the files, if the directory is still this log's. */
+  /** Deletes the `.cleaned` files, unless the log is closed: another log may own the directory by then. */
   discard(cleaned: Segment): void {
     this.output = []
     this.outputBytes = 0
@@ -89,7 +89,7 @@ export class Rewriting {
     try {
       cleaned.remove(log.ports.disk)
     } catch (error) {
-      // It is taken away at the next start, or written over.
+      // The next startup deletes the files, or the next pass overwrites them.
       if (!(error instanceof DiskError)) throw error
     }
   }
@@ -99,7 +99,7 @@ export class Rewriting {
     this.run.check()
     cleaned.finishIndexes()
     for (const path of [cleaned.logPath, ...cleaned.indexPaths()]) {
-      // A failed sync says that the disk forgets what it was told: nothing in the directory can be trusted (S-6).
+      // After a failed fsync the kernel may have dropped dirty pages, so the whole directory goes offline (S-6).
       this.run.check()
       await log.options.shared.files.pinned(path, (file) => file.sync().catch((error: unknown) => log.failWith(error)))
     }
@@ -116,7 +116,7 @@ export class Rewriting {
           segment.logPath,
           position,
           header.baseOffset,
-          'CRC-32C does not match: not rewritten, for that would hide it',
+          'CRC-32C does not match; the batch is not rewritten, because a new CRC would hide the corruption',
         )
       }
       const fate = await this.fateOf(found, isLast && found.endPosition === segment.size)
@@ -144,7 +144,7 @@ export class Rewriting {
     return this.run.inSlices((budget) => filter.fate(budget))
   }
 
-  /** Data that was aborted; a marker before which nothing of its transaction is left (Cleaner.shouldDiscardBatch). */
+  /** True for aborted data, and for a marker whose transaction has no batches left (Cleaner.shouldDiscardBatch). */
   private hasGone(header: BatchHeader, batch: Buffer): boolean {
     if (header.isControl) return this.markers.onControl(header, controlRecordOf(batch))
     this.markers.onData(header)
@@ -185,7 +185,9 @@ export class Rewriting {
   }
 }
 
-/** What the producer's sequence is known by: its last batch, or, when it has none in this epoch, the marker that began the epoch. */
+/**
+ * Whether the batch carries the producer's current state: its last data batch or, if the epoch has none, the marker that began the epoch.
+ */
 function isLastOfProducer(header: BatchHeader, entry: ProducerEntry | undefined): boolean {
   if (header.producerId < 0 || entry === undefined) return false
   const last = entry.batches.at(-1)

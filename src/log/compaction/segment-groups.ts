@@ -5,8 +5,8 @@ import { offsetIndexEntryBytes } from '../segments/offset-index.ts'
 import { timeIndexEntryBytes } from '../segments/time-index.ts'
 
 /**
- * Segments that become one: neighbours, as many as fit together in segment.bytes, segment.index.bytes and the range of an index's offsets
- * (Cleaner.groupSegmentsBySize). `end`: the offset behind the last of them.
+ * Groups adjacent segments for merging (Cleaner.groupSegmentsBySize). A group must fit within segment.bytes, segment.index.bytes and the
+ * relative offset range of an index. `end` is the offset after the last segment.
  */
 export function groupSegments(segments: readonly Segment[], end: Offset, config: LogConfig): readonly (readonly Segment[])[] {
   const groups: Segment[][] = []

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { append, batchesSeen, clean, compactedWorld, endTransaction, recordsOf, start, tryToClean } from './fixture.test.ts'
 
-test('records of an aborted transaction go and supersede nothing; its marker goes when nothing of it is left and its time is over', async () => {
+test('aborted records are removed and supersede nothing; a marker is removed once its transaction is empty and its delete horizon has passed', async () => {
   const world = compactedWorld({ deleteRetentionMs: 1000 })
   const log = await world.open()
   append(log, ['a=1'])
@@ -20,7 +20,7 @@ test('records of an aborted transaction go and supersede nothing; its marker goe
   await clean(world, log)
   assert.deepEqual(await recordsOf(log), ['0 a=1', '4 ABORT', '5 COMMIT', '7 d=2', '8 c=2'])
   const horizons = (await batchesSeen(log)).filter((it) => it.horizon !== null).map((it) => it.range)
-  assert.deepEqual(horizons, ['4-4'], 'only the marker before which nothing was seen has a horizon')
+  assert.deepEqual(horizons, ['4-4'], 'only the marker of an empty transaction has a delete horizon')
   append(log, ['e=1'])
   log.roll(start)
   await clean(world, log)
@@ -31,7 +31,7 @@ test('records of an aborted transaction go and supersede nothing; its marker goe
   assert.deepEqual(await recordsOf(log), ['0 a=1', '7 d=2', '8 c=2', '9 e=1', '10 f=1'])
 })
 
-test('an open transaction holds the cleaning back, from its first record on', async () => {
+test('the cleaner stops before the first record of an open transaction', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1', 'a=2'])
@@ -44,11 +44,11 @@ test('an open transaction holds the cleaning back, from its first record on', as
   endTransaction(log, 'COMMIT', 5)
   assert.deepEqual(await recordsOf(log), ['1 a=2', '2 b=1', '3 a=3', '4 COMMIT'])
   log.roll(start)
-  assert.equal((await tryToClean(world, log, {}, 4)).kind, 'nothing', 'its end is not committed yet')
+  assert.equal((await tryToClean(world, log, {}, 4)).kind, 'nothing', 'the marker is above the high watermark')
   assert.equal((await clean(world, log)).cleanedOffset, 5)
 })
 
-test('a transaction whose data lie below what is cleaned, and whose end lies beyond, is known to be aborted', async () => {
+test('aborted records are removed even if the abort marker lies beyond the cleaned range', async () => {
   const world = compactedWorld()
   const log = await world.open()
   append(log, ['a=1'])

@@ -16,11 +16,11 @@ interface AbortedTransaction {
 }
 
 /**
- * How the transactions of a stretch of the log ended. Kafka asks its index of aborted transactions; here the stretch's own markers are read, which are
- * the truth that such an index is made of.
+ * The outcomes of the transactions in a range of the log. Kafka reads its aborted transaction index; this class reads the markers, from
+ * which that index is derived.
  */
 export class TransactionEnds {
-  /** First offset of a transaction of the stretch that has no end below the high watermark; Infinity: all have ended. */
+  /** The first offset of the earliest transaction without a marker below the high watermark, or Infinity if there is none. */
   undecidedFrom: Offset = Infinity
   private readonly open = new Map<number, Offset>()
   private readonly aborted = new Map<number, AbortedTransaction[]>()
@@ -41,12 +41,12 @@ export class TransactionEnds {
     addTo(this.aborted, header.producerId, { firstOffset, markerOffset: header.lastOffset })
   }
 
-  /** Nothing more is to be read. */
+  /** Call this after the last batch. */
   close(): void {
     this.undecidedFrom = Math.min(Infinity, ...this.open.values())
   }
 
-  /** Was this batch of data written in a transaction that was aborted? */
+  /** Whether the data batch belongs to an aborted transaction. */
   isAborted(header: BatchHeader): boolean {
     if (!header.isTransactional) return false
     const ended = this.aborted.get(header.producerId)
@@ -63,8 +63,8 @@ export class TransactionEnds {
 }
 
 /**
- * Reads the ends of all transactions with data in [from, until): up to there, and as far beyond as some are still open, but not beyond what
- * is committed. Rejects with DiskError, CorruptLogError, CleaningAborted.
+ * Reads the outcomes of all transactions with data in [from, until). It continues past `until` while a transaction is open, but never past
+ * the high watermark. Rejects with DiskError, CorruptLogError, CleaningAborted.
  */
 export async function readTransactionEnds(run: CleaningRun, from: Offset, until: Offset, committed: Offset): Promise<TransactionEnds> {
   const ends = new TransactionEnds()
@@ -85,7 +85,7 @@ export async function readTransactionEnds(run: CleaningRun, from: Offset, until:
   return ends
 }
 
-/** The record of a control batch; null when it holds none (all of its transaction has gone), or one that makes no sense. */
+/** The record of a control batch. Null if the cleaner has emptied the batch, or if the record is malformed. */
 export function controlRecordOf(batch: Buffer): ControlRecord | null {
   try {
     const [record] = decodeRecords(batch)
@@ -97,8 +97,8 @@ export function controlRecordOf(batch: Buffer): ControlRecord | null {
 }
 
 /**
- * Which markers have outlived their transactions: those before which no batch of the transaction is left, not even an empty one
- * (org.apache.kafka.storage.internals.log.CleanedTransactionMetadata). Tell it all batches in their order.
+ * Finds the markers whose transactions have no batches left, not even empty ones
+ * (org.apache.kafka.storage.internals.log.CleanedTransactionMetadata). It must see all batches in log order.
  */
 export class MarkerWatch {
   private readonly withBatches = new Set<number>()
@@ -107,7 +107,7 @@ export class MarkerWatch {
     if (header.isTransactional) this.withBatches.add(header.producerId)
   }
 
-  /** True: nothing that the marker ends is in the log any more. */
+  /** Returns true if no batch of the marker's transaction is left in the log. */
   onControl(header: BatchHeader, record: ControlRecord | null): boolean {
     if (header.recordCount === 0) return true
     if (record?.type !== 'ABORT' && record?.type !== 'COMMIT') return false

@@ -14,7 +14,7 @@ import { checkLog, Known, topicId } from './fixture.test.ts'
 const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? '3')
 const config = { ...defaultLogConfig, segmentBytes: 2500, indexIntervalBytes: 200 }
 
-/** A log that moves from one directory to another: before its copy takes its place metadata says that it is in the other one. */
+/** A log that moves from directory `a` to `b`. As in a broker, the metadata assigns it to `b` before the future log is promoted. */
 class Moving {
   readonly disk = new MemoryDisk()
   readonly clock = new StillClock()
@@ -61,7 +61,7 @@ class Moving {
     this.directories = opened
   }
 
-  /** A log with some segments and a copy of a part of it. */
+  /** Creates a log of several segments and its future log. */
   async prepare(): Promise<void> {
     await this.open()
     const log = await this.a.create('t', 0, topicId, config)
@@ -102,7 +102,7 @@ class Moving {
     else this.disk.crash(new Prng(seed))
   }
 
-  /** Where a broker looks for it: where metadata says, otherwise where it is. */
+  /** Finds the log as a broker does: in the assigned directory if it is there, otherwise in the other one. */
   log(): PartitionLog {
     const log = this.b.logs.get('t-0') ?? this.a.logs.get('t-0')
     assert.ok(log !== undefined, 'the log is in neither directory')
@@ -148,7 +148,7 @@ async function check(world: Moving, died: boolean): Promise<void> {
   await world.open()
   const log = world.log()
   await checkLog(log, world.known, died)
-  // As a broker does, and once more from there
+  // Remove the replaced log as a broker does, then append and restart once more.
   if (world.a.logs.get('t-0') !== log) world.a.remove('t', 0)
   const end = log.logEndOffset
   const epoch = log.latestEpoch + 1
@@ -162,7 +162,7 @@ async function check(world: Moving, died: boolean): Promise<void> {
   assert.deepEqual([world.log().logEndOffset, world.log().latestEpoch], [end + 2, epoch])
 }
 
-test('a log that changes its directory is in one of them, with all that was promised, after a crash at any point and at any of the recovery', async () => {
+test('a log that moves between directories keeps all acknowledged data after a crash at any point of the move or of recovery', async () => {
   const whole = await prepared()
   const points = await pointsOf(whole, () => whole.run())
   assert.ok(points.length > 60, `${points.length} points`)
@@ -170,7 +170,7 @@ test('a log that changes its directory is in one of them, with all that was prom
   let recoveries = 0
   for (const [i, [change, sectors]] of points.entries()) {
     for (const seed of seeds) {
-      const where = `${seed === null ? 'death' : `loss of power ${seed}`} at ${change}+${sectors}`
+      const where = `${seed === null ? 'process crash' : `power failure ${seed}`} at ${change}+${sectors}`
       try {
         const world = await again(change, sectors, seed)
         await check(world, seed === null)
@@ -190,7 +190,7 @@ async function again(change: number, sectors: number, seed: number | null): Prom
   return world
 }
 
-/** How many points there were. */
+/** Returns the number of crash points tried. */
 async function crashInRecovery(change: number, sectors: number, seed: number | null): Promise<number> {
   const first = await again(change, sectors, seed)
   const points = await pointsOf(first, () => first.open())

@@ -4,9 +4,9 @@ import { DiskError } from '../../base/ports.ts'
 import { checkLog, CrashWorld } from './fixture.test.ts'
 import { type Operation, operations } from './operations.test.ts'
 
-/** More on demand: what a loss of power leaves is drawn so many times at every point. */
+/** The number of random power failures simulated at each crash point. */
 const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? '3')
-/** The recovery from the crash at every so manieth point is cut off in its turn, at each of its points; from every one on demand. */
+/** After every n-th crash point, recovery is also crashed at each of its own points. */
 const recoveryStride = Number(process.env['CRASH_STRIDE'] ?? '6')
 
 interface Point {
@@ -14,7 +14,7 @@ interface Point {
   readonly sectors: number
 }
 
-/** All changes to the disk that `work` makes, each at every border of a sector within. */
+/** Lists the crash points of `work`: every disk operation, and every sector boundary within a write. */
 async function pointsOf(world: CrashWorld, work: () => Promise<unknown>): Promise<readonly Point[]> {
   const points: Point[] = []
   const first = world.disk.changes
@@ -24,7 +24,7 @@ async function pointsOf(world: CrashWorld, work: () => Promise<unknown>): Promis
   }
   await work()
   world.disk.onChange = () => undefined
-  // And after the last one.
+  // One more point lies after the last operation.
   return [...points, { change: world.disk.changes - first, sectors: 0 }]
 }
 
@@ -36,7 +36,7 @@ async function prepared(operation: Operation): Promise<CrashWorld> {
   return world
 }
 
-/** False when the crash came before its end. */
+/** Runs `work` with a crash at `point`. Returns false if the crash interrupted it. */
 async function cutOff(world: CrashWorld, point: Point, work: () => Promise<unknown>): Promise<boolean> {
   world.disk.crashAfter(world.disk.changes + point.change, point.sectors)
   try {
@@ -65,7 +65,7 @@ async function checkLogs(world: CrashWorld, died: boolean): Promise<void> {
   for (const [topic, known] of world.known) {
     const log = world.directory.logs.get(`${topic}-0`)
     if (log === undefined || log.topicId === null) {
-      assert.ok(!known.mustExist || (known.durable === 0 && !died) || known.end === 0, `${topic} is gone`)
+      assert.ok(!known.mustExist || (known.durable === 0 && !died) || known.end === 0, `${topic} is missing`)
       continue
     }
     if (known.mustExist || log.logEndOffset > 0) await checkLog(log, known, died)
@@ -74,7 +74,7 @@ async function checkLogs(world: CrashWorld, died: boolean): Promise<void> {
   }
 }
 
-/** What is derived from the batches is what they say: without it the log opens the same (S-3). */
+/** Indexes are derived data: the log must open in the same state without them (S-3). */
 async function checkShortCuts(world: CrashWorld): Promise<void> {
   const described = describeAll(world)
   world.crash(null)
@@ -84,16 +84,16 @@ async function checkShortCuts(world: CrashWorld): Promise<void> {
     for (const name of world.disk.list(folder)) if (name.endsWith('index')) world.disk.remove(`${folder}/${name}`)
   }
   await world.open()
-  assert.deepEqual(describeAll(world), described, 'indexes were a short cut only')
+  assert.deepEqual(describeAll(world), described, 'the log is the same without its indexes')
 }
 
-/** But for the epochs, which `checkLog` compares with the batches. */
+/** Leaves out the epochs, which `checkLog` compares with the batches. */
 function describeAll(world: CrashWorld): readonly unknown[] {
   const logs = [...world.directory.logs].sort(([a], [b]) => (a < b ? -1 : 1))
   return logs.map(([, log]) => ({ ...log.describe(), flushed: 0, epochs: [] }))
 }
 
-/** It takes appends, closes in order, and is the same when it is opened again. */
+/** Checks that the logs accept appends, shut down cleanly, and reopen in the same state. */
 async function checkGoesOn(world: CrashWorld): Promise<void> {
   for (const log of world.directory.logs.values()) {
     const known = world.knownOf(log.topic)
@@ -104,10 +104,10 @@ async function checkGoesOn(world: CrashWorld): Promise<void> {
   await world.directory.closeCleanly((log) => log.logEndOffset, 1)
   world.crash(null)
   await world.open()
-  assert.deepEqual(describeAll(world), described, 'as it was closed')
+  assert.deepEqual(describeAll(world), described, 'the log is the same after a clean restart')
 }
 
-/** One crash, then (when there is a second point) one in the recovery. Returns the points of that recovery. */
+/** Crashes at `point` and, if `again` is given, once more during recovery. Without `again`, returns the crash points of the recovery. */
 async function oneCrash(operation: Operation, point: Point, seed: number | null, again: Point | null): Promise<readonly Point[]> {
   const world = await prepared(operation)
   await cutOff(world, point, () => operation.run(world))
@@ -145,10 +145,10 @@ async function enumerate(operation: Operation): Promise<Row> {
   const seeds: readonly (number | null)[] = [null, ...Array.from({ length: powerSeeds }, (_, i) => i + 1)]
   for (const [i, point] of points.entries()) {
     for (const seed of seeds) {
-      const where = `${operation.name}: ${seed === null ? 'death' : `loss of power ${seed}`} at change ${point.change}+${point.sectors}`
+      const where = `${operation.name}: ${seed === null ? 'process crash' : `power failure ${seed}`} at change ${point.change}+${point.sectors}`
       const recovery = await told(where, () => oneCrash(operation, point, seed, null))
       row.crashes += 1
-      // The second crash at all points of the recovery from a death, and from one loss of power.
+      // Recovery is crashed only after the process crash and the first power failure.
       if ((seed !== null && seed > 1) || i % recoveryStride !== 0) continue
       for (const again of recovery) {
         await told(`${where}, then ${again.change}+${again.sectors} of the recovery`, () => oneCrash(operation, point, seed, again))
@@ -167,7 +167,7 @@ async function told<T>(where: string, work: () => Promise<T>): Promise<T> {
   }
 }
 
-describe('after a crash at any point, and at any point of the recovery from it, a log directory is sound', () => {
+describe('a log directory is consistent after a crash at any point of an operation or of the subsequent recovery', () => {
   const rows: Row[] = []
   for (const operation of operations) {
     test(operation.name, async () => {

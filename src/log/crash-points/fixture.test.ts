@@ -24,19 +24,19 @@ export interface KnownBatch {
 }
 
 /**
- * What is known of one partition. A crash may leave it as any of `versions`, cut short anywhere above `durable`: a truncation makes a version,
- * since a loss of power may take it back.
+ * The expected content of one partition. After a crash the log may be any prefix of one of `versions` that reaches `durable`. A truncation
+ * adds a version, because a power failure may undo it.
  */
 export class Known {
   versions: (readonly KnownBatch[])[] = [[]]
-  /** All of the newest version below it survives the death of the process. */
+  /** The newest version survives a process crash up to this offset. */
   acknowledged: Offset = 0
-  /** … and a loss of power. */
+  /** The newest version survives a power failure up to this offset. */
   durable: Offset = 0
-  /** Where the log starts, durably, and where it may start. */
+  /** The lower and upper bounds of the log start offset after a crash. */
   startDurable: Offset = 0
   startAtMost: Offset = 0
-  /** False from the moment it is being removed on: it may be there or not. */
+  /** False once deletion has begun: the log may then be present or absent. */
   mustExist = true
   epoch = 1
   private readonly sequences = new Map<number, number>()
@@ -56,7 +56,7 @@ export class Known {
       readonly valueBytes?: number
       readonly producerId?: number
       readonly timestamp?: number
-      /** Written ahead in pieces of so many bytes. */
+      /** Writes the batch in chunks of this size. */
       readonly pieceBytes?: number
     },
   ): void {
@@ -80,7 +80,7 @@ export class Known {
     this.acknowledged = this.end
   }
 
-  /** To be called before the cut is made. */
+  /** Call this before truncating the log. */
   truncates(offset: Offset): void {
     this.versions = [...this.versions, this.batches.filter((batch) => batch.end <= offset)]
     this.durable = Math.min(this.durable, this.end)
@@ -89,7 +89,7 @@ export class Known {
     this.sequences.clear()
   }
 
-  /** Nothing is left, the log starts at `offset`. To be called before. */
+  /** Call this before `truncateFullyAndStartAt(offset)`. */
   restartsAt(offset: Offset): void {
     this.truncates(-1)
     this.durable = 0
@@ -104,7 +104,7 @@ export class Known {
   }
 }
 
-/** As the log writes it. */
+/** Returns a copy with the base offset and leader epoch that the log assigns. */
 function stamped(bytes: Buffer, base: Offset, epoch: number): Buffer {
   const copy = Buffer.from(bytes)
   copy.writeBigInt64BE(BigInt(base), 0)
@@ -112,7 +112,7 @@ function stamped(bytes: Buffer, base: Offset, epoch: number): Buffer {
   return copy
 }
 
-/** One directory with some partitions on a disk in memory, opened again and again. */
+/** A log directory on an in-memory disk that can be crashed and reopened. */
 export class CrashWorld {
   readonly disk = new MemoryDisk()
   readonly clock = new StillClock()
@@ -137,7 +137,7 @@ export class CrashWorld {
     return this.configs.get(topic) ?? this.config
   }
 
-  /** Rejects with DiskError when the crash comes while it is opened. */
+  /** Rejects with DiskError if a scheduled crash interrupts the startup. */
   async open(): Promise<LogDirectory> {
     const directory = LogDirectory.open(
       { clock: this.clock, disk: this.disk, log: silentLog },
@@ -183,14 +183,14 @@ export class CrashWorld {
     this.knownOf(topic).flushed(log)
   }
 
-  /** Where logs start and up to where they are durable is noted. */
+  /** Writes the checkpoint files, and records which log start offsets are now durable. */
   async checkpoint(): Promise<void> {
     const starts = [...this.known].map(([topic, known]) => [known, this.directory.logs.get(`${topic}-0`)?.logStartOffset] as const)
     await this.directory.writeCheckpoints((log) => log.flushedOffset)
     for (const [known, start] of starts) if (start !== undefined) known.startDurable = Math.max(known.startDurable, start)
   }
 
-  /** The process dies, or (with a seed) the power goes. */
+  /** Simulates a process crash or, with a seed, a power failure. */
   crash(seed: number | null): void {
     if (seed === null) this.disk.kill()
     else this.disk.crash(new Prng(seed))
@@ -198,25 +198,25 @@ export class CrashWorld {
   }
 }
 
-/** What must hold of a partition that was opened after a crash (S-1, S-3, S-9). */
+/** Checks the invariants of a partition that was opened after a crash (S-1, S-3, S-9). */
 export async function checkLog(log: PartitionLog, known: Known, died: boolean): Promise<void> {
   const content = await readAll(log)
   const batches = [...batchHeaders(content)]
-  assert.ok(log.logStartOffset >= known.startDurable, `starts at ${log.logStartOffset}, was ${known.startDurable} durably`)
+  assert.ok(log.logStartOffset >= known.startDurable, `log start offset ${log.logStartOffset} is below the durable ${known.startDurable}`)
   assert.ok(
     log.logStartOffset <= Math.max(known.startAtMost, known.startDurable),
-    `starts at ${log.logStartOffset}, at most ${known.startAtMost}`,
+    `log start offset ${log.logStartOffset} is above ${known.startAtMost}`,
   )
   const floor = died ? known.acknowledged : known.durable
-  assert.ok(log.logEndOffset >= floor, `ends at ${log.logEndOffset}, ${floor} was safe`)
+  assert.ok(log.logEndOffset >= floor, `log end offset ${log.logEndOffset} is below the guaranteed ${floor}`)
   assert.ok(
     known.versions.some((version) => isCutOf(log, content, version)),
-    `${log.logStartOffset} to ${log.logEndOffset} (${batches.length} batches) is of none of ${known.versions.length} versions`,
+    `${log.logStartOffset} to ${log.logEndOffset} (${batches.length} batches) matches none of ${known.versions.length} versions`,
   )
   checkFolds(log, content)
 }
 
-/** The content is what the version has from the log start (a batch that it lies in the middle of is whole) to some batch. */
+/** Whether the content equals the version, from the batch that holds the log start offset up to a batch boundary. */
 function isCutOf(log: PartitionLog, content: Buffer, version: readonly KnownBatch[]): boolean {
   const kept = version.filter((batch) => batch.end > log.logStartOffset && batch.end <= log.logEndOffset)
   const expected = Buffer.concat(kept.map((batch) => batch.bytes))
@@ -224,7 +224,8 @@ function isCutOf(log: PartitionLog, content: Buffer, version: readonly KnownBatc
 }
 
 /**
- * The epochs are those of the batches, also where a log start that was not noted in time has gone back. When nothing was removed in front, the producers are those that the batches tell of.
+ * Checks that the leader epochs match the batches, even if a crash has moved the log start offset back. If no batches were deleted, also
+ * checks that the producer state matches them.
  */
 function checkFolds(log: PartitionLog, content: Buffer): void {
   const producers = new ProducerState(86_400_000)

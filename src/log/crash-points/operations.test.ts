@@ -3,16 +3,16 @@ import type { LogConfig } from '../log-config.ts'
 import { makeBatch } from '../../sim/log-world.ts'
 import { type CrashWorld, otherTopicId } from './fixture.test.ts'
 
-/** Something that a log directory does, from a state that is the same each time. */
+/** An operation on a log directory, with a deterministic initial state. */
 export interface Operation {
   readonly name: string
   readonly config?: Partial<LogConfig>
-  /** Not part of what is cut off: all that it wrote is there and durable, as far as `run` does not say otherwise. */
+  /** Builds the initial state. No crashes are injected here. */
   readonly prepare: (world: CrashWorld) => Promise<void>
   readonly run: (world: CrashWorld) => Promise<void>
 }
 
-/** A log with some segments, all of it durable. */
+/** Creates a fully flushed log of several segments. */
 async function filled(world: CrashWorld, batches = 14): Promise<void> {
   await world.create('t')
   for (let i = 0; i < batches; i++) {
@@ -27,7 +27,7 @@ const hour = 3_600_000
 
 export const operations: readonly Operation[] = [
   {
-    name: 'a partition is made and written',
+    name: 'create a partition and append',
     prepare: async () => undefined,
     run: async (world) => {
       await world.create('t')
@@ -46,7 +46,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'append of one large batch over many sectors',
+    name: 'append one large batch that spans many sectors',
     config: { segmentBytes: 20_000 },
     prepare: (world) => filled(world, 3),
     run: async (world) => {
@@ -55,7 +55,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'long appends, written ahead, one of them in a new segment',
+    name: 'chunked appends, one of them to a new segment',
     config: { segmentBytes: 8_000 },
     prepare: (world) => filled(world, 3),
     run: async (world) => {
@@ -66,7 +66,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'long appends that do not come, and others in their place',
+    name: 'abandoned chunked appends, followed by other appends',
     config: { segmentBytes: 20_000 },
     prepare: (world) => filled(world, 3),
     run: async (world) => {
@@ -81,7 +81,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'roll by size, with flush of what was rolled and checkpoint',
+    name: 'roll by size, flush the rolled segments and checkpoint',
     prepare: (world) => filled(world, 3),
     run: async (world) => {
       for (let i = 0; i < 12; i++) world.append('t', { valueBytes: 250, producerId: i % 2 })
@@ -101,7 +101,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'roll by a full index',
+    name: 'roll because an index is full',
     config: { segmentIndexBytes: 24, indexIntervalBytes: 1, segmentBytes: 1 << 20 },
     prepare: (world) => filled(world, 2),
     run: async (world) => {
@@ -110,7 +110,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'truncation within a segment, and other batches after it',
+    name: 'truncate within a segment, then append',
     prepare: filled,
     run: async (world) => {
       const at = world.knownOf('t').end - 2
@@ -122,7 +122,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'truncation over several segments, and other batches after it',
+    name: 'truncate several segments, then append',
     prepare: (world) => filled(world, 30),
     run: async (world) => {
       const known = world.knownOf('t')
@@ -133,7 +133,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'truncation of everything to a later start',
+    name: 'truncate fully and start at a later offset',
     prepare: filled,
     run: async (world) => {
       const known = world.knownOf('t')
@@ -157,7 +157,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'retention by time, of all there is',
+    name: 'retention by time that deletes all segments',
     config: { retentionMs: hour },
     prepare: filled,
     run: async (world) => {
@@ -171,7 +171,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'DeleteRecords, and the checkpoint of the log start',
+    name: 'DeleteRecords, then checkpoint the log start offset',
     prepare: (world) => filled(world, 20),
     run: async (world) => {
       const known = world.knownOf('t')
@@ -186,7 +186,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'flush and checkpoints while it is written',
+    name: 'flush and checkpoint between appends',
     prepare: filled,
     run: async (world) => {
       for (let i = 0; i < 3; i++) {
@@ -221,7 +221,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'a topic is deleted: renamed at once, removed later',
+    name: 'delete a topic: rename its directory, then remove it',
     prepare: filled,
     run: async (world) => {
       await world.create('u')
@@ -235,7 +235,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'a topic is deleted and made again under its name',
+    name: 'delete a topic and create it again',
     prepare: filled,
     run: async (world) => {
       world.knownOf('t').mustExist = false
@@ -254,7 +254,7 @@ export const operations: readonly Operation[] = [
     },
   },
   {
-    name: 'a start after a clean shutdown',
+    name: 'startup after a clean shutdown',
     prepare: async (world) => {
       await filled(world)
       await world.directory.closeCleanly((log) => log.logEndOffset, 7)

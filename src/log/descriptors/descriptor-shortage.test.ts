@@ -70,7 +70,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
     const producers = log.describeProducers().map(({ producerId, lastSequence }) => [producerId, lastSequence])
     const ends = [...directory.logs.values()].map((it) => `${it.name} ${it.topicId} ${it.logStartOffset}-${it.logEndOffset}`).sort()
     seen.push({ records, producers, ends, doubt: log.doubt, epoch: log.epochForOffset(20) })
-    // A shutdown that cannot open its files leaves no clean mark, and the next start recovers.
+    // A shutdown that cannot open its files leaves no clean shutdown file, and the next startup recovers.
     await directory.closeCleanly(() => null, 1).catch((error: unknown) => assert.ok(isOutOfFiles(error)))
   }
   return { seen, complaints }

@@ -19,8 +19,9 @@ const operationDescriptors = 6
 const retryMs: Millis = 20
 
 /**
- * Retries operations that fail with EMFILE or ENFILE. It first closes cached files, then the spare descriptors. When nothing is left to
- * close, an operation that can be abandoned throws, and any other waits. To the rest of the cluster, a waiting thread is a paused process.
+ * Retries operations that fail with EMFILE or ENFILE, for both the real and the simulated disk (decision 0032). It first closes cached
+ * files, then the spare descriptors. When nothing is left to close, an operation that can be abandoned throws, and any other waits. To the
+ * rest of the cluster, a waiting thread is a paused process.
  */
 export class DescriptorShortage implements Descriptors {
   private readonly deps: ShortageDeps

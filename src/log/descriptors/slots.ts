@@ -1,4 +1,4 @@
-/** Lets a number of calls go on at a time; the others wait in order. */
+/** A semaphore: limits the number of concurrent calls. Further calls wait in FIFO order. */
 export class Slots {
   private free: number
   private readonly waiting: (() => void)[] = []

@@ -15,12 +15,12 @@ const fileNames = {
 
 export type Checkpoint = keyof typeof fileNames
 
-/** A file that says what is true is written again after so long: a disk that takes nothing any more shows on an idle broker too. */
+/** An unchanged file is rewritten after this time, so that an idle broker also detects a disk that rejects writes. */
 const rewriteAfterMs: Millis = 60_000
 
 const all = ['recoveryPoints', 'logStarts', 'highWatermarks'] as const satisfies readonly Checkpoint[]
 
-/** An offset for each log; null: what is stored of it stays. */
+/** One offset per log. Null keeps the log's stored entry. */
 interface Said {
   readonly logs: readonly PartitionLog[]
   readonly offsets: readonly (Offset | null)[]
@@ -32,37 +32,37 @@ interface Due {
 }
 
 /**
- * The checkpoint files of one log directory that speak of all its logs, by `topic-partition`.
+ * The recovery point, log start offset and high watermark checkpoints of one log directory, keyed by `topic-partition`.
  *
  * Invariants:
- * 1. A stored recovery point is never above what its log has on stable storage. It is therefore written only after flushes, and
- *    lowered before a truncation or a removal takes effect. Only that of a refused log may be, which does not open as it is.
- * 2. What is stored of a log stays for as long as the log is there, also where it did not open: by its recovery point the next start tells again what is rot, or
- *    lost, from a torn end.
+ * 1. A stored recovery point never exceeds its log's flushed offset. It is raised only after a flush, and lowered before a truncation or
+ *    deletion takes effect. The only exception is a corrupt log that failed to open (`markCorrupt`).
+ * 2. A log's entries are kept while the log exists, even if it failed to open. The next startup needs the recovery point to distinguish
+ *    corruption or data loss from a torn write.
  */
 export class DirectoryCheckpoints {
   private readonly ports: LogPorts
   private readonly directory: string
   private readonly isThere: (name: string) => boolean
-  /** What the files say. */
+  /** The entries of each file. */
   private stored: Record<Checkpoint, Map<string, CheckpointedOffset>> = {
     recoveryPoints: new Map(),
     logStarts: new Map(),
     highWatermarks: new Map(),
   }
-  /** What was last written, durably; nothing while it is being written. */
+  /** The last durable content of each file. The entry is absent while the file is being written. */
   private readonly written = new Map<Checkpoint, Said & { readonly at: Millis }>()
-  /** Counts lowered recovery points, so that a write under way notices that it has become wrong. */
+  /** Counts lowered entries, so that a write in progress can detect that its content is stale. */
   private lowerings = 0
 
-  /** `isThere`: the directory holds a log of that name, open or not. */
+  /** `hasLog` reports whether the directory holds a log of that name, open or not. */
   constructor(ports: LogPorts, directory: string, isThere: (name: string) => boolean) {
     this.ports = ports
     this.isThere = isThere
     this.directory = directory
   }
 
-  /** At the start of the directory. Throws DiskError. */
+  /** Reads the files at startup. Throws DiskError. */
   load(): void {
     this.stored = {
       recoveryPoints: readOffsets(this.ports, this.pathOf('recoveryPoints')),
@@ -75,7 +75,7 @@ export class DirectoryCheckpoints {
     return this.stored[checkpoint].get(name)?.offset
   }
 
-  /** All three say what is now, durably. Rejects with DiskError. */
+  /** Brings all three files up to date durably. Rejects with DiskError. */
   async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf): Promise<void> {
     const { lowerings } = this
     const due = [
@@ -91,7 +91,10 @@ export class DirectoryCheckpoints {
     if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
   }
 
-  /** What is to be written, if it is not in the file already: at rest nothing is put into words, which with thousands of partitions was most of what a broker did then. */
+  /**
+   * Updates the entries and returns the write that is needed, if any. Unchanged files are skipped, because formatting thousands of entries
+   * would dominate the CPU time of an idle broker.
+   */
   private takeUp(checkpoint: Checkpoint, logs: readonly PartitionLog[], offsetOf: HighWatermarkOf): readonly Due[] {
     const said = { logs, offsets: logs.map(offsetOf) }
     const last = this.written.get(checkpoint)
@@ -107,8 +110,9 @@ export class DirectoryCheckpoints {
   }
 
   /**
-   * Logs were refused for what no process leaves that dies. A start after a loss of power could not know that any more, and would cut it as a torn end: it is to
-   * find it below the recovery point, durably from now on; where there is no room, or no file to open, from the next checkpoint on. Throws DiskError.
+   * Raises the recovery point of each corrupt log above the corruption. Otherwise a startup after a power failure would mistake the
+   * corruption for a torn write and truncate it. If disk space or file descriptors are short, the next checkpoint writes the change. Throws
+   * DiskError.
    */
   noteRefused(refused: readonly CorruptLog[]): void {
     for (const { at, error } of refused) {
@@ -123,7 +127,7 @@ export class DirectoryCheckpoints {
     }
   }
 
-  /** A stored recovery point above `recoveryPoint` would make the next start take a truncation for a loss. Throws DiskError. */
+  /** Call this before a truncation, which the next startup would otherwise report as data loss. Throws DiskError. */
   lowerRecoveryPoint(name: string, recoveryPoint: Offset): void {
     const known = this.stored.recoveryPoints.get(name)
     if (known === undefined || known.offset <= recoveryPoint) return
@@ -132,7 +136,7 @@ export class DirectoryCheckpoints {
     this.writeNow('recoveryPoints')
   }
 
-  /** What is stored of a removed partition must not be taken for that of a new one of the same name. Throws DiskError. */
+  /** Drops the entries of a deleted partition, so that a new partition of the same name does not inherit them. Throws DiskError. */
   drop(name: string): void {
     for (const checkpoint of all) {
       if ((this.offsetOf(checkpoint, name) ?? 0) === 0) continue

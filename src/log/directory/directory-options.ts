@@ -9,19 +9,19 @@ export interface LogDirectoryOptions {
   readonly shared: LogShared
   readonly producerIdExpirationMs: number
   readonly onCorruption: 'refuse' | 'cut'
-  /** Logs recovered or opened at once (num.recovery.threads.per.data.dir). */
+  /** The number of logs opened or recovered concurrently (num.recovery.threads.per.data.dir). */
   readonly openConcurrency: number
-  /** Bytes of an open log do not check (`PartitionLogOptions.onRot`). */
+  /** Called when corruption is found in an open log (`PartitionLogOptions.onCorruptionDetected`). */
   readonly onRot?: (topic: string, partition: number, error: CorruptLogError) => void
-  /** Called once when the directory can no longer be trusted. */
+  /** Called once, when the directory goes offline. */
   readonly onOffline?: (error: DiskError) => void
 }
 
 export interface OpenedLogs {
   readonly logs: readonly PartitionLog[]
-  /** Partition directories that could not be opened (CorruptLogError, DiskError); they are left as they are. */
+  /** The partitions that failed to open with CorruptLogError or DiskError. Their directories stay in place. */
   readonly failed: readonly { readonly topic: string; readonly partition: number; readonly error: Error }[]
 }
 
-/** What replication-offset-checkpoint is to say of a log; null: nothing new. */
+/** Returns a log's entry for replication-offset-checkpoint, or null to keep the stored entry. */
 export type HighWatermarkOf = (log: PartitionLog) => Offset | null

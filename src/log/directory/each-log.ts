@@ -4,7 +4,7 @@ import type { PartitionLog } from '../partition-log.ts'
 
 type IsOpen = (log: PartitionLog) => boolean
 
-/** Flushes what rolls left unsynced. Rejects with DiskError; the directory is then offline. */
+/** Flushes rolled segments. Rejects with DiskError, which takes the directory offline. */
 export async function flushRolledOf(logs: readonly PartitionLog[], isOpen: IsOpen): Promise<void> {
   for (const log of logs) {
     if (!isOpen(log) || log.activeBaseOffset <= log.recoveryPoint) continue
@@ -14,7 +14,7 @@ export async function flushRolledOf(logs: readonly PartitionLog[], isOpen: IsOpe
   }
 }
 
-/** Throws DiskError. */
+/** Writes the leader epoch checkpoints that are out of date. Throws DiskError. */
 export async function saveEpochsOf(ports: LogPorts, logs: readonly PartitionLog[], isOpen: IsOpen): Promise<void> {
   const turns = new TimeSlices(ports.clock)
   for (const log of logs) {
@@ -23,7 +23,7 @@ export async function saveEpochsOf(ports: LogPorts, logs: readonly PartitionLog[
   }
 }
 
-/** Does the work for all of them, for so many at once. Rejects with the first failure; what is under way then goes on. */
+/** Runs `work` on up to `concurrency` items at a time. Rejects with the first failure, without cancelling the other work. */
 export async function sideBySide<T>(items: readonly T[], concurrency: number, work: (item: T) => Promise<void>): Promise<void> {
   let next = 0
   const worker = async (): Promise<void> => {

@@ -9,7 +9,7 @@ import { TailBudget } from '../tail.ts'
 export const topicId = 'AbCdEfGhIjKlMnOpQrStUv'
 export const config = { ...defaultLogConfig, segmentBytes: 4096 }
 
-/** A log directory on a disk in memory, to be opened again and again. */
+/** A log directory on an in-memory disk that can be reopened. */
 export class World {
   readonly disk = new MemoryDisk()
   readonly files = new OpenFiles(this.disk, 50)

@@ -57,8 +57,8 @@ async function moving() {
   return { world, a, b, log, future }
 }
 
-describe('a copy of a log in another directory', () => {
-  test('is found again under its own name by the next start, with all that it had', async () => {
+describe('a future log', () => {
+  test('is loaded with all its data after a restart', async () => {
     const { world, a, b, future } = await moving()
     assert.match(future.directory, /^b\/t-0\.[0-9a-f]{32}-future$/)
     await a.closeCleanly(() => 0, 1)
@@ -68,7 +68,7 @@ describe('a copy of a log in another directory', () => {
     assert.deepEqual([again.futures.get('t-0')?.logEndOffset, again.futures.get('t-0')?.topicId], [40, topicId])
   })
 
-  test('takes the place of the log, with its epochs and producers, and readers of the log go on in it', async () => {
+  test('replaces the current log with its epochs and producers, and serves the readers of that log', async () => {
     const { a, b, log } = await moving()
     log.assignEpochStart(5, 40)
     const before = await readAll(log)
@@ -80,13 +80,13 @@ describe('a copy of a log in another directory', () => {
     assert.deepEqual(next.describeProducers(), producers)
     assert.ok((await readAll(next)).equals(before))
     const read = await log.read(3, 100, 40, true)
-    assert.ok(read.kind === 'read' && read.startOffset === 3, 'a read of the old log is answered by the new one')
+    assert.ok(read.kind === 'read' && read.startOffset === 3, 'a read of the old log is redirected to the new one')
     const again = next.appendAsLeader(makeBatch({ valueBytes: 60, producerId: 7, baseSequence: 39 }), 5, 0)
     assert.deepEqual([again.kind, next.logEndOffset], ['duplicate', 40])
     assert.equal(next.appendAsLeader(makeBatch({ valueBytes: 60, producerId: 7, baseSequence: 40 }), 5, 0).kind, 'appended')
   })
 
-  test('leaves the log it replaced under its name until that is told to go', async () => {
+  test('leaves the replaced log on disk until removeReplaced is called', async () => {
     const { world, a, b, log } = await moving()
     const next = b.promoteFuture(log, a)
     assert.ok(world.disk.exists('a/t-0') && world.disk.exists('b/t-0'))
@@ -105,7 +105,7 @@ describe('a copy of a log in another directory', () => {
     assert.equal(againB.checkpointedHighWatermark('t', 0), 40)
   })
 
-  test('says no more of what is durable than the log did, until it is flushed under its new name', async () => {
+  test('reports the flushed offset of the replaced log until it is flushed under its new name', async () => {
     const { a, b, log, future } = await moving()
     assert.deepEqual([log.flushedOffset, future.flushedOffset], [0, 40])
     const next = b.promoteFuture(log, a)
@@ -114,7 +114,7 @@ describe('a copy of a log in another directory', () => {
     assert.equal(next.flushedOffset, 40)
   })
 
-  test('that finds no room to take the place is still a copy, and the log goes on', async () => {
+  test('stays a future log if promotion runs out of space, and the current log stays in use', async () => {
     const { world, a, b, log } = await moving()
     world.isFull = true
     assert.throws(() => b.promoteFuture(log, a), DiskError)
@@ -124,7 +124,7 @@ describe('a copy of a log in another directory', () => {
     assert.equal(b.promoteFuture(log, a).logEndOffset, 40)
   })
 
-  test('that is not wanted any more goes, and with it what did not open', async () => {
+  test('is deleted from disk after removeFuture', async () => {
     const { world, b } = await moving()
     b.removeFuture('t', 0)
     assert.ok(!b.hasFuture('t-0'))

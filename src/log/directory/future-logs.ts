@@ -4,17 +4,17 @@ import type { PartitionLog } from '../partition-log.ts'
 import { setAsideOnDisk } from '../directory-names.ts'
 
 /**
- * The logs of a directory that are on their way from or to another one (KIP-113):
+ * The logs of one directory that are part of a move between directories (KIP-113):
  *
- *   copies in the making, `<topic>-<partition>.<unique>-future`: filled from the log in the other directory, until one takes its place (`succeed`);
- *   logs whose copy has taken their place elsewhere: closed, but on disk under their own name until the copy is durable under its.
+ * - Future logs, `<topic>-<partition>.<unique>-future`, are filled from the current log in another directory until they are promoted.
+ * - Replaced logs are closed, but stay on disk until the promoted log is durable under its new name.
  *
- * A directory never holds a log and a copy of the same partition: what its checkpoints say under the partition's name is of the one that is there.
+ * A directory never holds both the current and the future log of a partition, so they can share its checkpoint entries.
  */
 export class FutureLogs {
   private readonly ports: LogPorts
   private readonly copies = new Map<string, PartitionLog>()
-  /** Paths of copies that did not open. */
+  /** The paths of future logs that failed to open. */
   private readonly unopened = new Map<string, string[]>()
   private readonly replaced = new Map<string, PartitionLog>()
 
@@ -26,18 +26,18 @@ export class FutureLogs {
     return this.copies
   }
 
-  /** Also one that could not be opened. */
+  /** Includes future logs that failed to open. */
   has(name: string): boolean {
     return this.copies.has(name) || this.unopened.has(name)
   }
 
   add(log: PartitionLog): void {
     const { name } = log
-    assert(!this.copies.has(name), `two copies of ${name} in one directory`)
+    assert(!this.copies.has(name), `two future logs of ${name} in one directory`)
     this.copies.set(name, log)
   }
 
-  /** A copy that a start has found; a second one of the same log is not opened. Rejects as `open` does. */
+  /** Opens a future log found at startup, unless the partition already has one. Rejects like `open`. */
   async addFound(name: string, path: string, open: () => Promise<PartitionLog>): Promise<void> {
     try {
       if (this.has(name)) this.addUnopened(name, path)
@@ -52,7 +52,7 @@ export class FutureLogs {
     this.unopened.set(name, [...(this.unopened.get(name) ?? []), path])
   }
 
-  /** Renames what there is of copies of the partition; returns the paths to be removed at leisure. Throws DiskError. */
+  /** Renames the partition's future logs for deletion, and returns the new paths. Throws DiskError. */
   remove(name: string): readonly string[] {
     const doomed: string[] = []
     const log = this.copies.get(name)
@@ -63,7 +63,7 @@ export class FutureLogs {
     return doomed
   }
 
-  /** The copy has become the log. */
+  /** Forgets a future log that has become the current log. */
   promoted(name: string): void {
     this.copies.delete(name)
   }
@@ -72,7 +72,7 @@ export class FutureLogs {
     this.replaced.set(log.name, log)
   }
 
-  /** As `remove`, for a log that was replaced. Throws DiskError. */
+  /** Like `remove`, for a replaced log. Throws DiskError. */
   removeReplaced(name: string): readonly string[] {
     const log = this.replaced.get(name)
     if (log === undefined) return []
@@ -81,7 +81,7 @@ export class FutureLogs {
     return [doomed]
   }
 
-  /** Lets everything go without writing. */
+  /** Closes all logs without writing. */
   abandon(): void {
     for (const log of this.copies.values()) log.abandon()
     this.copies.clear()

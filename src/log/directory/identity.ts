@@ -3,13 +3,16 @@ import type { LogPorts } from '../options.ts'
 
 export const identityFileName = 'meta.properties'
 
-/** What meta.properties says; null when there is none. Throws CheckpointError, DiskError. */
+/** Reads meta.properties. Returns null if the file is missing. Throws CheckpointError, DiskError. */
 export function readIdentity({ disk }: LogPorts, directory: string): DirectoryIdentity | null {
   const path = `${directory}/${identityFileName}`
   return disk.exists(path) ? parseMetaProperties(disk.readSmall(path).toString()) : null
 }
 
-/** Writes meta.properties, where there is none yet, and returns what it says; a CheckpointError refuses a directory that belongs to another cluster or node. */
+/**
+ * Writes meta.properties if it is missing, and returns its content. Throws CheckpointError if the directory belongs to another cluster or
+ * node.
+ */
 export function settleIdentity(
   { disk }: LogPorts,
   directory: string,

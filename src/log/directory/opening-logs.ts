@@ -4,19 +4,18 @@ import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { sideBySide } from './each-log.ts'
 
-/** Logs dealt with in a row before others get their turn. */
+/** The number of logs opened between two yields to the event loop. */
 const logsPerTurn = 32
 
 export interface OpeningOptions<Place> {
-  /** So many at once. */
   readonly concurrency: number
   readonly isAbandoned: () => boolean
   readonly open: (place: Place) => Promise<unknown>
-  /** Told how many of how many are done. */
+  /** Reports progress after each log. */
   readonly onOpened: (done: number, all: number) => void
 }
 
-/** Opens all that was found, as far as it can be opened (DiskError, CorruptLogError); says what could not. */
+/** Opens the logs concurrently. Returns those that failed with DiskError or CorruptLogError. */
 export async function openEach<Place>(
   ports: LogPorts,
   found: readonly Place[],

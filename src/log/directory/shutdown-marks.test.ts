@@ -14,24 +14,24 @@ class World {
     void this.disk.syncDirectory('')
   }
 
-  /** The next process. */
+  /** The markers of a newly started process. */
   marks(disk = this.disk): ShutdownMarks {
     return new ShutdownMarks({ clock: new StillClock(), disk, log: silentLog }, 'data')
   }
 
-  /** What the next process finds. */
+  /** Returns [clean, broker epoch] as a newly started process reads them. */
   async found() {
     const { clean, brokerEpoch } = await this.marks().take()
     return [clean, brokerEpoch]
   }
 }
 
-describe('the marks of a log directory', () => {
-  test('of a directory in which nobody ran say nothing', async () => {
+describe('shutdown markers', () => {
+  test('report no broker epoch for a new directory', async () => {
     assert.deepEqual(await new World().found(), [false, -1])
   })
 
-  test('of a broker that was killed count in the same run of the machine, and not after a loss of power', async () => {
+  test('keep the epoch of a killed broker until the machine reboots', async () => {
     const world = new World()
     await world.marks().noteRunning(12)
     world.disk.kill()
@@ -41,7 +41,7 @@ describe('the marks of a log directory', () => {
     assert.deepEqual(await world.found(), [false, -1])
   })
 
-  test('of a clean shutdown count after a loss of power too, once as such', async () => {
+  test('report a clean shutdown once, even after a power failure', async () => {
     const world = new World()
     const marks = world.marks()
     await marks.noteRunning(12)
@@ -54,7 +54,7 @@ describe('the marks of a log directory', () => {
     assert.deepEqual(await world.found(), [false, -1])
   })
 
-  test('of a broker that stopped before it registered keep the epoch that it found', async () => {
+  test('keep the previous epoch if the broker stops before it registers', async () => {
     const world = new World()
     await world.marks().noteClean(12)
     const marks = world.marks()
@@ -63,7 +63,7 @@ describe('the marks of a log directory', () => {
     assert.deepEqual(await world.found(), [true, 12])
   })
 
-  test('are gone after an I/O error, but not because the disk was full', async () => {
+  test('are deleted after an I/O error, but not after ENOSPC', async () => {
     const world = new World()
     const full = world.marks()
     await full.noteRunning(12)
@@ -75,20 +75,20 @@ describe('the marks of a log directory', () => {
     assert.deepEqual(await world.found(), [false, -1])
   })
 
-  test('that cannot be written, or make no sense, count as a loss', async () => {
+  test('do not report the latest epoch if they could not be written or are malformed', async () => {
     const world = new World()
     await world.marks().noteRunning(12)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
     await world.marks().noteRunning(13)
     world.disk.fault = () => null
-    assert.deepEqual(await world.found(), [false, 12], 'which is not the epoch of the last registration')
+    assert.deepEqual(await world.found(), [false, 12], 'the epoch is older than the last registration')
     for (const text of ['', '[]', '{"version":0,"brokerEpoch":12}', '{"version":0,"bootId":"boot 1","brokerEpoch":"12"}']) {
       await world.disk.replaceSmall('data/.odradek_running', text)
       assert.deepEqual(await world.found(), [false, -1])
     }
   })
 
-  test('of a machine that does not tell its runs are those of clean shutdowns only', async () => {
+  test('report only clean shutdowns on a machine without a boot id', async () => {
     const world = new World()
     const mute = Object.assign(world.disk, { bootId: () => null })
     await world.marks(mute).noteRunning(12)

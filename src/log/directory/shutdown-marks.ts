@@ -2,23 +2,23 @@ import { DiskError } from '../../base/ports.ts'
 import { cleanShutdownName, formatCleanShutdown, formatRunning, parseCleanShutdown, parseRunning } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
 
-/** What a directory's marks say at the start of a broker. */
+/** The state in which the previous broker process left the directory. */
 export interface EarlierRun {
   /** The last shutdown was clean: the logs need no recovery. */
   readonly clean: boolean
-  /** The broker epoch under which all that is here now was here; -1 when something may have been lost since. */
+  /** The broker epoch of the previous process if all its data is still here; -1 if data may have been lost. */
   readonly brokerEpoch: number
 }
 
 /**
- * Two marks in a log directory say what it had when its broker was last here, and under which broker epoch.
+ * Two marker files record the last broker epoch, and whether the directory still holds everything written under it.
  *
- *  - `.kafka_cleanshutdown`, Kafka's, is written when all is closed and synced.
- *  - `.odradek_running` is written when the broker has registered. It counts only in the run of the machine in which it was written: then the page cache
- *    has survived the broker, and with it all that it had written. (Kafka takes every end without a clean shutdown for one that may have lost something.)
+ * - Kafka's `.kafka_cleanshutdown` is written after all logs are flushed and closed.
+ * - `.odradek_running` is written when the broker has registered. It is valid only until the machine reboots: until then, the page cache
+ *   preserves everything that a crashed broker wrote. (Kafka assumes possible data loss after every unclean shutdown.)
  *
- * After an I/O error nobody knows what the page cache still has: the second mark is taken away. A full disk is no such error: what could not be written was
- * never there, and what was written is.
+ * After an I/O error the content of the page cache is unknown, so `.odradek_running` is deleted. A full disk does not count as such an
+ * error, because it loses no completed write.
  */
 export class ShutdownMarks {
   private readonly ports: LogPorts
@@ -33,18 +33,21 @@ export class ShutdownMarks {
     this.runningPath = `${directory}/.odradek_running`
   }
 
-  /** As last read. */
+  /** The result of the last `consume`. */
   get earlierRun(): EarlierRun {
     return this.earlier
   }
 
-  /** Takes the clean mark away, for it counts once; a sync of the directory makes that last. Rejects with, or throws, DiskError. */
+  /**
+   * Reads the markers and deletes the clean shutdown file, which is valid only once. The caller must fsync the directory. Rejects with
+   * DiskError.
+   */
   async take(): Promise<EarlierRun> {
     const { disk } = this.ports
     const clean = disk.exists(this.cleanPath)
     const readEpoch = (): number => (clean ? parseCleanShutdown(disk.readSmall(this.cleanPath).toString()) : this.runningEpoch())
     this.earlier = { clean, brokerEpoch: disk.descriptors.waitingIfShort(readEpoch) }
-    // Who dies before it has registered again has lost nothing either
+    // A broker that crashes before it registers again has lost nothing either.
     if (clean) await this.noteRunning(this.earlier.brokerEpoch)
     disk.remove(this.cleanPath)
     return this.earlier
@@ -56,7 +59,7 @@ export class ShutdownMarks {
     return mark !== null && mark.bootId === disk.bootId() ? mark.brokerEpoch : -1
   }
 
-  /** The broker has registered under this epoch, and goes on with what is here. When that cannot be noted its next restart counts as a loss. */
+  /** Records the epoch with which the broker has registered. If the write fails, a restart after a crash assumes data loss. */
   async noteRunning(brokerEpoch: number): Promise<void> {
     const bootId = this.ports.disk.bootId()
     if (bootId === null || this.isForgotten) return
@@ -66,17 +69,20 @@ export class ShutdownMarks {
       if (!(error instanceof DiskError)) throw error
       this.ports.log.write('warn', 'running-mark-unwritten', `${this.runningPath}: ${error.message}`)
     }
-    // The directory may have failed meanwhile
+    // The directory may have gone offline during the write.
     if (this.isForgotten) this.removeRunning()
   }
 
-  /** All is closed and synced. A broker that never registered (-1) leaves the epoch that it found. Rejects with DiskError. */
+  /**
+   * Call this after all logs are flushed and closed. A broker that never registered passes -1, which keeps the previous epoch. Rejects with
+   * DiskError.
+   */
   async noteClean(brokerEpoch: number): Promise<void> {
     const epoch = brokerEpoch < 0 ? this.earlier.brokerEpoch : brokerEpoch
     await this.ports.disk.replaceSmall(this.cleanPath, formatCleanShutdown(epoch))
   }
 
-  /** The directory has failed. */
+  /** Call this when the directory goes offline. */
   onFailure({ code }: DiskError): void {
     if (code === 'ENOSPC' || code === 'EDQUOT') return
     this.isForgotten = true

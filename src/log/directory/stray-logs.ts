@@ -7,17 +7,17 @@ import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { PartitionLog } from '../partition-log.ts'
 
-/** A log that did not open because of bytes that do not check and that no crash can have torn. */
+/** A log that failed to open because of corruption that a torn write cannot explain. */
 export interface CorruptLog {
   readonly at: TopicPartition
   readonly error: CorruptLogError
 }
 
-/** Logs of one log directory that are not to be used: those that did not open for their rot, and those that were set aside. */
+/** The logs of one directory that are not in use: those that failed to open, and those that were quarantined under a `-stray` name. */
 export class StrayLogs {
-  /** By `topic-partition`: left as they are, until they are set aside. */
+  /** Corrupt logs, by `topic-partition`. They stay in place until they are quarantined. */
   readonly corrupt = new Map<string, CorruptLog>()
-  /** Nothing is wrong with these, but that there was no room to open them. */
+  /** Intact logs that failed to open for lack of disk space. */
   readonly closed = new Map<string, TopicPartition>()
   private readonly ports: LogPorts
   private readonly path: string
@@ -37,20 +37,20 @@ export class StrayLogs {
     }
   }
 
-  /** `log` is null for one that did not open. Throws DiskError. */
+  /** Renames a log to a `-stray` name. `log` is null if it failed to open. Throws DiskError. */
   setAside(name: string, log: PartitionLog | null): void {
     if (log !== null) log.setAsideOnDisk()
     else if (this.corrupt.has(name) || this.closed.has(name)) this.rename(name, '-stray')
   }
 
-  /** Of one that was not open (`closed`): the path of what is to be removed. Throws DiskError. */
+  /** Renames a log in `closed` for deletion, and returns the new path. Throws DiskError. */
   discard(name: string): string {
     return this.rename(name, '-delete')
   }
 
   private rename(name: string, kind: '-delete' | '-stray'): string {
     const directory = `${this.path}/${name}`
-    // The attempt to open it has left files open, and another log will have their names
+    // The failed attempt to open the log left files in the cache, and a new log will reuse their paths.
     const { disk } = this.ports
     for (const file of disk.descriptors.waitingIfShort(() => disk.list(directory))) this.files.forget(`${directory}/${file}`)
     const path = setAsideOnDisk(this.ports, directory, kind)
@@ -59,7 +59,7 @@ export class StrayLogs {
     return path
   }
 
-  /** Paths of what was set aside before a time. Throws DiskError. */
+  /** The paths of the logs that were quarantined before `time`. Throws DiskError. */
   setAsideBefore(time: Timestamp): readonly string[] {
     return this.ports.disk
       .list(this.path)
@@ -72,11 +72,11 @@ const metadataTopicDirectory = '__cluster_metadata-0'
 
 export interface FoundLog extends TopicPartition {
   readonly path: string
-  /** A copy that is to take the place of a log in another directory. */
+  /** The log is the destination of a move between log directories. */
   readonly isFuture: boolean
 }
 
-/** The partitions that a log directory holds; paths of what waits for its removal go to `doomed`. Throws DiskError. */
+/** Lists the partitions in a log directory, and adds the paths of `-delete` directories to `pendingDeletions`. Throws DiskError. */
 export function findPartitions({ disk, log }: LogPorts, directory: string, doomed: string[]): readonly FoundLog[] {
   const found: FoundLog[] = []
   for (const name of disk.list(directory)) {
@@ -87,12 +87,13 @@ export function findPartitions({ disk, log }: LogPorts, directory: string, doome
     if (place !== null) found.push({ ...place, path, isFuture: false })
     else if (future !== null) found.push({ ...future, path, isFuture: true })
     else if (isDeletedName(name)) doomed.push(path)
-    else if (!isStrayName(name)) log.write('warn', 'log-directory-foreign', `${path} is not a partition's directory and is left alone`)
+    else if (!isStrayName(name))
+      log.write('warn', 'log-directory-foreign', `Ignoring directory ${path}: its name is not in the form topic-partition`)
   }
   return found
 }
 
-/** Whether any of these log directories has a partition; one that cannot be read may have. */
+/** Whether any of these log directories holds a partition. An unreadable directory counts as holding one. */
 export function holdPartitions(disk: Disk, directories: readonly string[]): boolean {
   try {
     const list = (path: string): readonly string[] => disk.descriptors.waitingIfShort(() => disk.list(path))

@@ -12,7 +12,7 @@ function kill(world: World): void {
   world.files.closeAll()
 }
 
-/** Three batches in a log that was closed in order, and not written to by the next broker, which was killed: its recovery point is its end. */
+/** Creates a log of three batches whose recovery point is its end: the broker shuts down cleanly, restarts, and is killed while idle. */
 async function idleLog(): Promise<World> {
   const world = new World()
   const directory = await world.opened()
@@ -24,7 +24,7 @@ async function idleLog(): Promise<World> {
   return world
 }
 
-/** Why the log does not open; then the broker stops in order. */
+/** Starts the directory, shuts it down cleanly, and returns the error with which the log failed to open. */
 async function refusalOf(world: World): Promise<string> {
   const directory = world.open()
   const { failed } = await directory.openAll(() => indexed)
@@ -33,8 +33,8 @@ async function refusalOf(world: World): Promise<string> {
   return failed[0]?.error.message ?? ''
 }
 
-describe('a log that did not open', () => {
-  test('for an offset that no checksum covers does not open after a stop in order either', async () => {
+describe('a log that failed to open', () => {
+  test('because of a corrupt base offset fails again after a clean shutdown', async () => {
     const world = await idleLog()
     const file = world.disk.open(`${first}.log`, { create: false })
     const offset = Buffer.alloc(8)
@@ -43,7 +43,7 @@ describe('a log that did not open', () => {
     for (let start = 1; start <= 3; start++) assert.match(await refusalOf(world), /below the recovery point 3/, `start ${start}`)
   })
 
-  test('for want of room has whole indexes when there is room, also after a stop in order', async () => {
+  test('for lack of space gets complete indexes once space is free, even after a clean shutdown', async () => {
     const world = await idleLog()
     const size = world.disk.sizeOf(`${first}.index`)
     world.disk.fault = (action, path) => (action === 'write' && path.endsWith('index') ? 'ENOSPC' : null)
@@ -53,7 +53,7 @@ describe('a log that did not open', () => {
     assert.deepEqual([size > 0, world.disk.sizeOf(`${first}.index`)], [true, size])
   })
 
-  test('for the last record of a closed segment is not read from behind it by the next start', async () => {
+  test('because of corruption at the end of a rolled segment fails again after any crash', async () => {
     for (let seed = 0; seed <= 8; seed++) {
       const world = new World()
       const directory = await world.opened()
@@ -68,9 +68,9 @@ describe('a log that did not open', () => {
       file.write(file.size() - 5, [Buffer.from('rot')])
       file.syncNow()
       const again = world.open()
-      assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which no process leaves that dies/)
+      assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which a process crash cannot cause/)
       await again.writeCheckpoints(() => null)
-      // Death alone, then losses of power, each of which forgets something else
+      // Seed 0 is a process crash. The other seeds are power failures that each lose different writes.
       if (seed === 0) world.disk.kill()
       else world.disk.crash(new Prng(seed))
       world.files.closeAll()
@@ -79,7 +79,7 @@ describe('a log that did not open', () => {
   })
 })
 
-test('a log that was closed in order, and of which no recovery point is stored, is looked at from its last segment on', async () => {
+test('after a clean shutdown, a log without a stored recovery point is recovered from its last segment only', async () => {
   const world = new World()
   const directory = await world.opened()
   const log = await directory.create('t', 0, topicId, config)
@@ -88,7 +88,7 @@ test('a log that was closed in order, and of which no recovery point is stored, 
   log.appendAsLeader(makeBatch(), 1, 0)
   await directory.closeCleanly(() => null, 5)
   world.files.closeAll()
-  // Apache Kafka's compaction leaves such gaps
+  // Apache Kafka's cleaner leaves such gaps between segments.
   const file = world.disk.open(`${first}.log`, { create: false })
   file.truncate((file.size() / 3) * 2)
   world.disk.replaceSmallSync('data/recovery-point-offset-checkpoint', 'nonsense')

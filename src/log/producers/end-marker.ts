@@ -5,8 +5,8 @@ import { decodeRecords } from '../../protocol/records/records.ts'
 import type { ProducerAppend } from './producer-state.ts'
 
 /**
- * What of a batch matters to its producer's state; null when it has no producer. `batch` is needed for control batches only; `baseOffset`
- * for one that has not got its place yet.
+ * Extracts the fields of a batch that affect producer state. Returns null if the batch has no producer id. `batch` is needed only for
+ * control batches, and `baseOffset` only if offsets have not been assigned yet.
  */
 export function producerAppendOf(header: BatchHeader, batch: Buffer | null, baseOffset = header.baseOffset): ProducerAppend | null {
   if (header.producerId < 0) return null

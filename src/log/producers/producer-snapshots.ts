@@ -13,15 +13,16 @@ const entriesAt = 10
 const entryBytes = 46
 const noSequence = -1
 
-/** A snapshot that does not check; an older one, or the log itself, takes its place. */
+/** A snapshot is corrupt. The state is rebuilt from an older snapshot or from the log. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError'
 }
 
 /**
- * ProducerSnapshot.json of Kafka's storage module, version 1. Kafka writes one entry for each producer, with its last batch. Here the batches before it have
- * entries of their own, ahead of that one: a producer that had several on their way when all nodes were stopped sends all of them again, and who knows the last one
- * only would store the others twice. Kafka takes the last entry of a producer for all that there is (ProducerStateManager.loadProducerEntry).
+ * Encodes version 1 of Kafka's ProducerSnapshot.json. Kafka writes one entry per producer, for its last batch. Odradek also writes entries
+ * for the earlier retained batches, before that one: a producer with several batches in flight resends all of them after a full cluster
+ * restart, and each must be recognized as a duplicate. Kafka can read such a file, and keeps the last entry of each producer
+ * (ProducerStateManager.loadProducerEntry).
  */
 export function encodeProducers(entries: readonly ProducerEntry[]): Buffer {
   const count = entries.reduce((sum, { batches }) => sum + Math.max(1, batches.length), 0)
@@ -83,11 +84,13 @@ function decodeEntry(bytes: Buffer, at: number): ProducerEntry {
   }
 }
 
-/** The `.snapshot` files of one partition: the producers as they were just before an offset. They are a short cut, never the truth. */
+/**
+ * The `.snapshot` files of one partition. Each holds the producer state just before its offset, and saves replaying the log up to there.
+ */
 export class ProducerSnapshots {
   private readonly disk: Disk
   private readonly directory: string
-  /** Rising. */
+  /** In ascending order. */
   private offsets: Offset[]
 
   constructor(disk: Disk, directory: string, names: Iterable<string>) {
@@ -101,7 +104,7 @@ export class ProducerSnapshots {
     return this.offsets.at(-1) ?? -1
   }
 
-  /** Throws DiskError. A snapshot torn by a crash is told by its CRC. */
+  /** Does not fsync: the CRC detects a snapshot that a crash has torn. Throws DiskError. */
   write(offset: Offset, entries: readonly ProducerEntry[]): void {
     const file = this.disk.open(this.path(offset), { create: true })
     try {
@@ -116,7 +119,7 @@ export class ProducerSnapshots {
     this.offsets = [...this.offsets.filter((known) => known !== offset), offset].sort((a, b) => a - b)
   }
 
-  /** The newest one at or below `offset` that checks; those that do not are removed. Null: there is none, start from nothing. */
+  /** Returns the newest valid snapshot at or below `offset`, or null. Deletes the corrupt ones that it finds. */
   readNewest(offset: Offset): { readonly offset: Offset; readonly entries: readonly ProducerEntry[] } | null {
     for (;;) {
       const newest = this.offsets.findLast((known) => known <= offset)
@@ -134,7 +137,7 @@ export class ProducerSnapshots {
     return this.offsets
   }
 
-  /** Removes one that does not check, and says where it was; null: there is nothing wrong with it. Throws DiskError. */
+  /** Deletes the snapshot if it is unreadable, and returns its path. Otherwise returns null. Throws DiskError. */
   removeIfUnreadable(offset: Offset): string | null {
     if (!this.offsets.includes(offset) || this.isReadable(offset)) return null
     this.removeWhere((known) => known === offset)
@@ -163,7 +166,7 @@ export class ProducerSnapshots {
     this.removeWhere((known) => known < offset)
   }
 
-  /** Only those at the base of a segment, and the newest, are of use. */
+  /** Deletes all snapshots except the newest and those at a segment's base offset. */
   removeStray(segmentBases: ReadonlySet<Offset>): void {
     const newest = this.latest
     this.removeWhere((known) => known !== newest && !segmentBases.has(known))

@@ -15,15 +15,15 @@ function send(log: PartitionLog, epoch: number, sequence: number, records = 1): 
   return outcome.kind === 'refused' ? errorName(outcome.error) : `${outcome.kind} ${outcome.baseOffset}-${outcome.lastOffset}`
 }
 
-test('the checks of an idempotent producer, as a table', async () => {
+test('sequence and epoch validation of an idempotent producer', async () => {
   const log = await new LogWorld().open()
   const table: readonly (readonly [number, number, number, string])[] = [
-    [0, 5, 2, 'appended 0-1'], // nothing is known of the producer: any sequence goes
+    [0, 5, 2, 'appended 0-1'], // an unknown producer may start at any sequence
     [0, 7, 1, 'appended 2-2'],
     [0, 5, 2, 'duplicate 0-1'],
     [0, 7, 1, 'duplicate 2-2'],
     [0, 5, 1, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // neither a duplicate nor next
-    [0, 9, 1, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // a hole
+    [0, 9, 1, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // a gap
     [1, 3, 1, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // a new epoch begins with 0
     [1, 0, 3, 'appended 3-5'],
     [0, 8, 1, 'INVALID_PRODUCER_EPOCH'],
@@ -31,16 +31,16 @@ test('the checks of an idempotent producer, as a table', async () => {
     [1, 4, 1, 'appended 7-7'],
     [1, 5, 1, 'appended 8-8'],
     [1, 6, 1, 'appended 9-9'],
-    [1, 0, 3, 'duplicate 3-5'], // the fifth last
+    [1, 0, 3, 'duplicate 3-5'], // the fifth most recent batch
     [1, 7, 1, 'appended 10-10'],
-    [1, 0, 3, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // no longer known
+    [1, 0, 3, 'OUT_OF_ORDER_SEQUENCE_NUMBER'], // evicted from the retained batches
     [1, 3, 1, 'duplicate 6-6'],
   ]
   for (const [epoch, sequence, records, expected] of table) assert.equal(send(log, epoch, sequence, records), expected)
   assert.equal(log.logEndOffset, 11)
 })
 
-test('sequences go on with 0 after the largest int32', async () => {
+test('sequences wrap to 0 after the largest int32', async () => {
   const log = await new LogWorld().open()
   assert.equal(send(log, 0, sequenceMax - 1, 4), 'appended 0-3')
   assert.equal(send(log, 0, sequenceMax - 1, 4), 'duplicate 0-3')
@@ -49,7 +49,7 @@ test('sequences go on with 0 after the largest int32', async () => {
   assert.equal(addToSequence(0, -1), sequenceMax)
 })
 
-test('what is known of producers survives a kill, a clean restart and a truncation', async () => {
+test('producer state survives a crash, a clean restart and a truncation', async () => {
   const world = new LogWorld()
   const log = await world.open()
   for (let i = 0; i < 200; i++) send(log, 0, i)
@@ -66,7 +66,7 @@ test('what is known of producers survives a kill, a clean restart and a truncati
   assert.equal(send(clean, 0, 150), 'appended 150-150')
 })
 
-test('producers that were silent too long are forgotten', async () => {
+test('idle producers expire', async () => {
   const world = new LogWorld()
   const log = await world.open({ producerIdExpirationMs: 1000 })
   log.appendAsLeader(makeBatch({ producerId: 1, timestamp: 1_000_000 }), 1, 0)
@@ -77,10 +77,10 @@ test('producers that were silent too long are forgotten', async () => {
     [2],
   )
   log.expireProducers(1_001_000, 100)
-  assert.deepEqual(log.describeProducers(), [], 'the time has changed meanwhile')
+  assert.deepEqual(log.describeProducers(), [], 'a changed expiration time applies')
 })
 
-test('what a producer had on its way is known after a stop in order, and after a death right behind a roll', async () => {
+test('all in-flight batches are recognized as duplicates after a clean shutdown, and after a crash that follows a roll', async () => {
   for (const how of ['stopped', 'killed'] as const) {
     const world = new LogWorld()
     const log = await world.open()
@@ -98,7 +98,7 @@ test('what a producer had on its way is known after a stop in order, and after a
   }
 })
 
-test('a snapshot says what was put into it, and one changed bit is noticed', () => {
+test('a snapshot round-trips, and any flipped bit is detected', () => {
   const entry: ProducerEntry = {
     producerId: 2 ** 40 + 5,
     epoch: 3,

@@ -3,21 +3,21 @@ import type { Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
 
-/** How many of a producer's latest batches are known for telling duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
+/** The number of recent batches per producer that are retained to detect duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
 export const producerBatchesMax = 5
 const sequenceMax = 0x7fff_ffff
 const noSequence = -1
 
-/** A batch that an idempotent producer has in the log. */
+/** The metadata of a batch that an idempotent producer has appended. */
 export interface ProducerBatch {
   readonly lastSequence: number
   readonly lastOffset: Offset
-  /** last offset - first offset, which is also last sequence - first sequence (with the wrap) */
+  /** Last offset minus first offset. It also equals last sequence minus first sequence, modulo the wrap-around. */
   readonly offsetDelta: number
   readonly timestamp: Int64
 }
 
-/** All that is known of one producer id in one partition. `batches` is never changed in place. */
+/** The state of one producer id in one partition. `batches` is never changed in place. */
 export interface ProducerEntry {
   readonly producerId: number
   /** -1: none yet */
@@ -30,7 +30,7 @@ export interface ProducerEntry {
   readonly currentTxnFirstOffset: Offset
 }
 
-/** What of a batch matters to its producer's state. */
+/** The fields of a batch that affect producer state. */
 export interface ProducerAppend {
   readonly producerId: number
   readonly producerEpoch: number
@@ -39,7 +39,7 @@ export interface ProducerAppend {
   readonly baseOffset: Offset
   readonly maxTimestamp: Int64
   readonly transactional: boolean
-  /** Null for data; for a control batch the coordinator's epoch of an end marker, or -1 when it is none. */
+  /** Null for data batches. The coordinator epoch is -1 for a control batch that is not a transaction marker. */
   readonly marker: { readonly coordinatorEpoch: number } | null
 }
 
@@ -50,7 +50,7 @@ export type ProducerVerdict =
 
 const accept: ProducerVerdict = { kind: 'accept' }
 
-/** The sequence `by` after (or, negative, before) `sequence`, in the ring 0 .. Int32.MAX. */
+/** Adds `by`, which may be negative, to a sequence number. Sequences wrap from the largest int32 to 0. */
 export function addToSequence(sequence: number, by: number): number {
   const ring = sequenceMax + 1
   return (((sequence + by) % ring) + ring) % ring
@@ -65,11 +65,11 @@ export function lastEntrySequence(entry: ProducerEntry): number {
 }
 
 /**
- * What a partition knows of the producers that wrote to it: the means by which a batch sent twice is stored once and a hole is refused
+ * The idempotent producers of one partition, used to detect duplicate and out-of-order batches
  * (org.apache.kafka.storage.internals.log.ProducerStateManager, ProducerAppendInfo, ProducerStateEntry).
  *
- * Checks and changes are apart: a leader asks `check` for each batch and calls `apply` only after the bytes are in the log; a follower
- * only applies. State is the fold of `apply` over the log, from a snapshot or from nothing.
+ * Validation is separate from updates. A leader calls `check` for each batch, and `apply` only after the batch is written. A follower only
+ * calls `apply`. The state is rebuilt by applying the log's batches to a snapshot or to an empty state.
  */
 export class ProducerState {
   private entries = new Map<number, ProducerEntry>()
@@ -83,7 +83,7 @@ export class ProducerState {
     return this.entries.size
   }
 
-  /** Infinity: no transaction is open. */
+  /** The first offset of the earliest open transaction, or Infinity. */
   get firstOpenTransaction(): Offset {
     let first = Infinity
     for (const { currentTxnFirstOffset } of this.entries.values()) {
@@ -100,7 +100,7 @@ export class ProducerState {
     return this.entries.get(producerId)
   }
 
-  /** Starts from these; those that had expired at `now` are left out. */
+  /** Replaces the state with `entries`, leaving out those that have expired at `now`. */
   load(entries: readonly ProducerEntry[], now: Timestamp): void {
     this.entries = new Map()
     for (const entry of entries) if (!this.isExpired(entry, now)) this.entries.set(entry.producerId, entry)
@@ -110,7 +110,7 @@ export class ProducerState {
     this.entries.clear()
   }
 
-  /** May a client's batch be appended? `before` is the state to judge by when earlier batches of the same append have changed it. */
+  /** Validates a client's batch. `before` is the producer's entry, including the effect of earlier batches of the same append. */
   check(append: ProducerAppend, before: ProducerEntry | undefined): ProducerVerdict {
     if (before === undefined) return accept
     const duplicate = findDuplicate(before, append)
@@ -135,8 +135,9 @@ export class ProducerState {
   }
 
   /**
-   * Forgets batches from `offset` on, as after a truncation, if what came before them is still known of every producer. False: it is not, nothing has changed, and
-   * the state must be folded again from the log. Markers of transactions leave no trace of where they were.
+   * Removes the batches at or above `offset` after a truncation. Returns false, with nothing changed, if the retained batches do not
+   * determine the earlier state; the caller must then replay the log. That is always the case with transactions, because the offsets of
+   * markers are not retained.
    */
   forgetFrom(offset: Offset): boolean {
     const changed: ProducerEntry[] = []
@@ -155,7 +156,7 @@ export class ProducerState {
     return true
   }
 
-  /** `expirationMs` holds from now on. */
+  /** Removes expired producers. A given `expirationMs` replaces the current setting. */
   expire(now: Timestamp, expirationMs = this.expirationMs): void {
     this.expirationMs = expirationMs
     for (const entry of this.entries.values()) if (this.isExpired(entry, now)) this.entries.delete(entry.producerId)
@@ -177,13 +178,13 @@ export class ProducerState {
   }
 }
 
-/** Every batch that the producer has ever had in the partition is in the entry. */
+/** Whether the entry holds every batch that the producer has ever appended to the partition. */
 function isFromItsBeginning({ epoch, batches }: ProducerEntry): boolean {
   const [first] = batches
   return epoch === 0 && batches.length < producerBatchesMax && first !== undefined && firstSequence(first) === 0
 }
 
-/** The entry after the batch; undefined when a batch of an unknown producer says nothing of it. */
+/** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */
 export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend): ProducerEntry | undefined {
   if (append.marker !== null) return afterMarker(before, append, append.marker.coordinatorEpoch)
   const batch: ProducerBatch = {

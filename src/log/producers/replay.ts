@@ -12,9 +12,9 @@ export interface ReplayStep {
   readonly scan: Scan
 }
 
-/** Folds the batches of [from, to) into the producers, one scan for each segment, in order; whoever iterates carries the scans out. */
+/** Yields one scan per segment, in order, that applies the batches in [from, to) to `producers`. The caller runs the scans. */
 export function* replayProducers(segments: readonly Segment[], from: Offset, to: Offset, producers: ProducerState): Generator<ReplayStep> {
-  // After an orderly stop the newest snapshot is of the log's end: nothing is looked up for that, a thousand times in a start
+  // After a clean shutdown the newest snapshot is at the log end. Returning early saves an index lookup per partition at startup.
   if (from >= to) return
   for (const [i, segment] of segments.entries()) {
     const next = segments[i + 1]?.baseOffset ?? Infinity
@@ -24,7 +24,9 @@ export function* replayProducers(segments: readonly Segment[], from: Offset, to:
   }
 }
 
-/** Bytes that were whole once and cannot be read: what idempotent producers wrote behind them is not known, and would be taken a second time. */
+/**
+ * The corruption that ended a replay scan, if any. The producer state then lacks the later batches, so their duplicates would be accepted.
+ */
 export function rotIn({ segment }: ReplayStep, { position, problem }: ScanEnd): CorruptLogError | null {
   return problem === null ? null : new CorruptLogError(segment.logPath, position, segment.baseOffset, problem)
 }

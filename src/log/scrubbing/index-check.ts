@@ -4,12 +4,12 @@ import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { offsetIndexEntryBytes } from '../segments/offset-index.ts'
 import { timeIndexEntryBytes } from '../segments/time-index.ts'
 
-/** An append of Kafka's before 4.0 has one entry, however many batches came with it. */
+/** Kafka before 4.0 writes at most one index entry per append, however many batches the append holds. */
 const appendBytesMax = 1024 * 1024
 
 /**
- * Whether the indexes of a closed segment are what its batches say: it is shown them all, in order. No entry may be wrong, and none may be missing that is
- * needed: without the last ones of the time index a segment is taken for older than it is, and goes too early.
+ * Verifies the indexes of a rolled segment against its batches, which the caller passes in order. Every entry must be correct, and no
+ * required entry may be missing: without the last time index entries, retention would delete the segment too early.
  */
 export class IndexCheck {
   private readonly baseOffset: Offset
@@ -20,12 +20,12 @@ export class IndexCheck {
   private offsetsAt = 0
   private timesAt = 0
   private lastIndexed = 0
-  /** An entry may name the last offset of a later batch, appended with the one it leads to. */
+  /** The relative offset of an index entry that no batch has matched yet. Kafka's entries may name a later batch of the same append. */
   private awaited: number | null = null
   private greatest: Int64 = -1
   private lastTime: Int64 = -1
 
-  /** The content of both files, and `index.interval.bytes`. */
+  /** `files` holds the content of both index files. */
   constructor(baseOffset: Offset, files: { readonly offsets: Buffer; readonly times: Buffer }, indexIntervalBytes: number) {
     this.baseOffset = baseOffset
     this.offsets = files.offsets
@@ -40,7 +40,7 @@ export class IndexCheck {
     this.fits = this.seeOffsets(last, position) && this.seeTimes(header, last)
   }
 
-  /** After the last batch. */
+  /** Read this after the last batch. */
   get isRight(): boolean {
     const isAtEnd = this.offsetsAt === this.offsets.length && this.timesAt === this.times.length
     return this.fits && isAtEnd && this.awaited === null && this.lastTime === this.greatest

@@ -4,12 +4,13 @@ import { CorruptLogError } from '../outcomes.ts'
 import { replayWindowBytes, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/** After so many bytes more: resolves when it may go on. */
+/** Accounts for bytes read, and resolves when the caller may continue. */
 export type Pause = (bytes: number) => Promise<void>
 
 /**
- * Makes the indexes of a closed segment anew beside those that it has, and exchanges them in one turn when they are on stable storage. Everything else may be done
- * with the log meanwhile; a truncation, a cleaning or a close ends it, and nothing has changed. What is wrong with the log itself is told of (`onRot`).
+ * Rebuilds the indexes of a rolled segment in temporary files, fsyncs them, and swaps them in synchronously. The log stays in use. A
+ * truncation, a cleaning pass or a close aborts the rebuild without effect. Corruption in the segment itself is reported to
+ * `onCorruptionDetected`.
  */
 export async function mendIndexes(log: LogState, segment: Segment, pause: Pause): Promise<void> {
   const { baseOffset } = segment
@@ -25,7 +26,7 @@ export async function mendIndexes(log: LogState, segment: Segment, pause: Pause)
     if (!isThere()) return
     segment.takeIndexes(made, log.ports.disk)
     log.namesUnsynced = true
-    log.ports.log.write('info', 'index-mended', `${segment.index.file.path}: made anew from its log`)
+    log.ports.log.write('info', 'index-mended', `Rebuilt index file ${segment.index.file.path} from its segment`)
   } catch (error) {
     if (!isThere()) return
     if (error instanceof CorruptLogError) log.noted(error)
@@ -38,7 +39,7 @@ export async function mendIndexes(log: LogState, segment: Segment, pause: Pause)
   }
 }
 
-/** What cannot be removed now, the next start removes. */
+/** If this fails, the next startup deletes the files. */
 function discard(log: LogState, made: Segment): void {
   try {
     for (const path of made.indexPaths()) log.ports.disk.remove(path)

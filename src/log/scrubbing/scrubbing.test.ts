@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { append, clean, compactedWorld, start } from '../compaction/fixture.test.ts'
 
-test('a scrubbing goes on with what a cleaning has put in the place of segments that it had before it', async () => {
+test('the scrubber continues with the new segments when the cleaner replaces the remaining ones', async () => {
   const world = compactedWorld({ segmentBytes: 1000 })
   const log = await world.open()
   for (let i = 0; i < 3; i++) {
@@ -17,6 +17,6 @@ test('a scrubbing goes on with what a cleaning has put in the place of segments 
   }
   const { rot, bytes } = await log.scrub({ pause, isStopped: () => false })
   assert.equal(rot, null)
-  assert.ok(cleaned !== null && log.segmentCount === segments, 'segments were exchanged one by one')
-  assert.ok(bytes > 1200, `${bytes} bytes: what took the place of the second segment, and of the third, was read`)
+  assert.ok(cleaned !== null && log.segmentCount === segments, 'the segments were replaced one for one')
+  assert.ok(bytes > 1200, `${bytes} bytes: the replacements of the second and third segments were read`)
 })

@@ -9,26 +9,26 @@ import { IndexCheck } from './index-check.ts'
 import { type ScanEnd, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 
-/** What a scrubbing may use. */
+/** Throttles and stops one scrub. */
 export interface ScrubbingMeans {
-  /** After so many bytes more: resolves when it may go on. */
+  /** Accounts for bytes read, and resolves when the scrubber may continue. */
   pause(bytes: number): Promise<void>
   readonly isStopped: () => boolean
 }
 
 export interface Scrubbed {
   readonly bytes: number
-  /** Null: all of it is sound, as far as it was looked at. */
+  /** Null if all scanned data is valid. */
   readonly rot: CorruptLogError | null
 }
 
-/** Read and checked without a pause: a millisecond's work. */
+/** Bytes verified between two pauses: about a millisecond of work. */
 const windowBytes = 256 * 1024
 
 /**
- * Reads every batch of a log from its files, from the first to what is the end now, and checks it as a read does (checksum, order, epoch, the end of each
- * segment), so that what has gone bad is found while others still have it. Everything else may be done with the log meanwhile: each step takes the segment that
- * is there then. Rot is told of (`onRot`) and ends the round. An index of a closed segment that is not what its batches say is made anew. Rejects with DiskError.
+ * Reads every batch up to the current log end and verifies it as a fetch would: CRC, offset order, leader epoch and segment end. This finds
+ * corruption while other replicas still have the data. The log stays in use, so each step looks up its segment again. Corruption is
+ * reported to `onCorruptionDetected` and ends the scrub. Invalid indexes of rolled segments are rebuilt. Rejects with DiskError.
  */
 export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Scrubbed> {
   let bytes = 0
@@ -45,7 +45,7 @@ export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Sc
     try {
       bytes += (await checkSegment(log, segment, next, means, isThere)).position
     } catch (error) {
-      // A file that was cut, exchanged or removed meanwhile; the next round looks at what is there then
+      // The segment was truncated, replaced or deleted in the meantime. The next scrub covers the new content.
       if (!isThere()) continue
       const finding = error instanceof DiskError && error.code === 'EIO' ? unreadable(segment, error) : error
       if (!(finding instanceof CorruptLogError)) throw error
@@ -63,12 +63,12 @@ function corruptionOf(log: LogState, finding: CorruptLogError): CorruptLogError 
   return cause instanceof OldFormatError ? null : cause
 }
 
-/** A sector that the disk does not give any more is rot like any other. */
+/** An unreadable sector counts as corruption. */
 function unreadable(segment: Segment, error: DiskError): CorruptLogError {
   return new CorruptLogError(segment.logPath, 0, segment.baseOffset, `cannot be read (${error.code})`)
 }
 
-/** `limit`: where the next segment begins, or the log ends. */
+/** `limit` is the base offset of the next segment, or the log end offset. */
 async function checkSegment(
   log: LogState,
   segment: Segment,
@@ -79,19 +79,19 @@ async function checkSegment(
   const until = segment.size
   let next: Offset = segment.baseOffset
   if (until === 0) {
-    // Where nobody has written yet there may be no file
+    // An empty segment may have no file.
     checkReach(log, segment, 0, next, limit)
     return { position: 0, problem: null }
   }
   const indexes = segment === log.active ? null : await checkOfIndexes(log, segment)
   const scan = scanBatches({ from: 0, until, checkCrc: true, windowBytes }, (header, position) => {
     if (indexes instanceof IndexCheck) indexes.see(header, position)
-    if (header.baseOffset < next) return { problem: `offset ${header.baseOffset} where ${next} or a later one belongs` }
+    if (header.baseOffset < next) return { problem: `found offset ${header.baseOffset}, expected ${next} or later` }
     const epoch = log.epochs.epochForOffset(header.baseOffset)
     if (epoch >= 0 && epoch !== header.leaderEpoch)
-      return { problem: `a batch of leader epoch ${header.leaderEpoch} where the history has ${epoch}` }
+      return { problem: `the batch has leader epoch ${header.leaderEpoch}, but the leader epoch cache has ${epoch}` }
     next = header.lastOffset + 1
-    return next > limit ? { problem: `offset ${header.lastOffset} before ${limit}` } : 'continue'
+    return next > limit ? { problem: `offset ${header.lastOffset} is beyond the segment's end offset ${limit}` } : 'continue'
   })
   const end = await log.options.shared.files.pinned(segment.logPath, async (file) => {
     let step = scan.next()
@@ -106,21 +106,25 @@ async function checkSegment(
   if (end === null || !isThere()) return { position: 0, problem: null }
   if (end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, next, end.problem)
   checkReach(log, segment, end.position, next, limit)
-  if (indexes === 'misshapen' || indexes?.isRight === false) {
-    log.ports.log.write('warn', 'index-rotten', `${segment.index.file.path}, or that of times, does not fit its log`)
+  if (indexes === 'wrong-size' || indexes?.isRight === false) {
+    log.ports.log.write(
+      'warn',
+      'index-rotten',
+      `Found a corrupt offset index or time index (${segment.index.file.path}). Rebuilding both from the segment.`,
+    )
     await mendIndexes(log, segment, (read) => means.pause(read))
   }
   return end
 }
 
-/** Where nothing was ever taken out, a segment reaches to the next one. */
+/** In a log that was never compacted, each segment must end where the next one begins. */
 function checkReach(log: LogState, segment: Segment, position: number, next: Offset, limit: Offset): void {
   if (isWholeLog(log) && next !== limit)
     throw new CorruptLogError(segment.logPath, position, next, `the segment ends at offset ${next}, not at ${limit}`)
 }
 
-/** 'misshapen': the files are not even as long as they should be. */
-async function checkOfIndexes(log: LogState, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'misshapen'> {
+/** Returns 'wrong-size' if an index file is missing or has an unexpected length. */
+async function checkOfIndexes(log: LogState, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'wrong-size'> {
   const [offsets, times] = [await index.file.content(), await timeIndex.file.content()]
-  return offsets === null || times === null ? 'misshapen' : new IndexCheck(baseOffset, { offsets, times }, log.config.indexIntervalBytes)
+  return offsets === null || times === null ? 'wrong-size' : new IndexCheck(baseOffset, { offsets, times }, log.config.indexIntervalBytes)
 }

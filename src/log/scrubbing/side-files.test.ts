@@ -8,7 +8,10 @@ import type { ScrubbingMeans } from './scrubbing.ts'
 const means: ScrubbingMeans = { pause: () => Promise.resolve(), isStopped: () => false }
 const folder = 'logs/t-0'
 
-/** Three closed segments and an active one, of two leader epochs and one idempotent producer, with an index entry for every other batch. */
+/**
+ * Creates three rolled segments and an active one, with two leader epochs, one idempotent producer, and an index entry for every second
+ * batch.
+ */
 async function filled() {
   const world = new LogWorld({ indexIntervalBytes: 100, segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
@@ -36,7 +39,7 @@ function spoil(world: LogWorld, name: string, prng: Prng): void {
   file.close()
 }
 
-test('whatever is wrong in a file beside the batches, a scrubbing makes it what it was, or does without it', async () => {
+test('the scrubber restores any corrupt index or metadata file, and deletes a corrupt producer snapshot', async () => {
   for (let seed = 1; seed <= 150; seed++) {
     const prng = new Prng(seed)
     const { world, log } = await filled()
@@ -47,14 +50,14 @@ test('whatever is wrong in a file beside the batches, a scrubbing makes it what 
     assert.deepEqual((await log.scrub(means)).rot, null)
     if (name.endsWith('.snapshot')) before.delete(name)
     assert.deepEqual(contentOf(world), before, `seed ${seed}: ${name}`)
-    assert.ok(world.warnings.length > 0, `seed ${seed}: ${name} is told of`)
+    assert.ok(world.warnings.length > 0, `seed ${seed}: ${name} is logged`)
     const told = world.warnings.length
     await log.scrub(means)
     assert.equal(world.warnings.length, told, 'once')
   }
 })
 
-test('what a start finds of a time index that has lost its end is made good before retention believes it', async () => {
+test('the scrubber rebuilds a time index that was truncated while the broker was down', async () => {
   const { world, log } = await filled()
   await log.close()
   const path = `${folder}/${'0'.repeat(20)}.timeindex`
@@ -66,7 +69,7 @@ test('what a start finds of a time index that has lost its end is made good befo
   assert.equal((await again.offsetForTimestamp(1_000_049))?.offset, 7)
 })
 
-test('a log that is sound has nothing mended, whatever was done to it', async () => {
+test('the scrubber repairs nothing in a valid log, after any sequence of operations', async () => {
   for (let seed = 1; seed <= 100; seed++) {
     const prng = new Prng(seed)
     const world = new LogWorld({ indexIntervalBytes: prng.pick([0, 100, 700]), segmentBytes: 3000 }).withoutTail()
@@ -78,7 +81,7 @@ test('a log that is sound has nothing mended, whatever was done to it', async ()
   }
 })
 
-/** `leaders.epoch` never falls, whatever is cut. */
+/** Applies a random operation. `leaders.epoch` never decreases, even after a truncation. */
 async function someChange(world: LogWorld, log: PartitionLog, prng: Prng, leaders: { epoch: number }): Promise<PartitionLog> {
   const { logStartOffset: start, logEndOffset: end } = log
   if (prng.chance(0.1)) leaders.epoch += 1
@@ -98,7 +101,7 @@ async function someChange(world: LogWorld, log: PartitionLog, prng: Prng, leader
       log.advanceLogStartOffset(prng.between(start, end))
       return log
     case 'lead':
-      // And perhaps never writes anything
+      // The new leader may never append anything.
       leaders.epoch += 1
       log.assignEpochStart(leaders.epoch, end)
       if (prng.chance(0.5)) log.saveEpochs()

@@ -5,8 +5,8 @@ import type { LogState } from '../log-state.ts'
 import { partitionMetadataName } from '../options.ts'
 
 /**
- * Looks at the small files beside the segments: what they say is also known without them, so that one which has gone bad is written anew, or removed where others
- * do its work (snapshots of producers). Found now it does no harm; the next start would have to believe it. Rejects with DiskError.
+ * Verifies leader-epoch-checkpoint, partition.metadata and the producer snapshots. The first two are rewritten from memory if they are
+ * corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them. Rejects with DiskError.
  */
 export async function mendSideFiles(log: LogState, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
   if (log.end > 0 && !log.epochsAreUnsaved) await mend(log, log.epochPath, log.epochsText())
@@ -16,13 +16,17 @@ export async function mendSideFiles(log: LogState, topicId: Uuid | null, pause: 
     if (log.closed || log.failure !== null) return
     const path = log.snapshots.removeIfUnreadable(offset)
     if (path === null) continue
-    log.ports.log.write('warn', 'snapshot-unreadable', `${path} does not check: removed, an earlier one and the log say the same`)
+    log.ports.log.write(
+      'warn',
+      'snapshot-unreadable',
+      `Deleted corrupt producer snapshot ${path}. The state can be rebuilt from an earlier snapshot and the log.`,
+    )
   }
 }
 
 async function mend(log: LogState, path: string, content: string): Promise<void> {
   if (log.closed || log.failure !== null || read(log, path) === content) return
-  log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is not what was written to it: written anew`)
+  log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is missing or corrupt. Rewriting it from memory.`)
   await log.ports.disk.replaceSmall(path, content)
 }
 

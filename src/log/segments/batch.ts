@@ -2,7 +2,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { readBatchHeader } from '../../protocol/records/batch-header.ts'
 
-/** The header at `at`, or, as a value, why none can be there: on disk bad bytes are an ordinary finding. */
+/** Returns the batch header at `at`, or the reason why it is invalid. Invalid bytes on disk are expected, so this does not throw. */
 export function headerOrProblem(bytes: Buffer, at: number): BatchHeader | string {
   try {
     return readBatchHeader(bytes, at)

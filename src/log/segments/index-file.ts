@@ -6,18 +6,18 @@ import { CorruptLogError } from '../outcomes.ts'
 
 /** Entries kept in memory before they are written to the file. */
 const pendingEntries = 64
-/** Entries read at once at the end of a search in the file. */
+/** A binary search reads the remaining range in one call once it has at most this many entries. */
 const blockEntries = 256
 
-/** Reads the key that a search compares from an entry at byte `at`. */
+/** Reads the search key of the entry at byte `at`. */
 export type EntryKey = (bytes: Buffer, at: number) => Int64
 
 /**
- * A sorted file of entries of one size, written in small groups and searched where it lies: nothing is mapped or cached, so an index
- * costs memory only for the few entries that are not in the file yet. The file has its true size, never a preallocated one: Kafka's
- * brokers and tools accept that (AbstractIndex maps what is there and grows an active index by itself).
+ * A sorted file of fixed-size entries. Entries are written in small groups and searched in the file. Nothing is mapped or cached, so only
+ * unwritten entries use memory. Unlike in Kafka, the file is not preallocated. Kafka's brokers and tools accept that: AbstractIndex maps
+ * the existing size and grows an active index itself.
  *
- * An index may always be rebuilt from its log, so an entry that cannot be written waits in memory and never fails an append.
+ * An index can always be rebuilt from its segment, so an entry that cannot be written stays in memory and never fails an append.
  */
 export class IndexFile {
   readonly path: string
@@ -38,7 +38,7 @@ export class IndexFile {
     return this.written + this.pendingCount
   }
 
-  /** Room for one more entry at the end, for the caller to fill: [buffer, byte]. */
+  /** Adds one entry, which `fill` writes into `bytes` at `at`. */
   append(fill: (bytes: Buffer, at: number) => void): void {
     if (this.pendingCount >= pendingEntries) this.tryWritePending()
     const pending = this.roomForOne()
@@ -46,14 +46,14 @@ export class IndexFile {
     this.pendingCount += 1
   }
 
-  /** The entry as bytes, valid until the next call. */
+  /** Returns the entry's bytes, which are valid until the next call. */
   entry(index: number): { readonly bytes: Buffer; readonly at: number } {
     assert(index >= 0 && index < this.entries, `index entry ${index} of ${this.entries}`)
     if (index >= this.written) return { bytes: this.pendingBuffer(), at: (index - this.written) * this.entryBytes }
     return { bytes: this.block(index, 1), at: 0 }
   }
 
-  /** The last entry whose key is at most `target`; -1 when there is none. Keys never fall. */
+  /** Returns the last entry whose key is at most `target`, or -1. Keys never decrease. */
   floor(target: Int64, key: EntryKey): number {
     const pending = this.pending
     if (pending !== null && this.pendingCount > 0 && key(pending, 0) <= target) {
@@ -72,7 +72,7 @@ export class IndexFile {
     }
   }
 
-  /** All entries are in the file after this, and the file exists. Throws DiskError. */
+  /** Writes the pending entries, and creates the file if necessary. Does not fsync. Throws DiskError. */
   flush(): void {
     const file = this.files.use(this.path, true)
     if (this.pendingCount > 0) {
@@ -83,7 +83,7 @@ export class IndexFile {
     this.pending = null
   }
 
-  /** The whole file; null: it has not the size that it should have, or is not there. Rejects with DiskError. */
+  /** Reads the whole file. Returns null if it is missing or has an unexpected size. Rejects with DiskError. */
   async content(): Promise<Buffer | null> {
     const bytes = Buffer.allocUnsafe(this.written * this.entryBytes)
     try {
@@ -95,16 +95,16 @@ export class IndexFile {
     }
   }
 
-  /** Has the entries of another file from now on, which must all be written, and which is gone. Throws DiskError. */
+  /** Renames the file of `other`, which must have no pending entries, over this one. Throws DiskError. */
   takeOver(other: IndexFile, disk: Disk): void {
-    assert(other.pendingCount === 0, 'an index is written before it takes the place of another')
+    assert(other.pendingCount === 0, 'a replacement index has no pending entries')
     for (const { files, path } of [this, other]) files.forget(path)
     disk.rename(other.path, this.path)
     this.written = other.written
     this.pendingCount = 0
   }
 
-  /** Forgets all entries and leaves an empty file. Throws DiskError. */
+  /** Drops all entries and leaves an empty file. Throws DiskError. */
   reset(): void {
     this.files.use(this.path, true).truncate(0)
     this.written = 0
@@ -159,7 +159,7 @@ export class IndexFile {
     const bytes = Buffer.allocUnsafe(count * this.entryBytes)
     const read = this.files.use(this.path).read(first * this.entryBytes, bytes)
     if (read !== bytes.length)
-      throw new CorruptLogError(this.path, first * this.entryBytes + read, 0, 'the index is shorter than what was written to it')
+      throw new CorruptLogError(this.path, first * this.entryBytes + read, 0, 'the index file is shorter than expected')
     return bytes
   }
 }

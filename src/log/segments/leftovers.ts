@@ -11,9 +11,9 @@ const swapFile = /^(\d{20})\.log\.swap$/
 const cleanedFile = /^(\d{20})\.\w+\.cleaned$/
 
 /**
- * Brings a partition's directory back to plain segments: what was being deleted is deleted, what compaction had not finished is dropped,
- * what it had finished (`.swap`) takes the place of the segments it was made of, indexes without a log go (LogLoader).
- * Returns the names that are left. Throws DiskError.
+ * Finishes the deletions and segment replacements that a crash interrupted (LogLoader.removeTempFilesAndCollectSwapFiles). It deletes
+ * `.deleted`, `.cleaned` and `.tmp` files and orphaned indexes, and moves complete `.swap` segments into place. Returns the remaining file
+ * names. Throws DiskError.
  */
 export function settleLeftovers(disk: Disk, files: OpenFiles, directory: string): ReadonlySet<string> {
   const names = new Set(disk.list(directory))
@@ -34,7 +34,7 @@ export function settleLeftovers(disk: Disk, files: OpenFiles, directory: string)
   return names
 }
 
-/** Base offsets of the segments among the names, rising. */
+/** The base offsets of the `.log` files among `names`, in ascending order. */
 export function segmentBases(names: Iterable<string>): readonly Offset[] {
   return basesOf(names, logFile)
 }
@@ -51,7 +51,7 @@ function basesOf(names: Iterable<string>, pattern: RegExp): readonly Offset[] {
 function completeSwaps(disk: Disk, files: OpenFiles, directory: string, names: Set<string>, remove: (name: string) => void): void {
   for (const base of basesOf(names, swapFile)) {
     const end = endOfSwap(files, `${directory}/${segmentName(base)}.log.swap`)
-    // The indexes of what is replaced go with it: its own come as .swap files, or are made anew.
+    // The old indexes are deleted too. The new segment's indexes are `.swap` files, or recovery rebuilds them.
     for (const old of segmentBases(names)) {
       if (old < base || old >= end) continue
       for (const suffix of replacedSuffixes) if (names.has(segmentName(old) + suffix)) remove(segmentName(old) + suffix)

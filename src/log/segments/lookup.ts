@@ -7,11 +7,14 @@ import type { Segment } from './segment.ts'
 import { readable } from './segment-parts.ts'
 import type { TimeIndexEntry } from './time-index.ts'
 
-/** Where things are in a segment. Its indexes say so, and are believed only where the log bears them out: else it is walked from its beginning. */
+// Lookups use an index entry only if the segment confirms it. Otherwise they scan the segment from its start.
 
-export const ledAstray = 'an index leads to where its log has something else'
+export const ledAstray = 'an index entry does not match the segment'
 
-/** Byte at which the first batch begins that holds `offset` or comes after it; `size` when there is none. Throws DiskError, CorruptLogError. */
+/**
+ * The position of the first batch that holds or follows `offset`, or the segment's size if there is none. Throws DiskError,
+ * CorruptLogError.
+ */
 export function positionOf(segment: Segment, offset: Offset): number {
   if (segment.size === 0) return 0
   const { position } = indexedPlace(segment, offset)
@@ -19,14 +22,17 @@ export function positionOf(segment: Segment, offset: Offset): number {
   return found !== null && found.problem === null ? found.position : walkFromStart(segment, offset).position
 }
 
-/** Where the log ends when it is cut at `offset` within this segment: behind the last batch that lies wholly below. Throws DiskError, CorruptLogError. */
+/**
+ * The log end offset after truncating this segment to `offset`: the end of the last batch that lies entirely below it. Throws DiskError,
+ * CorruptLogError.
+ */
 export function endBelow(segment: Segment, offset: Offset): Offset {
   const { position } = indexedPlace(segment, offset - 1)
   const found = position > 0 ? walkTo(segment, offset, position) : null
   return found !== null && found.problem === null && found.end > segment.baseOffset ? found.end : walkFromStart(segment, offset).end
 }
 
-/** `end`: behind the last batch that was passed; the base offset when there was none. */
+/** `end` is the offset after the last batch that was skipped, or the segment's base offset if there was none. */
 interface Walked {
   readonly position: number
   readonly problem: string | null
@@ -50,7 +56,10 @@ function walkTo(segment: Segment, offset: Offset, from: number): Walked {
   return { position, problem, end }
 }
 
-/** What the index has for an offset; the beginning where it leads out of the segment. Throws DiskError. */
+/**
+ * Looks up `offset` in the offset index. Returns the segment's start if the entry is unreadable or points outside the segment. Throws
+ * DiskError.
+ */
 export function indexedPlace(
   segment: Segment,
   offset: Offset,
@@ -60,7 +69,9 @@ export function indexedPlace(
   return isAstray ? { offset: segment.baseOffset, position: 0, isAstray } : { ...entry, isAstray }
 }
 
-/** From where on to look for what is newer than a timestamp: an entry of the time index, if the log has what it says. Throws DiskError, CorruptLogError. */
+/**
+ * The offset at which a search for `timestamp` starts: a verified time index entry, or the base offset. Throws DiskError, CorruptLogError.
+ */
 export function offsetBefore(segment: Segment, timestamp: Int64): Offset {
   return (
     confirmed(
@@ -70,7 +81,7 @@ export function offsetBefore(segment: Segment, timestamp: Int64): Offset {
   )
 }
 
-/** Null: the batch that the entry names has another timestamp, or is not there. */
+/** Returns the entry, or null if its batch is missing or has a different max timestamp. */
 export function confirmed(segment: Segment, entry: TimeIndexEntry | null): TimeIndexEntry | null {
   if (entry === null || (entry.timestamp < 0 && entry.offset === segment.baseOffset)) return entry
   const header = Buffer.allocUnsafe(batchHeaderBytes)

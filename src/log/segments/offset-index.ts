@@ -8,7 +8,7 @@ export const offsetIndexEntryBytes = 8
 const positionAt = 4
 
 /**
- * `.index`: last offset of a batch (relative to the segment's base) → the byte at which that batch starts. Sparse, rising
+ * The sparse `.index` file. It maps a batch's last offset, relative to the segment's base offset, to the batch's position
  * (org.apache.kafka.storage.internals.log.OffsetIndex).
  */
 export class OffsetIndex {
@@ -22,14 +22,14 @@ export class OffsetIndex {
 
   append(offset: Offset, position: number): void {
     const relative = offset - this.baseOffset
-    assert(relative >= 0 && relative <= 0x7fff_ffff, 'offset beyond what an index can hold')
+    assert(relative >= 0 && relative <= 0x7fff_ffff, 'the relative offset fits in an index entry')
     this.file.append((bytes, at) => {
       bytes.writeUInt32BE(relative, at)
       bytes.writeUInt32BE(position, at + positionAt)
     })
   }
 
-  /** Where to start looking for the batch that holds `offset`: the last entry at or below it, or the start of the segment. */
+  /** Returns the last entry at or below `offset`, or the start of the segment. */
   lookup(offset: Offset): { readonly offset: Offset; readonly position: number } {
     return this.at(this.file.floor(offset - this.baseOffset, relativeOffset))
   }

@@ -4,7 +4,7 @@ import { attributesAtByte, batchHeaderBytes } from '../../protocol/records/batch
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { headerOrProblem } from './batch.ts'
 
-/** One read that a scan wants done; the answer is how many bytes came. */
+/** A read that the scan requests. The driver resumes the scan with the number of bytes read. */
 export interface ScanRead {
   readonly position: number
   readonly into: Buffer
@@ -12,34 +12,34 @@ export interface ScanRead {
 
 export type ScanVerdict = 'continue' | 'stop' | { readonly problem: string }
 
-/** `batch` is the whole batch when it fits the window and is there (a control batch always is), or null. */
+/** `batch` is the whole batch if it is in the read window, otherwise null. A control batch that fits in the window is always loaded. */
 export type ScanVisit = (header: BatchHeader, position: number, batch: Buffer | null) => ScanVerdict
 
 export interface ScanOptions {
-  /** Byte at which a batch begins. */
+  /** The position of the first batch. */
   readonly from: number
-  /** Bytes of the file to look at. */
+  /** The position at which the scan ends. */
   readonly until: number
   readonly checkCrc: boolean
   readonly windowBytes: number
 }
 
 export interface ScanEnd {
-  /** Where the last batch that was visited with 'continue' ends: all before it is sound. */
+  /** The end of the last batch for which the visitor returned 'continue'. All bytes before it are valid. */
   readonly position: number
-  /** Why the scan ended before `until`; null when it did not, or was stopped. */
+  /** The reason why the scan ended before `until`. Null if it reached `until`, or if the visitor stopped it. */
   readonly problem: string | null
 }
 
 const cutOffProblems = [
-  'cut off within a header',
+  'incomplete batch header',
   'the file ends within a header',
-  'cut off within a batch',
+  'incomplete batch',
   'the file ends within a batch',
 ] as const
 type CutOff = (typeof cutOffProblems)[number]
 
-/** Whether a scan ended because there was not enough left for a batch. */
+/** Whether a scan ended at an incomplete batch. */
 export function isCutOff(problem: string): boolean {
   return cutOffProblems.some((it) => it === problem)
 }
@@ -54,13 +54,14 @@ export const recoveryWindowBytes = 1024 * 1024
 export const replayWindowBytes = 64 * 1024
 export const lookupWindowBytes = 8 * 1024
 
-/** Where batches are this large, and only headers are wanted, they are read one by one. */
+/** After a batch of this size, a scan without CRC checks reads only `sparseReadBytes` for the next header. */
 const sparseBatchBytes = 8 * 1024
 const sparseReadBytes = 512
 
 /**
- * Walks the batches of a segment file. It asks for its reads by yielding them, so that the same walk may block or not (`runNow`, `run`).
- * Memory is one window: a batch larger than it is checked piece by piece, and a length is believed only as far as the file goes.
+ * Scans the batches of a segment file. It yields its reads, so that the same scan can run synchronously (`runNow`) or asynchronously
+ * (`run`). Memory is bounded by the window: the CRC of a larger batch is computed in chunks, and a batch length is checked against `until`
+ * before it is used.
  */
 export function* scanBatches(options: ScanOptions, visit: ScanVisit): Scan {
   const window = Buffer.allocUnsafe(Math.max(batchHeaderBytes, Math.min(options.windowBytes, options.until - options.from)))
@@ -69,7 +70,7 @@ export function* scanBatches(options: ScanOptions, visit: ScanVisit): Scan {
   let position = options.from
   let lastSize = 0
   while (position < options.until) {
-    if (position + batchHeaderBytes > options.until) return cutOff(position, 'cut off within a header')
+    if (position + batchHeaderBytes > options.until) return cutOff(position, 'incomplete batch header')
     if (position + batchHeaderBytes > start + length) {
       const sparse = !options.checkCrc && lastSize >= sparseBatchBytes
       start = position
@@ -78,7 +79,7 @@ export function* scanBatches(options: ScanOptions, visit: ScanVisit): Scan {
     }
     const header = headerOrProblem(window, position - start)
     if (typeof header === 'string') return { position, problem: header }
-    if (header.sizeBytes > options.until - position) return cutOff(position, 'cut off within a batch')
+    if (header.sizeBytes > options.until - position) return cutOff(position, 'incomplete batch')
     const wanted = options.checkCrc || header.isControl
     if (wanted && position + header.sizeBytes > start + length && header.sizeBytes <= window.length) {
       start = position
@@ -114,14 +115,14 @@ function* crcMatches(header: BatchHeader, position: number, whole: Buffer | null
   return crc === header.crc
 }
 
-/** Carries out a scan within the turn. Throws DiskError. */
+/** Runs a scan synchronously. Throws DiskError. */
 export function runNow(scan: Scan, file: File): ScanEnd {
   let step = scan.next()
   while (step.done !== true) step = scan.next(file.read(step.value.position, step.value.into))
   return step.value
 }
 
-/** Carries out a scan through the thread pool. Rejects with DiskError. */
+/** Runs a scan with asynchronous reads. Rejects with DiskError. */
 export async function run(scan: Scan, file: File): Promise<ScanEnd> {
   let step = scan.next()
   while (step.done !== true) step = scan.next(await file.readAsync(step.value.position, step.value.into))

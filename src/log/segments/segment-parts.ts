@@ -4,13 +4,15 @@ import { CorruptLogError } from '../outcomes.ts'
 
 export interface SegmentEnd {
   readonly nextOffset: Offset
-  /** Of the last batch; -1 when there is none. */
+  /** The leader epoch of the last batch, or -1. */
   readonly leaderEpoch: Epoch
   readonly position: number
   readonly problem: string | null
 }
 
-/** What a segment's files are called after: '' for those of the log itself, else what a cleaning, or a mending of indexes, is about to put there. */
+/**
+ * The suffix of a segment's file names: none for a live segment, `.cleaned` and `.swap` during cleaning, `.tmp` during an index rebuild.
+ */
 export type SegmentStage = '' | '.cleaned' | '.swap' | '.tmp'
 
 export interface SegmentPlace {
@@ -29,7 +31,7 @@ export interface SegmentSizes {
 
 export const emptySizes: SegmentSizes = { logBytes: 0, indexEntries: 0, timeIndexEntries: 0, indexFilesExist: true }
 
-/** Null: what was looked for cannot be told from what is there. */
+/** Returns the result of `read`, or null if it throws CorruptLogError. */
 export function readable<T>(look: () => T): T | null {
   try {
     return look()

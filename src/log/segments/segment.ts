@@ -22,7 +22,7 @@ export const segmentSuffix = {
   txnIndex: '.txnindex',
 } as const
 
-/** What an index entry can hold beyond the base offset. */
+/** The largest offset, relative to the base offset, that an index entry can hold. */
 export const relativeOffsetMax = 0x7fff_ffff
 
 /** Kafka's file names: the base offset in 20 digits. */
@@ -31,10 +31,13 @@ export function segmentName(baseOffset: Offset): string {
 }
 
 /**
- * A stretch of the log: one `.log` file with its two indexes (org.apache.kafka.storage.internals.log.LogSegment).
+ * One `.log` file with its offset index and time index (org.apache.kafka.storage.internals.log.LogSegment). Files are opened on demand
+ * through the shared `OpenFiles`.
  *
- * Invariants: `size` is the length of the file, but for what is written ahead of a long append, and ends at a batch; every index entry points at a
- * batch below `size`; the time index is never behind the offset index. Files are opened through the shared `OpenFiles` when they are needed.
+ * Invariants:
+ * 1. `size` is a batch boundary. It equals the length of the file, except during a chunked append.
+ * 2. Every index entry points at a batch below `size`.
+ * 3. The time index is never behind the offset index.
  */
 export class Segment {
   readonly baseOffset: Offset
@@ -44,13 +47,13 @@ export class Segment {
   size: number
   /** False for a segment found on disk without its index files. */
   readonly indexFilesExist: boolean
-  /** The log file is not known to be on stable storage. */
+  /** The log file may have changes that are not fsynced. */
   unsynced = true
-  /** The same of the index files. */
+  /** The index files may have changes that are not fsynced. */
   indexesUnsynced = true
   /** Time of the last append; before the first one, the time at which the segment was created or loaded. */
   modifiedAt: Timestamp
-  /** Greatest timestamp and the last offset of the batch that brought it; null: not read from the files yet. */
+  /** The max timestamp, and the last offset of the first batch that has it. Null until it is read from the files. */
   private greatest: TimeIndexEntry | null
   private pathHash: number | null = null
   private firstTimestamp: Timestamp | null = null
@@ -76,14 +79,20 @@ export class Segment {
     this.modifiedAt = createdAt
   }
 
-  /** An empty segment. Its files come with the first append, unless `makeFile`: then an empty log file marks where the log begins. */
+  /**
+   * Creates an empty segment. The first append creates its files, unless `createFile` asks for an empty log file that records the base
+   * offset.
+   */
   static create(files: OpenFiles, directory: string, baseOffset: Offset, now: Timestamp, makeFile: boolean): Segment {
     const segment = new Segment({ files, directory, baseOffset, stage: '' }, emptySizes, now)
     if (makeFile) segment.makeEmptyFile()
     return segment
   }
 
-  /** An empty one in `.cleaned` files, for what stays of the segments from `first` to `last` (UnifiedLog.createNewCleanedSegment). Throws DiskError. */
+  /**
+   * Creates an empty `.cleaned` segment for the retained records of the segments `first` to `last` (UnifiedLog.createNewCleanedSegment).
+   * Throws DiskError.
+   */
   static createCleaned(files: OpenFiles, directory: string, first: Segment, last: Segment): Segment {
     const segment = new Segment({ files, directory, baseOffset: first.baseOffset, stage: '.cleaned' }, emptySizes, last.modifiedAt)
     segment.makeEmptyFile()
@@ -91,20 +100,26 @@ export class Segment {
     return segment
   }
 
-  /** For indexes of this one that are made anew, in files beside its own: without a log file, and a start removes what is left of it. */
+  /**
+   * Returns a segment without a log file, in whose `.tmp` files this segment's indexes can be rebuilt. Startup deletes leftover `.tmp`
+   * files.
+   */
   beside(): Segment {
     const { files, directory, baseOffset } = this
     return new Segment({ files, directory, baseOffset, stage: '.tmp' }, emptySizes, this.createdAt)
   }
 
-  /** Takes the finished index files of the other in the place of its own. Throws DiskError. */
+  /** Replaces this segment's indexes with the finished indexes of `rebuilt`. Throws DiskError. */
   takeIndexes(made: Segment, disk: Disk): void {
     this.index.file.takeOver(made.index.file, disk)
     this.timeIndex.file.takeOver(made.timeIndex.file, disk)
     this.greatest = made.greatest
   }
 
-  /** Gives the files the names of another stage, the log's last, and the segment that they are now. Indexes must be finished. Throws DiskError. */
+  /**
+   * Renames the files to another stage, the log file last, and returns the segment under its new name. The indexes must be finished. Throws
+   * DiskError.
+   */
   renamed(disk: Disk, stage: SegmentStage): Segment {
     const sizes = {
       ...emptySizes,
@@ -123,7 +138,7 @@ export class Segment {
     return segment
   }
 
-  /** The same after its directory has got another name. Indexes must be finished. */
+  /** Returns this segment under its new path after its directory was renamed. The indexes must be finished. */
   movedTo(directory: string): Segment {
     const sizes = {
       logBytes: this.size,
@@ -141,7 +156,7 @@ export class Segment {
     return segment
   }
 
-  /** The log file; opened when it is not. Throws DiskError. */
+  /** Returns the log file, opening it if necessary. Throws DiskError. */
   file(): File {
     return this.files.use(this.logPath)
   }
@@ -155,7 +170,10 @@ export class Segment {
     return `${this.directory}/${segmentName(this.baseOffset)}${segmentSuffix[kind]}${this.stage}`
   }
 
-  /** One that is on disk, with what its index files hold; a missing or lopsided index file counts as empty (`indexesAreSane`). */
+  /**
+   * Loads an existing segment. A missing index file counts as empty and a partial last entry is ignored; the log loader checks the indexes
+   * (`indexesAreSane`).
+   */
   static load(files: OpenFiles, disk: Disk, directory: string, baseOffset: Offset, names: ReadonlySet<string>, now: Timestamp): Segment {
     const name = segmentName(baseOffset)
     const sizeOf = (suffix: string): number => (names.has(name + suffix) ? disk.sizeOf(`${directory}/${name}${suffix}`) : 0)
@@ -169,14 +187,14 @@ export class Segment {
   }
 
   /**
-   * Writes at the end, of which the first `written` bytes are there already, but for the header. On DiskError the segment is what it was before; throws
-   * UndoError when even that failed.
+   * Appends `records`. A chunked append has already written the first `written` bytes, but their header is written again. On DiskError the
+   * segment is unchanged. Throws UndoError if a failed write could not be rolled back.
    */
   append(records: Buffer, batches: readonly BatchHeader[], config: LogConfig, written = 0): void {
-    // What it is after a start is read now, while nothing has to be undone yet
+    // Load the max timestamp before the write, while a failed read needs no rollback.
     this.greatestTimestamp()
     orCut(this.files, this.logPath, this.size, (file) => {
-      // The header first: a process that dies here leaves a batch that is not all there
+      // Write the header first, so that a crash between the two writes leaves an incomplete batch.
       if (written > 0) file.write(this.size, [records.subarray(0, batchHeaderBytes)])
       file.write(this.size + written, [written > 0 ? records.subarray(written) : records])
     })
@@ -191,11 +209,11 @@ export class Segment {
     this.size = position
   }
 
-  /** What an append (or a recovery) does for each batch besides its bytes. */
+  /** Updates the timestamps and indexes for a batch that was appended or recovered. */
   noteBatch(batch: BatchHeader, position: number, indexIntervalBytes: number): void {
     const greatest = this.greatestTimestamp()
     if (position === 0) this.firstTimestamp = batch.maxTimestamp
-    // A batch that compaction has emptied has no record that anybody could look for by its time.
+    // A batch that the cleaner has emptied has no record that a timestamp lookup could find.
     const counts = batch.recordCount > 0 && batch.exactMaxTimestamp > greatest.timestamp
     this.greatest = counts ? { timestamp: batch.exactMaxTimestamp, offset: batch.lastOffset } : greatest
     if (this.bytesSinceIndexEntry > indexIntervalBytes) {
@@ -206,7 +224,7 @@ export class Segment {
     this.bytesSinceIndexEntry += batch.sizeBytes
   }
 
-  /** Must a new segment take what comes next? (LogSegment.shouldRoll) */
+  /** Whether the next append needs a new segment (LogSegment.shouldRoll). */
   shouldRoll(config: LogConfig, comingBytes: number, comingTimestamp: Timestamp, comingLastOffset: Offset, now: Timestamp): boolean {
     if (comingLastOffset - this.baseOffset > relativeOffsetMax) return true
     if (this.size === 0) return false
@@ -226,13 +244,13 @@ export class Segment {
     return this.pathHash % Math.min(config.segmentJitterMs, maxSegmentMs(config))
   }
 
-  /** By the timestamps of its batches when they have any, otherwise by when it was opened. */
+  /** The segment's age by record timestamps if there are any, otherwise since it was created or loaded. */
   private ageAt(timestamp: Timestamp, now: Timestamp): number {
     const first = this.readFirstTimestamp()
     return first >= 0 && timestamp >= 0 ? timestamp - first : now - this.createdAt
   }
 
-  /** Greatest timestamp of the first batch; -1 when there is none. Throws DiskError. */
+  /** The max timestamp of the first batch, or -1 if there is none. Throws DiskError. */
   readFirstTimestamp(): Timestamp {
     if (this.firstTimestamp === null) {
       const header = Buffer.allocUnsafe(batchHeaderBytes)
@@ -242,22 +260,26 @@ export class Segment {
     return this.firstTimestamp
   }
 
-  /** The greatest timestamp of the segment; -1 when it has none. Reads the end of the time index once. Throws DiskError. */
+  /** The segment's max timestamp, or -1 if it has none. The first call reads the end of the segment. Throws DiskError. */
   greatestTimestamp(): TimeIndexEntry {
     if (this.greatest === null) this.readEnd()
-    assert(this.greatest !== null, 'the end of the segment was read')
+    assert(this.greatest !== null, 'readEnd has set the max timestamp')
     return this.greatest
   }
 
-  /** What retention.ms is measured from: the greatest timestamp, or the time of the last append if none is from 1970 on. Throws DiskError. */
+  /**
+   * The time from which retention.ms is measured: the max timestamp, or the time of the last append if all timestamps are negative. Throws
+   * DiskError.
+   */
   retentionTimestamp(): Timestamp {
     const { timestamp } = this.greatestTimestamp()
     return timestamp >= 0 ? Number(timestamp) : this.modifiedAt
   }
 
   /**
-   * Offset after the last batch, and on the way the greatest timestamp: from the last index entry on, or from the beginning where the indexes do not fit
-   * the log (`checkCrc`: such an index is a problem to be told). Throws DiskError.
+   * Finds the offset after the last batch, and loads the max timestamp. It scans from the last index entry, or from the start if the
+   * indexes do not match the segment. With `checkCrc`, a failed scan from the index entry is returned as a problem instead. Throws
+   * DiskError.
    */
   readEnd(checkCrc = false): SegmentEnd {
     if (this.size === 0) return { nextOffset: this.baseOffset, leaderEpoch: NO_EPOCH, position: 0, problem: null }
@@ -272,8 +294,8 @@ export class Segment {
   }
 
   /**
-   * As `readEnd(true)`, for a log that was closed in order: the greatest timestamp, for which the time index has to be held against the log, is read when somebody
-   * asks for it. A start has a thousand logs to open. Throws DiskError.
+   * Like `readEnd(true)`, for use after a clean shutdown. It leaves the max timestamp to be loaded on demand, because verifying the time
+   * index of every partition would slow startup. Throws DiskError.
    */
   readCleanEnd(): SegmentEnd {
     const from = this.size === 0 ? 0 : (readable(() => this.index.last())?.position ?? 0)
@@ -282,12 +304,12 @@ export class Segment {
     return end.problem === null ? end : this.readEnd(true)
   }
 
-  /** `known`: the greatest timestamp before `from`; null: not known, and then it is not afterwards. */
+  /** `known` is the max timestamp before `from`. If it is null, the segment's max timestamp stays unknown. */
   private walkToEnd(from: number, known: TimeIndexEntry | null, checkCrc: boolean): SegmentEnd {
     let nextOffset = this.baseOffset
     let leaderEpoch = NO_EPOCH
     let greatest = known
-    // For the CRC all of a batch is read in any case
+    // A CRC check reads whole batches, so it uses a larger window.
     const windowBytes = checkCrc ? replayWindowBytes : lookupWindowBytes
     const scan = scanBatches({ from, until: this.size, checkCrc, windowBytes }, (header) => {
       if (greatest !== null && header.recordCount > 0 && header.exactMaxTimestamp > greatest.timestamp)
@@ -302,7 +324,7 @@ export class Segment {
     return { nextOffset, leaderEpoch, position: end.position, problem: end.problem }
   }
 
-  /** Cuts the file at a batch boundary; `offset` is the first that goes. Throws DiskError. */
+  /** Truncates the file at a batch boundary. `offset` is the first offset removed. Throws DiskError. */
   truncate(position: number, offset: Offset): void {
     this.unsynced = true
     this.indexesUnsynced = true
@@ -316,7 +338,7 @@ export class Segment {
     else this.readEnd()
   }
 
-  /** Before a recovery: indexes are made anew. Throws DiskError. */
+  /** Empties the indexes before they are rebuilt. Throws DiskError. */
   resetIndexes(): void {
     this.indexesUnsynced = true
     this.index.file.reset()
@@ -326,8 +348,8 @@ export class Segment {
   }
 
   /**
-   * Nothing more will be appended, or the log closes: the time index ends with the greatest timestamp, and both are in their files. They are already where nothing was
-   * appended, or looked up, since the log was opened.
+   * Call this when the segment is rolled or closed. It appends the max timestamp to the time index and writes all pending entries. If the
+   * max timestamp was never loaded, nothing has been appended and the files are already complete.
    */
   finishIndexes(): void {
     if (this.size === 0 || this.greatest === null) return
@@ -337,14 +359,14 @@ export class Segment {
     this.timeIndex.file.flush()
   }
 
-  /** At the end of a recovery: indexes already end before `position`. Throws DiskError. */
+  /** Truncates the log file at the end of recovery, when the rebuilt indexes already end before `position`. Throws DiskError. */
   cutAt(position: number): void {
     this.file().truncate(position)
     this.size = position
     this.unsynced = true
   }
 
-  /** The log file goes first: indexes without it are nothing. Throws DiskError. */
+  /** Deletes the log file first, because startup removes orphaned indexes. Throws DiskError. */
   remove(disk: Disk): void {
     for (const path of [this.logPath, ...this.indexPaths(), this.pathOf('txnIndex')]) {
       this.files.forget(path)
@@ -356,19 +378,19 @@ export class Segment {
     return [this.index.file.path, this.timeIndex.file.path]
   }
 
-  /** Lets the files go without writing anything. */
+  /** Closes the files without writing. */
   close(): void {
     for (const path of [this.logPath, ...this.indexPaths()]) this.files.forget(path)
   }
 
-  /** A piece of what is to be appended (`appending/long-writes.ts`), `at` so many bytes behind the end. Throws DiskError, with nothing behind the end; UndoError. */
+  /** Writes one chunk of a chunked append, `at` bytes past `size`. On DiskError the file is truncated to `size`. Also throws UndoError. */
   writeBehindEnd(at: number, piece: Buffer): void {
     orCut(this.files, this.logPath, this.size, (file) => file.write(this.size + at, [piece]))
   }
 
   /**
-   * A loss of power could bring back what was cut, and a closed segment is read to the end of its file: until it is synced, a start has to look at it.
-   * Throws DiskError, UndoError.
+   * Truncates the chunks of an abandoned append. A power failure could restore them, and a rolled segment is read to the end of its file,
+   * so the segment must be recovered at startup until it has been flushed. Throws DiskError, UndoError.
    */
   cutBehindEnd(): void {
     this.unsynced = true

@@ -14,8 +14,8 @@ export interface TimeIndexEntry {
 }
 
 /**
- * `.timeindex`: the greatest timestamp so far → the last offset of the batch that brought it; timestamps rise strictly, offsets never fall
- * (org.apache.kafka.storage.internals.log.TimeIndex).
+ * The `.timeindex` file. It maps the max timestamp so far to the last offset of the batch that has it. Timestamps increase strictly, and
+ * offsets never decrease (org.apache.kafka.storage.internals.log.TimeIndex).
  */
 export class TimeIndex {
   readonly file: IndexFile
@@ -26,7 +26,7 @@ export class TimeIndex {
     this.baseOffset = baseOffset
   }
 
-  /** Nothing when the timestamp does not exceed the last one, or the last one cannot be told. */
+  /** Does nothing if the timestamp does not exceed the last entry's, or if that entry is unreadable. */
   maybeAppend(timestamp: Int64, offset: Offset): void {
     const last = readable(() => this.last())
     if (last === null || timestamp <= last.timestamp || offset < last.offset) return
@@ -36,7 +36,7 @@ export class TimeIndex {
     })
   }
 
-  /** Records before the entry's offset are older than or as old as its timestamp. Without an entry: (-1, base offset). */
+  /** Returns the last entry at or below `timestamp`, or (-1, base offset). No record before the entry's offset is newer than the entry. */
   lookup(timestamp: Int64): TimeIndexEntry {
     return this.at(this.file.floor(timestamp, exactInt64At))
   }

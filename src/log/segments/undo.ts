@@ -1,7 +1,7 @@
 import { DiskError, type File } from '../../base/ports.ts'
 import type { OpenFiles } from '../open-files.ts'
 
-/** A write failed and the file could not be brought back to what it was: the log's state on disk is unknown. */
+/** A write failed and could not be rolled back, so the log's state on disk is unknown. */
 export class UndoError extends Error {
   override readonly name = 'UndoError'
   readonly disk: DiskError
@@ -11,7 +11,10 @@ export class UndoError extends Error {
   }
 }
 
-/** Writes behind the end of a file that is `size` bytes long; where that fails, it is so long again. Throws DiskError; UndoError when even that failed. */
+/**
+ * Runs a write past the end of a file of `size` bytes, and truncates the file to `size` if the write fails. Throws DiskError, or UndoError
+ * if the truncation fails too.
+ */
 export function orCut(files: OpenFiles, path: string, size: number, write: (file: File) => void): void {
   const file = files.use(path, size === 0)
   try {
