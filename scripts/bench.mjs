@@ -1,14 +1,14 @@
-// npm run bench: Odradek side by side with Apache Kafka (bench/). It wants a machine that does nothing else, Java 17 and Kafka's jars
-// (node scripts/peers.mjs), and some two hours and a half.
-//   npm run bench                               all cases, three rounds; docs/reference/benchmarks.md is written
-//   npm run bench -- --quick                    some of them, short, once: two minutes, to see that all works
-//   npm run bench -- --only raw,java-1k         cases whose names begin so; --list names them
-//   npm run bench -- --rounds 5 --systems odradek     or kafka, or bare: processes that do the least of the same work, to show what the machine allows
-//   npm run bench -- --again 2                  what something else disturbed is measured up to twice more, and the quietest counts
-//   npm run bench -- --json FILE                where the figures are kept; a run that was broken off goes on there, and a later build measures anew what --only names
-//   npm run bench -- --report FILE              makes the page of such a file, and runs nothing
-//   --out FILE                                  the page elsewhere (its chart beside it)
-// Exits 1 when a case failed, 64 when it does not understand what it is told.
+// npm run bench: benchmarks Odradek side by side with Apache Kafka (bench/). It needs an idle machine, Java 17, Kafka's jars (node
+// scripts/peers.mjs) and about 2.5 hours.
+//   npm run bench                             all cases, three rounds; writes a report
+//   npm run bench -- --quick                  a two-minute smoke test: a few short cases, one round
+//   npm run bench -- --only raw,java-1k       cases with these name prefixes; --list prints the names
+//   npm run bench -- --rounds 5 --systems odradek     or kafka, or bare: a no-op baseline that shows the machine's limit
+//   npm run bench -- --again 2                repeat a disturbed measurement up to twice, and keep the least disturbed one
+//   npm run bench -- --json FILE              the results file; an interrupted run resumes from it, and a later build repeats the --only cases
+//   npm run bench -- --report FILE            write the report for a results file without running anything
+//   --out FILE                                the path of the report; its chart goes into the same directory
+// Exit status: 1 if a case failed, 64 for a usage error.
 import { prepare } from './prepare.mjs'
 
 if (process.env.ODRADEK_DIST === undefined) prepare()

@@ -1,16 +1,17 @@
-// npm run chaos: real processes and real faults, scenario after scenario, with what clients saw judged and measured (test/chaos).
-//   npm run chaos                                       every scenario once
-//   npm run chaos -- --scenarios kill,pause-leader      those whose names begin so
-//   npm run chaos -- --rounds 30                        each so many times
-//   npm run chaos -- --hours 2                          again and again, in random order, for so long
-//   npm run chaos -- --weather mixed --minutes 30       one random fault every 30 s on one cluster: kills, stops or mixed
-//   npm run chaos -- --list                             the scenarios, and what this machine lacks for them
-//   --witness java,franz    stock clients beside ours: producers, readers and members of groups, whose histories the same judge reads
-//   --network kernel        each node on a host of its own (network namespaces, as root), for every scenario that a kernel can bring about
-//   --seed N --patience X (bounds times X) --json FILE --keep (stories of good rounds too)
-//   npm run chaos -- --quorum zookeeper --scenarios ensemble --rounds 30      nodes that agree through a real ensemble, which has faults of its own
-// A failed round leaves its story, the history of its clients and the nodes' logs in .build/chaos. Exits 1 when anything promised was broken
-// (acknowledged records, order, offsets), 2 when it only took too long.
+// npm run chaos: injects faults into real processes, one scenario at a time, then checks and measures what the clients observed
+// (test/chaos).
+//   npm run chaos                                     every scenario once
+//   npm run chaos -- --scenarios kill,pause-leader    scenarios with these name prefixes
+//   npm run chaos -- --rounds 30                      each scenario 30 times
+//   npm run chaos -- --hours 2                        repeat in random order for two hours
+//   npm run chaos -- --weather mixed --minutes 30     one random fault every 30 s on one cluster: kills, stops or mixed
+//   npm run chaos -- --list                           list the scenarios, and the prerequisites that this machine lacks
+//   --witness java,franz    also run stock producers, consumers and group members, and check their histories
+//   --network kernel        run each node in its own network namespace (needs root), in every scenario that supports it
+//   --quorum zookeeper      use a real ZooKeeper ensemble; --scenarios ensemble injects faults into it
+//   --seed N --patience X (multiply time limits by X) --json FILE --keep (also keep the event logs of passing rounds)
+// A failed round leaves its event log, the client history and the node logs in .build/chaos.
+// Exit status: 1 if a guarantee was violated (acknowledged records, order, offsets), 2 if only a time limit was exceeded.
 import { prepare } from './prepare.mjs'
 
 if (process.env.ODRADEK_DIST === undefined) prepare()
@@ -24,6 +25,6 @@ if (at !== -1) {
   }
   process.env.ODRADEK_QUORUM = quorum
 }
-// What it loads reads that once
+// Imported late, because its modules read ODRADEK_QUORUM when they load.
 const { campaign } = await import('../test/chaos/campaign.mjs')
 process.exit(await campaign(args))

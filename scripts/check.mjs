@@ -8,7 +8,7 @@ import { prepare, root } from './prepare.mjs'
 
 if (!process.argv.includes('--prepared')) prepare()
 
-/** The script behind a package's command. node_modules/.bin is no use on Windows, where it holds batch files. */
+/** The script that implements a package's command. node_modules/.bin holds batch files on Windows, so Node cannot run those. */
 function bin(packageName, command = packageName) {
   const directory = join(root, 'node_modules', packageName)
   const { bin: scripts } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
@@ -27,7 +27,7 @@ const formatting = [
 ]
 const others = [
   ['lint', bin('oxlint'), '--type-aware', '--deny-warnings', 'src', 'scripts', 'test', 'bench', 'examples'],
-  ['types of the examples', bin('typescript', 'tsc'), '-p', 'examples/typescript', '--noEmit'],
+  ['example types', bin('typescript', 'tsc'), '-p', 'examples/typescript', '--noEmit'],
   ['reference pages', join(root, 'scripts', 'reference.mjs'), '--check'],
   ['project rules', join(root, 'scripts', 'tidy.mjs')],
 ]

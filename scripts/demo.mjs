@@ -1,9 +1,10 @@
-// npm run demo: the main job, by itself. Three nodes as three processes on free ports and a folder that is removed at the end; kafkajs writes
-// with an idempotent producer and acks=all, @platformatic/kafka reads along; in the middle the leader of a partition is killed (-9), later it
-// comes back. In the end all is read again from the beginning and compared. The exit status says whether the promise held:
-// everything acknowledged is there, once, in order, and every copy is in sync again.
+// npm run demo: shows a failover on three node processes, with free ports and a temporary directory. kafkajs produces with idempotence and
+// acks=all while @platformatic/kafka consumes. The demo kills a partition leader with SIGKILL and later restarts it. Finally it reads the
+// topic again from the beginning and compares the records with the acknowledgements.
 //
-// kafkajs reads in consumer groups only, which are not there yet: the reading is done by the other client's Consumer.fetch, without a group.
+// The exit status is 0 if every acknowledged record was read exactly once and in order, and all replicas rejoined the ISR.
+//
+// kafkajs can consume only in a group, so the demo uses @platformatic/kafka's Consumer.fetch to read by offset.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -17,12 +18,12 @@ const partitions = [0, 1, 2]
 const beforeKillMs = 3000
 const afterFailoverMs = 2000
 const afterReturnMs = 1000
-/** Whatever happens, it ends. */
+/** Time limit for the whole demo. */
 const demoMaxMs = 60_000
 const waitMaxMs = 20_000
 
 if (process.env.ODRADEK_DIST === undefined) prepare()
-// a fresh clone has these only now
+// Imported late, because prepare() installs these packages in a fresh clone.
 const { Admin, Consumer } = await import('@platformatic/kafka')
 const { default: kafkajs } = await import('kafkajs')
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
@@ -38,7 +39,7 @@ const folder = mkdtempSync(join(tmpdir(), 'odradek-demo-'))
 const story = new Story((text) => process.stdout.write(text), process.stdout.isTTY === true)
 const since = (start) => `${Math.round(performance.now() - start)} ms`
 
-// ── nothing outlives this process ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// --- Cleanup: no node or file outlives this process ---
 
 /** @type {any[]} */
 let nodes = []
@@ -51,12 +52,13 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
 process.on('uncaughtException', (error) => fail(error))
 process.on('unhandledRejection', (error) => fail(error))
-setTimeout(() => fail(new Error(`not done after ${demoMaxMs / 1000} s`)), demoMaxMs).unref()
+setTimeout(() => fail(new Error(`timed out after ${demoMaxMs / 1000} s`)), demoMaxMs).unref()
 
 /** @param {unknown} error @returns {never} */
 function fail(error) {
-  story.line(`\nThe demo did not get through: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`)
-  for (const { place } of nodes) story.line(`\n── the end of node ${place.id}'s log\n${readFileSync(place.logFile, 'utf8').slice(-1500)}`)
+  story.line(`\nThe demo failed: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`)
+  for (const { place } of nodes)
+    story.line(`\n── Last lines of the log of node ${place.id}\n${readFileSync(place.logFile, 'utf8').slice(-1500)}`)
   return process.exit(1)
 }
 
@@ -66,12 +68,12 @@ async function until(what, probe) {
   for (;;) {
     const found = await Promise.resolve(probe()).catch(() => false)
     if (found) return found
-    if (performance.now() - start > waitMaxMs) throw new Error(`not within ${waitMaxMs / 1000} s: ${what}`)
+    if (performance.now() - start > waitMaxMs) throw new Error(`timed out after ${waitMaxMs / 1000} s waiting until ${what}`)
     await sleep(10)
   }
 }
 
-// ── the cluster ──────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// --- Cluster ---
 
 /** @param {number} port @returns {Promise<boolean>} */
 function isFree(port) {
@@ -82,7 +84,7 @@ function isFree(port) {
   })
 }
 
-/** Six ports, none of them where systems take the ports of outgoing connections from: one must be free again when its node comes back. */
+/** Finds six free ports below the ephemeral range, so that no outgoing connection takes the port of the killed node. */
 async function freePort() {
   for (;;) {
     const port = 10_000 + Math.floor(Math.random() * 2700)
@@ -98,7 +100,7 @@ async function startCluster() {
     (place) =>
       new NodeProcess(place, program, {
         onEvent: (node, event) => isEnding || story.event(node.place.id, event),
-        onExit: (node, { wanted, how }) => wanted || isEnding || fail(new Error(`node ${node.place.id} ended by itself: ${how}`)),
+        onExit: (node, { wanted, how }) => wanted || isEnding || fail(new Error(`node ${node.place.id} exited unexpectedly: ${how}`)),
       }),
   )
   for (const node of nodes) node.start()
@@ -106,7 +108,7 @@ async function startCluster() {
   return layout
 }
 
-// ── writing: one record after the other to each partition ────────────────────────────────────────────────────────────────────────────────
+// --- Producer: one record at a time to each partition ---
 
 class Writer {
   /** @param {string[]} brokers */
@@ -137,7 +139,7 @@ class Writer {
       } catch (error) {
         this.errors += 1
         story.note(
-          `the producer gave record ${n} of partition ${partition} up: ${error instanceof Error ? error.message : String(error)}`,
+          `Failed to produce record ${n} to partition ${partition}: ${error instanceof Error ? error.message : String(error)}`,
           'red',
         )
       }
@@ -151,28 +153,33 @@ class Writer {
     await this.producer.disconnect()
   }
 
-  /** @param {number} [from] acknowledgements since then */
+  /** @param {number} [from] count only acknowledgements since this time */
   count(from = 0) {
     return this.acks.reduce((sum, acks) => sum + acks.filter(({ at }) => at >= from).length, 0)
   }
 
-  /** The longest time without an acknowledgement of the partition, between two instants. */
+  /** The longest interval between `from` and `to` without an acknowledgement for the partition. */
   gapMs(partition, from, to) {
     const times = [from, ...(this.acks[partition] ?? []).map(({ at }) => at).filter((at) => at > from && at < to), to]
     return Math.max(...times.slice(1).map((at, i) => at - (times[i] ?? at)))
   }
 }
 
-// ── reading, without a group ─────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// --- Consumer, without a group ---
 
 class Reader {
-  /** @param {import('@platformatic/kafka').Admin} admin @param {string[]} brokers @param {string} topicId @param {Map<number, number>} leaders partition → node, as known */
+  /**
+   * @param {import('@platformatic/kafka').Admin} admin
+   * @param {string[]} brokers
+   * @param {string} topicId
+   * @param {Map<number, number>} leaders the last known leader of each partition
+   */
   constructor(admin, brokers, topicId, leaders) {
     this.admin = admin
     this.brokers = brokers
     this.topicId = topicId
     this.leaders = leaders
-    /** @type {number[][]} per partition, in the order of their offsets */
+    /** @type {number[][]} per partition, in offset order */
     this.values = partitions.map(() => [])
     this.goesOn = true
     this.done = Promise.all(partitions.map((partition) => this.follow(partition)))
@@ -195,7 +202,7 @@ class Reader {
     await new Promise((done) => consumer.close(true, done))
   }
 
-  /** @returns {Promise<bigint>} where to go on */
+  /** @returns {Promise<bigint>} the next offset to fetch */
   async readOnce(consumer, partition, offset) {
     const wanted = { partition, currentLeaderEpoch: -1, fetchOffset: offset, lastFetchedEpoch: -1, partitionMaxBytes: 1_048_576 }
     const node = this.leaders.get(partition) ?? 1
@@ -204,7 +211,7 @@ class Reader {
     for (const batch of answer.responses[0]?.partitions[0]?.records ?? []) {
       for (const record of batch.records) {
         const at = batch.firstOffset + BigInt(record.offsetDelta)
-        // a fetch starts with the batch that holds the wanted offset
+        // The first batch of a response can start before the fetch offset.
         if (at < offset) continue
         this.values[partition]?.push(Number(record.value.toString()))
         offset = at + 1n
@@ -226,7 +233,7 @@ class Reader {
 /** @param {import('@platformatic/kafka').Admin} admin */
 async function describe(admin) {
   const found = (await admin.metadata({ topics: [topic], forceUpdate: true })).topics.get(topic)
-  if (found === undefined) throw new Error(`${topic} is not known`)
+  if (found === undefined) throw new Error(`topic ${topic} does not exist`)
   return found
 }
 
@@ -237,7 +244,7 @@ async function lookUp(admin, leaders) {
   return found
 }
 
-// ── what was promised ────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// --- Verification ---
 
 /** @param {Writer} writer @param {Reader} reader */
 function compare(writer, reader) {
@@ -252,13 +259,13 @@ function compare(writer, reader) {
   return sums
 }
 
-// ── the story ────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────────
+// --- The demo ---
 
 const begin = performance.now()
-story.note('starting three nodes')
+story.note('Starting three nodes')
 const layout = await startCluster()
 const brokers = layout.bootstrap.split(',')
-story.note(`ready in ${since(begin)}: ${layout.bootstrap}`)
+story.note(`Cluster ready in ${since(begin)}: ${layout.bootstrap}`)
 
 const admin = new Admin({
   clientId: 'demo-admin',
@@ -276,42 +283,42 @@ const isInSync = async () =>
   (await lookUp(admin, leaders)).partitions.every(
     (it) => it !== undefined && it.leader > 0 && it.isr.length === 3 && it.replicas.length === 3,
   )
-await until('all copies are in sync', isInSync)
-story.note(`topic ${topic}: ${partitions.length} partitions, 3 copies of each, min.insync.replicas 2`)
+await until('all replicas are in the ISR', isInSync)
+story.note(`Created topic ${topic}: ${partitions.length} partitions, replication factor 3, min.insync.replicas=2`)
 
 const writer = new Writer(brokers)
 await writer.start()
 const reader = new Reader(admin, brokers, (await describe(admin)).id, leaders)
-story.note('kafkajs writes (idempotent, acks=all), @platformatic/kafka reads along')
+story.note('Producing with kafkajs (idempotent, acks=all) and consuming with @platformatic/kafka')
 await sleep(beforeKillMs)
-story.note(`${writer.count()} acknowledged, ${reader.count()} read`)
+story.note(`${writer.count()} records acknowledged, ${reader.count()} consumed`)
 
 await lookUp(admin, leaders)
 const victim = nodes[(leaders.get(0) ?? 1) - 1]
 const led = partitions.filter((partition) => leaders.get(partition) === victim.place.id)
 const killed = performance.now()
-story.note(`kill -9 node ${victim.place.id}, the leader of ${led.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
+story.note(`Killing node ${victim.place.id} (kill -9), the leader of ${led.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
 victim.kill()
-await until('writing goes on without it', () => led.every((it) => (writer.acks[it]?.at(-1)?.at ?? 0) > killed + 50))
-story.note(`acknowledged again ${since(killed)} after the kill`, 'green')
+await until('the new leaders acknowledge records', () => led.every((it) => (writer.acks[it]?.at(-1)?.at ?? 0) > killed + 50))
+story.note(`Failover complete: acknowledgements resumed ${since(killed)} after the kill`, 'green')
 await sleep(afterFailoverMs)
 
-await until('the killed process is gone', () => victim.state === 'down')
+await until('the killed process has exited', () => victim.state === 'down')
 const returned = performance.now()
-story.note(`node ${victim.place.id} starts again; ${writer.count(killed)} records were acknowledged without it`)
+story.note(`Restarting node ${victim.place.id}; ${writer.count(killed)} records were acknowledged while it was down`)
 victim.start()
-await until('all copies are in sync again', isInSync)
+await until('the restarted node rejoins the ISR', isInSync)
 const inSyncMs = Math.round(performance.now() - returned)
-story.note(`all copies are in sync again, ${inSyncMs} ms after the start`, 'green')
+story.note(`Node ${victim.place.id} rejoined the ISR ${inSyncMs} ms after its restart`, 'green')
 await sleep(afterReturnMs)
 
 const stopped = performance.now()
 await writer.stop()
-await until('what was acknowledged is read', () => reader.count() >= writer.count())
+await until('all acknowledged records are consumed', () => reader.count() >= writer.count())
 await reader.stop()
-story.note('reading everything again from the beginning')
+story.note('Consuming the topic again from the beginning')
 const again = new Reader(admin, brokers, reader.topicId, leaders)
-await until('the same is read again', () => again.count() >= reader.count())
+await until('the second consumer has read all records', () => again.count() >= reader.count())
 await again.stop()
 await admin.close()
 
@@ -324,12 +331,12 @@ await Promise.all(nodes.map((node) => node.stop()))
 layout.release()
 
 story.line(`
-  acknowledged        ${writer.count()} records in ${((stopped - begin) / 1000).toFixed(1)} s
-  read along          ${reader.count()}   lost ${live.lost}, doubled ${live.doubled}, out of order ${live.disordered}
-  read again          ${again.count()}   lost ${sums.lost}, doubled ${sums.doubled}, out of order ${sums.disordered}
-  producer errors     ${writer.errors}
-  gap                 ${gap.toFixed(0)} ms without an acknowledgement of the killed leader's partitions (the client's retries included)
-  back in sync        ${inSyncMs} ms after the killed node was started again
+  Acknowledged      ${writer.count()} records in ${((stopped - begin) / 1000).toFixed(1)} s
+  Consumed live     ${reader.count()} records: ${live.lost} lost, ${live.doubled} duplicated, ${live.disordered} out of order
+  Consumed again    ${again.count()} records: ${sums.lost} lost, ${sums.doubled} duplicated, ${sums.disordered} out of order
+  Producer errors   ${writer.errors}
+  Failover time     ${gap.toFixed(0)} ms (the longest pause in acknowledgements, including client retries)
+  ISR restored      ${inSyncMs} ms after the restart
 
-${story.paint(held ? 'green' : 'red', held ? 'The promise held: everything acknowledged is there, once, in order.' : 'THE PROMISE DID NOT HOLD.')}  (${since(begin)})`)
+  ${story.paint(held ? 'green' : 'red', held ? 'PASSED: every acknowledged record was read exactly once and in order.' : 'FAILED: records were lost, duplicated, reordered or not accepted.')}  (${since(begin)})`)
 process.exit(held ? 0 : 1)

@@ -1,6 +1,6 @@
-// npm run fuzz: bends the bytes of every API, version and record batch for as long as it is told to, and demands that reading them ends well.
-//   npm run fuzz -- --minutes 10 --seed 7      (one minute, and a seed of the clock's, when left out)
-// A failure names seed and iteration; the same seed fails at the same iteration again.
+// npm run fuzz: mutates the requests and responses of every API version, and record batches, and checks that the decoders handle them.
+//   npm run fuzz -- --minutes 10 --seed 7      (defaults: one minute, and a seed derived from the clock)
+// A failure reports its seed and iteration. The same seed fails at the same iteration again.
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -11,7 +11,7 @@ const values = optionsOf({ minutes: { type: 'string', default: '1' }, seed: { ty
 const minutes = Number(values.minutes)
 const firstSeed = values.seed === undefined ? Date.now() % 1_000_000 : Number(values.seed)
 if (!(minutes > 0) || !Number.isSafeInteger(firstSeed) || firstSeed < 0) {
-  process.stderr.write('usage: npm run fuzz -- [--minutes N] [--seed N]   (N minutes, more than 0; a seed is a whole number from 0)\n')
+  process.stderr.write('usage: npm run fuzz -- [--minutes N] [--seed N]   (minutes must be positive; the seed is a non-negative integer)\n')
   process.exit(64)
 }
 if (process.env.ODRADEK_DIST === undefined) prepare()
@@ -27,11 +27,11 @@ for (let seed = firstSeed; performance.now() < end; seed += 1) {
     total += iterations
     const left = Math.max(0, (end - performance.now()) / 1000)
     process.stdout.write(
-      `seed ${seed}: ${iterations} inputs, ${read} read, ${malformed} malformed, slowest ${slowestMs.toFixed(1)} ms; ${left.toFixed(0)} s to go\n`,
+      `seed ${seed}: ${iterations} inputs, ${read} decoded, ${malformed} malformed, slowest ${slowestMs.toFixed(1)} ms; ${left.toFixed(0)} s left\n`,
     )
   } catch (error) {
-    process.stdout.write(`${error instanceof Error ? error.message : String(error)}\nAgain: npm run fuzz -- --seed ${seed}\n`)
+    process.stdout.write(`${error instanceof Error ? error.message : String(error)}\nTo reproduce: npm run fuzz -- --seed ${seed}\n`)
     process.exit(1)
   }
 }
-process.stdout.write(`${total} inputs, nothing found\n`)
+process.stdout.write(`${total} inputs, no failures\n`)

@@ -1,5 +1,6 @@
-// node scripts/judge-bench.mjs [OPERATIONS] [SEED]: records a good history of so many operations (a million when left out) and judges it. Prints how long
-// either took and what memory it needed. The goal is 30 seconds and 1.5 GB for a million. Exit status 1 when it is missed, or something is found.
+// node scripts/judge-bench.mjs [OPERATIONS] [SEED]: benchmarks the history checker on a generated valid history (default: one million
+// operations) and prints the time and memory used. The target for one million operations is 30 s and 1.5 GB. Exits 1 if the checker misses
+// the target or reports an anomaly.
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { prepare, root } from './prepare.mjs'
@@ -9,7 +10,7 @@ const goalBytes = 1.5e9
 const operations = Number(process.argv[2] ?? 1_000_000)
 const seed = Number(process.argv[3] ?? 1)
 if (!Number.isSafeInteger(operations) || operations < 1 || !Number.isSafeInteger(seed)) {
-  process.stderr.write('usage: node scripts/judge-bench.mjs [OPERATIONS] [SEED]   (whole numbers)\n')
+  process.stderr.write('usage: node scripts/judge-bench.mjs [OPERATIONS] [SEED]   (integers)\n')
   process.exit(64)
 }
 if (process.env.ODRADEK_DIST === undefined) prepare()
@@ -28,6 +29,6 @@ const tookMs = performance.now() - recorded
 const bytes = process.resourceUsage().maxRSS * 1024
 process.stdout.write(`${describeVerdict(verdict).join('\n')}\n`)
 process.stdout.write(
-  `recorded in ${((recorded - begin) / 1000).toFixed(1)} s, judged in ${(tookMs / 1000).toFixed(1)} s, at most ${(bytes / 1e6).toFixed(0)} MB in all\n`,
+  `recorded in ${((recorded - begin) / 1000).toFixed(1)} s, checked in ${(tookMs / 1000).toFixed(1)} s, peak memory ${(bytes / 1e6).toFixed(0)} MB\n`,
 )
 process.exitCode = verdict.errors.length === 0 && (operations > 1_000_000 || (tookMs <= goalMs && bytes <= goalBytes)) ? 0 : 1

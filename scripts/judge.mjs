@@ -1,10 +1,10 @@
-// node scripts/judge.mjs FILE.ndjson…: judges a history of clients, whoever recorded it, and prints the verdict. What the lines look like is told in
-// src/sim/history/ndjson.ts; several files are several recorders of one history, with processes of their own and one clock.
-//   --expiring KEY          a key that loses old records (again for each)
-//   --copy NAME=IN,IN:OUT   an exactly-once copy (again for each)
-//   --lag-max MS            a longer lag is an error
-//   --told-max N            so many of a kind in full
-// Exit status: 0 nothing is wrong, 1 something is, 2 no history could be read, 64 usage.
+// node scripts/judge.mjs FILE.ndjson…: checks a client history for anomalies and prints the result. src/sim/history/ndjson.ts defines the
+// format. Several files form one history: they must share a clock and use different process names.
+//   --expiring KEY          a partition whose old records may be deleted (repeatable)
+//   --copy NAME=IN,IN:OUT   an exactly-once copy from input to output partitions (repeatable)
+//   --lag-max MS            report a longer consumer lag as an error
+//   --told-max N            print at most N anomalies of each kind in full
+// Exit status: 0 no anomalies, 1 anomalies found, 2 unreadable history, 64 usage error.
 import { createReadStream } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -26,7 +26,7 @@ function readArguments() {
     })
     const copies = values.copy.map((text) => {
       const [, name, inputs, outputs] = /^([^=]+)=([^:]+):([^:]+)$/.exec(text) ?? []
-      if (name === undefined) throw new TypeError(`not a copy: ${text}`)
+      if (name === undefined) throw new TypeError(`invalid --copy value: ${text}`)
       return { name, inputs: inputs.split(','), outputs: outputs.split(',') }
     })
     const lag = values['lag-max']
@@ -48,7 +48,7 @@ async function readFile(reader, file) {
     rest = lines.pop() ?? ''
     for (const line of lines) reader.readLine(line)
   }
-  if (!reader.readLast(rest)) process.stdout.write(`${file}: the last line breaks off and was left out\n`)
+  if (!reader.readLast(rest)) process.stdout.write(`${file}: ignored an incomplete last line\n`)
 }
 
 const given = readArguments()

@@ -1,6 +1,6 @@
-// Completes package-lock.json where a registry that does not have the packages of every platform left some out: `npm ci` refuses such a lock file
-// on every platform. Names and versions are those that the package which wants them names; what a platform needs follows from the name.
-// A package that was not seen has no checksum here: npm then takes the registry's word for it.
+// Adds missing platform-specific packages to package-lock.json. A registry mirror that lacks some platforms omits them, and `npm ci` then
+// rejects the lock file on every platform. Names and versions come from the dependent package; os, cpu and libc are derived from the name.
+// The added entries have no integrity hash, so npm uses the registry's.
 //   node scripts/lock.mjs
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,7 +24,8 @@ function platform(name) {
   const words = (name.split('/').at(-1) ?? '').split('-')
   const os = systems.find((it) => words.includes(it))
   const cpu = processors.find((it) => words.includes(it))
-  if (os === undefined || cpu === undefined) throw new Error(`${name} does not name a platform: complete package-lock.json by hand`)
+  if (os === undefined || cpu === undefined)
+    throw new Error(`cannot derive a platform from the name ${name}: add it to package-lock.json manually`)
   const libc = os === 'linux' ? words.find((it) => it.startsWith('musl') || it.startsWith('gnu')) : undefined
   return { cpu: [cpu], os: [os], ...(libc === undefined ? {} : { libc: [libc.startsWith('musl') ? 'musl' : 'glibc'] }) }
 }

@@ -1,8 +1,8 @@
-// What a command of this tree was told. `--help` prints the comment at the head of the file that was started, which says what the command does and takes.
+// Command-line parsing for the project's scripts. `--help` prints the header comment of the running script.
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 
-/** The comment a file begins with, without its slashes. @param {string} file */
+/** The file's header comment, without the comment markers. @param {string} file */
 function headOf(file) {
   const lines = readFileSync(file, 'utf8').split('\n')
   const end = lines.findIndex((line) => !line.startsWith('//') && !line.startsWith('#!'))
@@ -14,8 +14,7 @@ function headOf(file) {
 }
 
 /**
- * The values of `options` as `parseArgs` of node:util gives them. Ends the process where there is nothing to run: with 0 after `--help`, with 64 after an
- * option that it does not know, which it names.
+ * Parses `options` with `parseArgs` of node:util. Exits with 0 after `--help`, and with 64 after reporting an unknown option.
  * @template {NonNullable<import('node:util').ParseArgsConfig['options']>} T
  * @param {T} options
  * @param {readonly string[]} [args]
@@ -28,7 +27,7 @@ export function optionsOf(options, args = process.argv.slice(2)) {
   try {
     return parseArgs({ args: [...args], options }).values
   } catch (error) {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n--help tells what this command takes\n`)
+    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\nRun with --help to list the options.\n`)
     process.exit(64)
   }
 }

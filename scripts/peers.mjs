@@ -1,6 +1,5 @@
-// Fetches and builds the stock clients that the tests use where they are there: Kafka's jars (Maven), our Java programs (javac), the
-// franz-go program (Go), an environment with the clients of Python (pip). What has no program to fetch it with is named. Exits 1 when something
-// is missing.
+// Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
+// (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
 //   node scripts/peers.mjs
 import {
   fetchJars,
@@ -34,7 +33,7 @@ function step(what, make) {
 step("Kafka's jars", () => {
   if (!jarsComplete()) fetchJars()
 })
-step('Jars of Kafka 3.9, for its decoders of znodes', () => {
+step("Kafka 3.9's jars, for its znode decoders", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
 step('Java programs of test/java', () => javaClassPath())

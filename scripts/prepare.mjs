@@ -1,4 +1,4 @@
-// Makes a checkout ready to run: installs the packages of the lock file and compiles, each only when it is missing or stale.
+// Prepares a checkout: installs the locked packages and compiles. Each step is skipped if its output is up to date.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 const dist = join(root, 'dist')
 const stampFile = join(dist, '.stamp')
 
-/** Names the sources by path, size and time of change: two equal stamps, nothing to compile. */
+/** A hash of the path, size and modification time of every source. An unchanged stamp means that nothing needs compiling. */
 function sourceStamp() {
   const hash = createHash('sha1')
   const visit = (folder) => {
@@ -32,7 +32,7 @@ function sourceStamp() {
 function installed() {
   const marker = join(root, 'node_modules', '.package-lock.json')
   if (!existsSync(marker)) return false
-  // npm's own marker repeats every package of the lock file with its version
+  // npm's hidden lock file lists every installed package with its version.
   const have = JSON.parse(readFileSync(marker, 'utf8')).packages
   const want = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages
   return Object.entries(want).every(([path, entry]) => path === '' || entry.optional === true || have[path]?.version === entry.version)

@@ -1,8 +1,9 @@
-// npm run sabotage: every known way to get it wrong is built into a copy of the product, one at a time, and hunted by the simulations until it is found.
-// Writes docs/internals/sabotage.md; exits 1 when a mutant survives its budget of seeds, is stale, or is found by something that finds the product guilty as well.
-//   npm run sabotage                        (all; --jobs 2 processes at a time)
-//   npm run sabotage -- --only NAME         (those whose name or subject contains NAME; the others are as they were found last)
-//   npm run sabotage -- --missing           (those that have changed or were not hunted since the last whole run on this machine)
+// npm run sabotage: mutation testing. Builds one known bug at a time into a copy of the product, and runs simulations and tests until one
+// fails and so kills the mutant. Writes .build/sabotage/report.md.
+//   npm run sabotage                    all mutants; --jobs 2 runs two at a time
+//   npm run sabotage -- --only NAME     mutants whose name or subject contains NAME; the others keep their last result
+//   npm run sabotage -- --missing       mutants that have changed or have no result in this checkout
+// Exits 1 if a mutant survives its seeds, is stale, or fails a check that the unmodified product also fails.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -12,12 +13,12 @@ import { mutants, notApplicable } from '../test/sabotage/mutants.mjs'
 import { pageOf } from '../test/sabotage/page.mjs'
 import { hunted } from '../test/sabotage/hunted.mjs'
 
-const pagePath = join(root, 'docs', 'internals', 'sabotage.md')
+const pagePath = join(root, '.build', 'sabotage', 'report.md')
 const options = { only: { type: 'string' }, missing: { type: 'boolean', default: false }, jobs: { type: 'string' } }
 const values = optionsOf(options)
 const resultsPath = join(root, '.build', 'sabotage', 'results.json')
 const isWhole = values.only === undefined && !values.missing
-/** By name: the mutant as it was, and what became of it. */
+/** By mutant name: the definition that was last tested, and its result. */
 const known = new Map(isWhole || !existsSync(resultsPath) ? [] : JSON.parse(readFileSync(resultsPath, 'utf8')))
 const asOf = ({ edits, hunters }) => JSON.stringify({ edits, hunters })
 const isKnown = (mutant) => known.get(mutant.name)?.as === asOf(mutant)
@@ -47,20 +48,20 @@ async function work() {
 }
 
 function told({ outcome, found, why }) {
-  if (outcome !== 'found') return `${outcome.toUpperCase()}: ${why}`
+  if (outcome !== 'killed') return `${outcome.toUpperCase()}: ${why}`
   return `${found.rule} in ${found.simulation}, seed ${found.seed}: ${found.line.slice(0, 160)}`
 }
 
 await Promise.all(Array.from({ length: Number(values.jobs ?? availableParallelism()) }, () => work()))
-const survivors = chosen.filter(({ name }) => results.get(name).outcome !== 'found')
+const survivors = chosen.filter(({ name }) => results.get(name).outcome !== 'killed')
 process.stdout.write(
-  `${chosen.length - survivors.length} of ${chosen.length} mutants found in ${((performance.now() - started) / 1000).toFixed(0)} s` +
-    `${survivors.length === 0 ? '' : `; not found: ${survivors.map(({ name }) => name).join('; ')}`}\n`,
+  `${chosen.length - survivors.length} of ${chosen.length} mutants killed in ${((performance.now() - started) / 1000).toFixed(0)} s` +
+    `${survivors.length === 0 ? '' : `; not killed: ${survivors.map(({ name }) => name).join('; ')}`}\n`,
 )
 const left = mutants.filter((mutant) => !isKnown(mutant)).length
 if (left === 0) writeFileSync(pagePath, pageOf(mutants, new Map(mutants.map(({ name }) => [name, known.get(name).result])), notApplicable))
 else
   process.stdout.write(
-    `docs/internals/sabotage.md is as it was: ${left} others were not hunted here since they were made or changed (--missing)\n`,
+    `.build/sabotage/report.md was not updated: ${left} other mutants have no current result. Run them with --missing.\n`,
   )
 process.exit(survivors.length === 0 ? 0 : 1)

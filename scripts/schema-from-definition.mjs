@@ -1,8 +1,8 @@
 #!/usr/bin/env node
-// Drafts a schema file from Kafka's own message definitions: a start for a new API, to be read and completed by hand.
-//   node scripts/schema-from-definition.mjs FOLDER-OF-DEFINITIONS Produce > src/protocol/messages/produce.ts
-// FOLDER is any folder below which Kafka's *.json message definitions lie; the second argument is the API's name without Request/Response,
-// or the full name of a record.
+// Drafts a schema file from Kafka's message definitions, as a starting point for a new API. Review and complete the output.
+//   node scripts/schema-from-definition.mjs DIRECTORY Produce > src/protocol/messages/produce.ts
+// DIRECTORY is searched recursively for Kafka's *.json definitions. Each further argument is an API name without Request or Response, or
+// the full name of a record.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -97,7 +97,7 @@ export type ${definition.name}Draft = Draft<typeof ${name}>
 
 const [folder, ...names] = process.argv.slice(2)
 if (folder === undefined || names.length === 0) {
-  console.error('usage: node scripts/schema-from-definition.mjs FOLDER NAME [NAME …]')
+  console.error('usage: node scripts/schema-from-definition.mjs DIRECTORY NAME [NAME …]')
   process.exit(2)
 }
 const wanted = new Set(names.flatMap((name) => [name, `${name}Request`, `${name}Response`]))

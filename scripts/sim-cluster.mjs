@@ -1,4 +1,4 @@
-// One process of a campaign of whole clusters (scripts/sim-campaign.mjs): runs every seed that it is sent, and sends back what came of it.
+// A campaign worker (scripts/sim-campaign.mjs): runs each seed that its parent sends, and sends back the result.
 import { pathToFileURL } from 'node:url'
 import { join } from 'node:path'
 

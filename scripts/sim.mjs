@@ -1,11 +1,12 @@
-// npm run sim: the simulations that `npm test` runs shortly, over more seeds: quorums of raft machines, brokers that replicate one partition,
-// a partition's log on a disk that loses power, and groups with their members. A failure names its seed and tells its story.
-//   npm run sim -- --seeds 5000 --from 1      (1000 seeds when left out)
+// npm run sim: runs the simulations over more seeds than `npm test` does: the Raft quorum, one partition's replication, a log that loses
+// power, and consumer groups. A failure prints its seed and its event log.
+//   npm run sim -- --seeds 5000 --from 1      (default: 1000 seeds)
 //   npm run sim -- --only groups              (quorum, replication, log or groups)
-// Whole clusters with their clients, as a campaign:
-//   npm run sim -- --kind cluster --minutes 30 [--ledger] [--jobs 2]   (from the first seed that the ledger does not have; --from N says another)
-//   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]     (one seed: its outcome, its timeline, the fewest faults that it needs to fail)
-//   … --quorum zookeeper                                               (any of these: the nodes agree through an ensemble, which has faults of its own)
+// Whole clusters with clients:
+//   npm run sim -- --kind cluster --minutes 30 [--jobs 2]            a campaign; it starts after the last recorded seed, or at --from N
+//   … --ledger                                                       append the campaign's results to .build/sim/results-QUORUM.md
+//   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]   one seed: its result, its timeline, or the fewest faults that fail it
+//   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -27,7 +28,7 @@ const values = optionsOf({
 })
 const { seeds: seedsGiven, from: fromGiven, minutes, jobs, seed, quorum } = values
 if (![seedsGiven, fromGiven, jobs, seed].every((it) => it === undefined || (Number.isSafeInteger(Number(it)) && Number(it) > 0))) {
-  process.stderr.write('usage: npm run sim -- [--seeds N] [--from N] [--only NAME | --kind cluster ...]   (whole numbers from 1)\n')
+  process.stderr.write('usage: npm run sim -- [--seeds N] [--from N] [--only NAME | --kind cluster ...]   (N is a positive integer)\n')
   process.exit(64)
 }
 if (quorum !== 'kraft' && quorum !== 'zookeeper') {
@@ -56,9 +57,12 @@ const { simulateGroups } = await load('groups', 'simulate-groups.js')
 const { simulateReplication } = await load('replication', 'simulate-replication.js')
 const { simulateLogCrash } = await load('log-crash.js')
 
-/** @typedef {{ name: string, run: (first: number, count: number) => Promise<string | null> }} Simulation `run` gives the story of a failure */
+/**
+ * @typedef {{ name: string, run: (first: number, count: number) => Promise<string | null> }} Simulation `run` returns the failure report,
+ * or null
+ */
 
-/** A simulation that is a function of a seed. */
+/** Wraps a function that simulates one seed and throws on failure. */
 function bySeed(name, simulateOne) {
   return {
     name,
@@ -95,13 +99,13 @@ for (let first = from; first < from + seeds; first += seedsPerRound) {
     const failure = await run(first, count)
     if (failure !== null) {
       process.stdout.write(
-        `${name}, seeds ${first} to ${first + count - 1}:\n${failure}\nAgain: npm run sim -- --from ${first} --seeds ${count}\n`,
+        `${name}, seeds ${first} to ${first + count - 1}:\n${failure}\nTo reproduce: npm run sim -- --from ${first} --seeds ${count}\n`,
       )
       process.exit(1)
     }
     times.push(`${name} ${((performance.now() - start) / 1000).toFixed(1)} s`)
   }
   process.stdout.write(
-    `seeds ${first} to ${first + count - 1} hold: ${times.join(', ')}; ${((performance.now() - begin) / 1000).toFixed(0)} s in all\n`,
+    `seeds ${first} to ${first + count - 1} passed: ${times.join(', ')}; ${((performance.now() - begin) / 1000).toFixed(0)} s in total\n`,
   )
 }

@@ -1,4 +1,4 @@
-// npm start: prepares the checkout, then `odradek dev` with whatever arguments follow `npm start --`.
+// npm start: prepares the checkout, then runs `odradek dev` with the arguments that follow `npm start --`.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -1,12 +1,15 @@
-// The rules of the house that no linter knows: floors, colours, banned globals (each with its replacement),
-// links in docs, files that nobody imports. Prints every breach with its place; exits 1 when there is one.
+// Project rules that no linter checks: layers, I/O classes, banned globals, links in docs and unused files. Prints each violation with its
+// location, and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { missingPlatforms } from './lock.mjs'
 import { root } from './prepare.mjs'
 
-/** Folder of src/ → its floor and colour. A folder imports only from lower floors and from itself; `sees` lists folders of its own floor it may name. */
+/**
+ * The layer and I/O class of each directory of src/. A directory imports only from itself and lower layers; `mayImport` lists exceptions
+ * within its own layer.
+ */
 const FOLDERS = {
   base: { floor: 0, colour: 'pure' },
   protocol: { floor: 1, colour: 'pure' },
@@ -28,23 +31,27 @@ const FOLDERS = {
   sim: { floor: 5, colour: 'shell' },
   cli: { floor: 6, colour: 'shell' },
 }
-/** Global → what to use instead, for pure and ported code. */
+/** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
   [/\bDate\.now\(|\bnew Date\(|\bperformance\.now\(|\bprocess\.hrtime/, 'a clock', 'take `now` as an argument, or Clock of base/ports.ts'],
-  [/\bMath\.random\(|\brandomUUID\(|\brandomBytes\(/, 'chance', 'Entropy of base/ports.ts, or a seeded Prng'],
+  [/\bMath\.random\(|\brandomUUID\(|\brandomBytes\(/, 'randomness', 'Entropy of base/ports.ts, or a seeded Prng'],
   [
     /\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
     'a timer',
     'wakeAt()/wake() in pure code, Clock.after in ported code',
   ],
-  [/\bprocess\.(env|exit|argv|memoryUsage|on)\b/, 'the process', 'configuration passed in; the shell (node/, cli/) talks to the process'],
+  [
+    /\bprocess\.(env|exit|argv|memoryUsage|on)\b/,
+    'the process object',
+    'pass configuration in; only shell code (node/, cli/) accesses the process',
+  ],
   [/\bconsole\.\w+\(/, 'the console', 'Log of base/ports.ts'],
 ]
 const PURE_ONLY = [
   [
     /\basync\s+(function|\(|\w+\s*\(|\w+\s*=>)|\bawait\s|\bPromise\b/,
     'a Promise',
-    'pure code is synchronous: give an effect to the driver, take its result as an input',
+    'pure code is synchronous: return an effect to the driver, and take its result as an input',
   ],
 ]
 /** The files of base/ that serve ported code, and so may use promises. */
@@ -84,7 +91,7 @@ for (const file of sources) {
   const folder = relative(src, file).split(sep)[0]
   const rules = FOLDERS[folder]
   if (rules === undefined) {
-    report(file, 0, `folder src/${folder} has no floor: add it to scripts/tidy.mjs and the architecture page`)
+    report(file, 0, `directory src/${folder} has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md`)
     continue
   }
   const code = withoutComments(readFileSync(file, 'utf8'))
@@ -99,7 +106,7 @@ for (const file of sources) {
       if (other === folder || FOLDERS[other] === undefined) continue
       const lower = FOLDERS[other].floor < rules.floor
       if (!lower && !(rules.sees ?? []).includes(other))
-        report(file, line, `${folder} (floor ${rules.floor}) may not import ${other} (floor ${FOLDERS[other].floor})`)
+        report(file, line, `${folder} (layer ${rules.floor}) may not import ${other} (layer ${FOLDERS[other].floor})`)
     } else if (target.startsWith('node:') && rules.colour !== 'shell' && !isTest) {
       const allowed = NODE_MODULES_ALLOWED[folder] ?? NODE_MODULES_ALLOWED[rules.colour]
       const loadsWasm = target === 'node:fs' && WASM_LOADERS.has(relative(src, file))
@@ -117,22 +124,21 @@ for (const file of sources) {
   })
 }
 
-// Files that nobody imports, but for what is started by name
+// Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set(['cli/main.ts', 'node/server-main.ts', 'node/controller-thread.ts', 'client/cluster-client.ts'])
 for (const file of sources) {
   const name = relative(src, file).replaceAll(sep, '/')
   if (file.endsWith('.test.ts') || ENTRIES.has(name) || name.startsWith('sim/') || imported.has(file)) continue
-  report(file, 0, 'no file imports this one: delete it, or name it in ENTRIES of scripts/tidy.mjs')
+  report(file, 0, 'no file imports this one: delete it, or add it to ENTRIES in scripts/tidy.mjs')
 }
 
-// A configuration that nobody reads would be described as if it had an effect
+// The reference would describe an unused configuration field as if it had an effect.
 const configFile = join(src, 'config', 'server-config.ts')
 const ofServer = /interface ServerConfig .*?\n}/s.exec(readFileSync(configFile, 'utf8'))?.[0] ?? ''
 const readers = sources.filter((file) => !file.endsWith('.test.ts') && !relative(src, file).startsWith(`config${sep}`))
 const read = new Set(readers.flatMap((file) => withoutComments(readFileSync(file, 'utf8')).match(/\w+/g)))
 for (const [, field] of ofServer.matchAll(/^ {2}readonly (\w+)/gm)) {
-  if (!read.has(field))
-    report(configFile, 0, `${field} is read by nobody: take it out, and \`does\` from its name's entry in config/tables`)
+  if (!read.has(field)) report(configFile, 0, `${field} is never read: remove it, and remove \`does\` from its entry in config/tables`)
 }
 
 // The compiler checks that every logged event is in the catalogue. This checks the other direction.
@@ -143,7 +149,7 @@ for (const [, id] of readFileSync(catalogueFile, 'utf8').matchAll(/^ {4}('[a-z-]
   if (!productCode.includes(id)) report(catalogueFile, 0, `event ${id} is never logged`)
 }
 
-// Links in documents lead somewhere
+// Broken links in Markdown files.
 const documents = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.md'], { cwd: root, encoding: 'utf8' })
   .split('\n')
   .filter((name) => name !== '' && existsSync(join(root, name)))
@@ -154,22 +160,22 @@ for (const name of documents) {
     const target = match[1].split('#')[0]
     if (target === '' || /^[a-z]+:/.test(target)) continue
     if (!existsSync(resolve(dirname(file), target)))
-      report(file, text.slice(0, match.index).split('\n').length, `link to ${target}, which is not there`)
+      report(file, text.slice(0, match.index).split('\n').length, `link to ${target}, which does not exist`)
   }
 }
 
-// A lock file without the packages of other platforms stops `npm ci` everywhere
+// `npm ci` fails on every platform if the lock file lacks the packages of one.
 for (const { name } of missingPlatforms(JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages))
   report(join(root, 'package-lock.json'), 0, `${name} is missing: run node scripts/lock.mjs`)
 
-// The version is said in places that cannot read package.json
+// These files cannot read package.json, so they repeat its version.
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 for (const name of ['cli/main.ts', 'client/negotiation.ts']) {
   if (!readFileSync(join(src, name), 'utf8').includes(`'${version}'`))
-    report(join(src, name), 0, `does not say version ${version}, as package.json does`)
+    report(join(src, name), 0, `does not contain version ${version} from package.json`)
 }
 
-// Unfinished work and disabled tests
+// Unfinished work and disabled tests.
 for (const file of [
   ...sources,
   ...walk(join(root, 'scripts'), (name) => name.endsWith('.mjs')),
@@ -180,10 +186,10 @@ for (const file of [
   const lines = text.split('\n')
   lines.forEach((line, at) => {
     if (/\b(TO[D]O|FIX[M]E|X{3}|HA[C]K)\b/.test(line))
-      report(file, at + 1, 'a leftover: do it, refuse it with a clear error, or drop the word')
-    if (/\b(test|it|describe)\.(only|todo)\b/.test(line)) report(file, at + 1, 'a test that hides others or does not run')
+      report(file, at + 1, 'marker of unfinished work: finish it, reject the case with a clear error, or remove the marker')
+    if (/\b(test|it|describe)\.(only|todo)\b/.test(line)) report(file, at + 1, 'this test disables other tests or does not run')
   })
 }
 
-if (problems.length > 0) process.stdout.write(`${problems.join('\n')}\n${problems.length} breaches of the rules of the house\n`)
+if (problems.length > 0) process.stdout.write(`${problems.join('\n')}\n${problems.length} violations of the project rules\n`)
 process.exit(problems.length === 0 ? 0 : 1)

@@ -10,7 +10,7 @@ import type { ClusterWorld } from './cluster-world.ts'
 
 export const requestMs: Millis = 10_000
 
-/** One request over a connection of its own, as it is: nothing is asked twice. Rejects with PeerError. */
+/** Sends one request over a new connection, without retries. Rejects with PeerError. */
 export async function ask<Req extends Schema, Res extends Schema>(
   world: ClusterWorld,
   node: NodeId,
@@ -26,7 +26,7 @@ export async function ask<Req extends Schema, Res extends Schema>(
   }
 }
 
-/** Resolves when every node that runs knows of all partitions and their leaders serve. */
+/** Resolves when every running node knows the topic and its leaders are serving. */
 export async function createTopic(
   world: ClusterWorld,
   name: string,
@@ -38,7 +38,7 @@ export async function createTopic(
   const topic = { name, partitions, replicationFactor, configs: new Map(Object.entries(configs)) }
   await world.run(client.createTopics([topic], { timeoutMs: requestMs }))
   const id = world.image().topics.byName(name)?.id
-  assert(id !== undefined, 'a topic that was created is known')
+  assert(id !== undefined, 'the created topic is in the metadata')
   await world.until(() => running(world).every((life) => life.controller.image.topics.byId(id) !== undefined), requestMs)
   await world.clock.advance(50)
   client.close()
@@ -59,17 +59,17 @@ export function batchOf(...values: readonly string[]): Buffer {
 export interface RawProduce {
   readonly acks?: -1 | 0 | 1
   readonly timeoutMs?: Millis
-  /** Up to 12, which names topics by name; from 10 on answers carry KIP-951's hints. 12 when left out. */
+  /** At most 12, the last version that uses topic names. From version 10, responses carry KIP-951 leader hints. Default: 12. */
   readonly version?: number
 }
 
-/** A produce without producer id, to a node that may lead the partition or not. */
+/** Sends a non-idempotent Produce request to a node, whether or not it leads the partition. */
 export function produceOver(peer: Peer, { topic, partition }: TopicPartition, records: Buffer, options: RawProduce = {}) {
   const { acks = -1, timeoutMs = 1_000, version = 12 } = options
   const body = { acks, timeoutMs, topicData: [{ name: topic, partitionData: [{ index: partition, records }] }] }
   return peer.request(apis.produce, version, body, { timeoutMs: requestMs }).then((answer) => {
     const found = answer.responses[0]?.partitionResponses[0]
-    assert(found !== undefined, 'the answer names the partition')
+    assert(found !== undefined, 'the response includes the partition')
     return { ...found, nodeEndpoints: answer.nodeEndpoints }
   })
 }
@@ -90,7 +90,7 @@ export interface RawFetch {
   readonly currentLeaderEpoch?: number
 }
 
-/** A consumer's fetch outside of sessions. */
+/** Sends a consumer Fetch request without a fetch session. */
 export function fetchOver(peer: Peer, topicId: Uuid, partition: number, offset: Offset, options: RawFetch = {}) {
   const { maxWaitMs = 0, minBytes = 1, partitionMaxBytes = 1 << 20, currentLeaderEpoch = -1 } = options
   const partitions = [{ partition, currentLeaderEpoch, fetchOffset: offset, partitionMaxBytes }]

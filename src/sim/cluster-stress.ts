@@ -5,7 +5,7 @@ import { createTopic, textsOf } from './cluster-requests.ts'
 import { ClusterWorld } from './cluster-world.ts'
 
 export interface StressOptions {
-  /** How long nodes fail, of simulated time. */
+  /** Duration of the fault phase, in simulated time. */
   readonly faultsMs: Millis
   readonly partitions: number
 }
@@ -14,7 +14,7 @@ export interface StressReport {
   readonly acknowledged: number
   readonly unknown: number
   readonly faults: readonly string[]
-  /** Simulated time from the end of the faults until all was well again. */
+  /** Simulated time from the end of the faults until the cluster recovered. */
   readonly healedMs: Millis
 }
 
@@ -24,7 +24,7 @@ const healMsMax: Millis = 60_000
 const produceTimeoutMs: Millis = 8_000
 const pauseBetweenFaultsMs = { least: 20, most: 1_800 }
 
-/** What one producer was told of its values. */
+/** The outcomes of one producer's sends. */
 interface Told {
   readonly at: TopicPartition
   readonly acknowledged: string[]
@@ -32,8 +32,8 @@ interface Told {
 }
 
 /**
- * Nodes are killed, cut off their power, frozen, stopped and started while clients produce with acks=all and idempotence; then all is healed, and what
- * must hold holds: each acknowledged value is read exactly once and in order, no other more than once, and all replicas are equal in their bytes.
+ * Kills, powers off, pauses, stops and starts nodes while clients produce with acks=all and idempotence. After recovery, checks that each
+ * acknowledged value is read exactly once and in order, that no other value is read twice, and that all replicas are byte-identical.
  */
 export class ClusterStress {
   private readonly world: ClusterWorld
@@ -42,7 +42,7 @@ export class ClusterStress {
   private readonly told: Told[]
   private readonly faults: string[] = []
   private readonly frozen = new Set<NodeId>()
-  /** It has lost its power and may have lost records, and may still be trusted, or needed, somewhere. */
+  /** The node that lost power and may have lost records, while the cluster may still rely on it. */
   private wounded: NodeId | null = null
   private producing = true
 
@@ -124,7 +124,7 @@ export class ClusterStress {
     run()
   }
 
-  /** One node may lose what it has not synced at any time, whatever happens to the others: see PowerPermission. */
+  /** One node at a time may lose unflushed data, whatever happens to the others. See `DataLossPolicy`. */
   private mayLosePower(id: NodeId): boolean {
     return !this.isWounded() || this.wounded === id
   }
@@ -134,7 +134,7 @@ export class ClusterStress {
     this.world.kill(id, true)
   }
 
-  /** Another may lose its power when this one has registered again, and everything is on two replicas that are in sync or eligible. */
+  /** Another node may lose power once the suspect has registered again and every partition has two replicas in the ISR or ELR. */
   private isWounded(): boolean {
     const { wounded, world } = this
     if (wounded === null || world.activeController() === null) return wounded !== null
@@ -181,7 +181,7 @@ export class ClusterStress {
       const highWatermark = this.judgeOrder(told, await this.readAll(at))
       const replicas = [...this.world.nodes.keys()].map((id) => this.world.bytesOf(id, at.topic, at.partition, highWatermark))
       const [first] = replicas
-      assert(first !== undefined && first.length > 0, 'there is a replica')
+      assert(first !== undefined && first.length > 0, 'the first replica has data')
       for (const bytes of replicas) assert(bytes.equals(first), `the replicas of ${partitionName(at.topic, at.partition)} differ`)
     }
   }
@@ -191,7 +191,10 @@ export class ClusterStress {
     const seen: string[] = []
     for (;;) {
       const { records, highWatermark } = await this.world.run(client.fetch(at, seen.length, { timeoutMs: 10_000, maxWaitMs: 100 }))
-      assert(records.length > 0 || highWatermark === seen.length, `nothing is read at ${seen.length}, before ${highWatermark}`)
+      assert(
+        records.length > 0 || highWatermark === seen.length,
+        `the fetch at offset ${seen.length} is empty, below high watermark ${highWatermark}`,
+      )
       if (records.length === 0) break
       seen.push(...textsOf(records))
     }
@@ -203,16 +206,13 @@ export class ClusterStress {
   private judgeOrder({ at, acknowledged, unknown }: Told, seen: readonly string[]): number {
     const name = partitionName(at.topic, at.partition)
     const twice = seen.find((text, index) => seen.indexOf(text) !== index)
-    assert(twice === undefined, `${name}: ${twice ?? ''} is there twice`)
+    assert(twice === undefined, `${name}: ${twice ?? ''} is duplicated`)
     const known = new Set(acknowledged)
     const stranger = seen.find((text) => !known.has(text) && !unknown.has(text))
     assert(stranger === undefined, `${name}: ${stranger ?? ''} was never produced`)
     const kept = seen.filter((text) => known.has(text))
     const wrong = acknowledged.findIndex((text, index) => kept[index] !== text)
-    assert(
-      wrong < 0,
-      `${name}: of the acknowledged, ${acknowledged[wrong] ?? ''} should come as number ${wrong}, there is ${kept[wrong] ?? 'nothing'}`,
-    )
+    assert(wrong < 0, `${name}: acknowledged value ${wrong} should be ${acknowledged[wrong] ?? ''}, but is ${kept[wrong] ?? 'missing'}`)
     return seen.length
   }
 }

@@ -41,14 +41,14 @@ const linesKept = 60
 /** A simulated node's metadata log is small. */
 const ballastBytes = 128 * 1024
 
-/** One life of a node's process. */
+/** One incarnation of a node's process, from its start to its exit. */
 export interface NodeLife {
   readonly process: SimulatedProcess
   readonly broker: BrokerNode
   readonly controller: ControllerNode
-  /** Both roles serve. */
+  /** The broker and the controller have both started. */
   started: boolean
-  /** Why it could not start or go on. */
+  /** The reason why the process failed to start or crashed. */
   failure: string | null
 }
 
@@ -56,9 +56,9 @@ export interface WorldNode {
   readonly id: NodeId
   readonly disk: MemoryDisk
   readonly config: ServerConfig
-  /** The machine's own, through all lives of its process. */
+  /** The machine's clock, which survives restarts. */
   readonly clock: SkewedClock
-  /** How long a call takes that the disk answers later. */
+  /** The latency of an asynchronous disk call. */
   diskDelayMs: () => Millis
   life: NodeLife | null
 }
@@ -73,11 +73,11 @@ export interface LogLine {
 
 export interface WorldSurroundings {
   readonly network?: MemoryNetworkOptions
-  /** Milliseconds of a node's clock for each of the world's. */
+  /** The speed of a node's clock relative to simulated time. */
   readonly rateOf?: (id: NodeId) => number
-  /** Told of every line in a node's log. */
+  /** Called for every line that a node logs. */
   readonly onLine?: (line: LogLine) => void
-  /** A node's program may throw, and is dead then (`life.failure`), as it would be in production; otherwise that ends the simulation. */
+  /** An exception crashes only its node and is recorded as its `failure`, as in production. Otherwise an exception ends the simulation. */
   readonly survivesCrashes?: boolean
   /** For tests that inject a bug on purpose. Otherwise an error that a node contains ends the simulation. */
   readonly allowsContainedErrors?: boolean
@@ -88,7 +88,7 @@ export interface WorldSurroundings {
   /** How long committed metadata takes to reach a node's broker; read for each batch. */
   readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly answerBytesMax?: number
-  /** What the nodes agree through; without it what ODRADEK_QUORUM says, `kraft` when it says nothing. */
+  /** The metadata quorum. Default: ODRADEK_QUORUM, or `kraft` if that is unset. */
   readonly quorum?: 'kraft' | 'zookeeper'
   readonly ensemble?: ModelOptions
 }
@@ -98,12 +98,12 @@ export class InvalidPropertiesError extends Error {
   override readonly name = 'InvalidPropertiesError'
 }
 
-/** Where a node stands on the network. */
+/** A node's location in the simulated network. */
 export function placeOf(id: NodeId): Place {
   return `node ${id}`
 }
 
-/** Whole nodes, each broker and controller in one, on one simulated network, each with a disk of its own. */
+/** A cluster of combined broker and controller nodes on one simulated network, each with its own disk. */
 export class ClusterWorld {
   readonly clock = new ManualClock()
   readonly network: MemoryNetwork
@@ -114,7 +114,7 @@ export class ClusterWorld {
   readonly ensemble: ModelEnsemble | null
   private readonly surroundings: WorldSurroundings
 
-  /** `properties` are laid over those that every node has; `%id` in them stands for the node's id. */
+  /** `properties` override the defaults of every node. `%id` in a value expands to the node id. */
   constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, surroundings: WorldSurroundings = {}) {
     this.surroundings = surroundings
     this.network = new MemoryNetwork(this.clock, surroundings.network ?? { latencyMs: 1 })
@@ -155,11 +155,11 @@ export class ClusterWorld {
     disk.replaceSmallSync(`${directory}/meta.properties`, formatMetaProperties(identity))
   }
 
-  /** The disks under a node's log directories are new, and formatted; the metadata log is where it was, which needs a directory of its own. */
+  /** Replaces a node's log directories with empty, formatted ones. The metadata log is kept, so it must have its own directory. */
   replaceLogDisks(id: NodeId): void {
     const { disk, config, life } = this.node(id)
-    assert(life === null && !config.logDirs.includes(config.metadataLogDir), 'disks are replaced under a node that is down')
-    // What was wrong with the old ones is gone with them, for as long as it takes to put in the new ones
+    assert(life === null && !config.logDirs.includes(config.metadataLogDir), 'the node is down and has a separate metadata directory')
+    // Suspend disk faults while formatting.
     const { fault, spaceBytes } = disk
     disk.fault = () => null
     disk.spaceBytes = Infinity
@@ -178,10 +178,10 @@ export class ClusterWorld {
     return found
   }
 
-  /** Starts a node's process (again, on the disk of its earlier life); `life.started` says when it serves. */
+  /** Starts a node's process on its existing disk. The result's `started` becomes true when the node is serving. */
   start(id: NodeId): NodeLife {
     const node = this.node(id)
-    assert(node.life === null, `node ${id} runs already`)
+    assert(node.life === null, `node ${id} is already running`)
     const process: SimulatedProcess = new SimulatedProcess(
       { clock: node.clock, network: this.network.from(placeOf(id)) },
       this.surroundings.survivesCrashes === true ? (error) => (life.failure ??= reasonOf(error)) : null,
@@ -234,7 +234,7 @@ export class ClusterWorld {
     return { clusterId, nodeId: config.nodeId, directoryId }
   }
 
-  /** All nodes, until they serve. */
+  /** Starts all nodes and waits until they are serving. */
   async startAll(limitMs: Millis = 10_000): Promise<void> {
     for (const id of this.nodes.keys()) this.start(id)
     await this.untilAllServe(limitMs)
@@ -244,7 +244,7 @@ export class ClusterWorld {
     return this.until(() => [...this.nodes.values()].every((it) => it.life?.started === true), limitMs)
   }
 
-  /** As kill -9; with `power` the machine's power goes: what was not synced may be lost. */
+  /** Like kill -9. With `power`, the machine also loses power and may lose unflushed data. */
   kill(id: NodeId, power = false): void {
     const node = this.node(id)
     node.life?.process.kill()
@@ -253,7 +253,7 @@ export class ClusterWorld {
     else node.disk.kill()
   }
 
-  /** As SIGSTOP. */
+  /** Like SIGSTOP. */
   freeze(id: NodeId): void {
     this.node(id).life?.process.freeze()
   }
@@ -262,7 +262,7 @@ export class ClusterWorld {
     this.node(id).life?.process.thaw()
   }
 
-  /** As SIGTERM: resolves when the process has ended by itself. */
+  /** Like SIGTERM. Resolves when the process has exited. */
   async stop(id: NodeId, limitMs: Millis = 15_000): Promise<void> {
     const { life, disk } = this.node(id)
     if (life === null) return
@@ -283,7 +283,7 @@ export class ClusterWorld {
     return { host, port: controllerPort + id }
   }
 
-  /** Of somebody who stands at a place of the network. */
+  /** The ports for a client at the given network location. */
   clientPorts(place: Place = ''): Pick<Ports, 'clock' | 'entropy' | 'network'> {
     return { clock: this.clock, network: this.network.from(place), entropy: this.entropy() }
   }
@@ -292,12 +292,12 @@ export class ClusterWorld {
     return new ClusterClient(this.clientPorts(place), { bootstrap: [...this.nodes.keys()].map((id) => this.endpoint(id)), clientId })
   }
 
-  /** A bare connection to one broker. */
+  /** A raw connection to one broker. */
   peer(id: NodeId, clientId = 'peer'): Peer {
     return new Peer(this.clientPorts(), { ...this.endpoint(id), clientId })
   }
 
-  /** As `peer`, to the controller of a node. */
+  /** A raw connection to one controller. */
   controllerPeer(id: NodeId, clientId = 'peer'): Peer {
     return new Peer(this.clientPorts(), { ...this.controllerEndpoint(id), clientId })
   }
@@ -321,17 +321,17 @@ export class ClusterWorld {
     }
   }
 
-  /** The id of the active controller; null while there is none that could act. */
+  /** The id of the active controller; null if there is none or its process is paused. */
   activeController(): NodeId | null {
     for (const { id, life } of this.nodes.values()) if (life !== null && !life.process.isStopped && life.controller.isActive) return id
     return null
   }
 
-  /** What the active controller, or else any that runs, has been told of the cluster. */
+  /** The metadata image of the active controller, or of any running node if none is active. */
   image(): ClusterImage {
     const id = this.activeController()
     const life = id === null ? [...this.nodes.values()].find((it) => it.life !== null)?.life : this.node(id).life
-    assert(life !== null && life !== undefined, 'somebody runs')
+    assert(life !== null && life !== undefined, 'at least one node is running')
     return life.controller.image
   }
 
@@ -343,7 +343,7 @@ export class ClusterWorld {
     return this.partition(topic, partition)?.leader ?? -1
   }
 
-  /** The bytes of a replica as its disk has them, before `end`. */
+  /** The batches on a replica's disk that end before offset `end`. */
   bytesOf(id: NodeId, topic: string, partition: number, end: Offset = Infinity): Buffer {
     const all = this.wholeLog(id, topic, partition)
     const kept = [...batchHeaders(all)].filter(({ header }) => header.lastOffset < end)
@@ -364,17 +364,17 @@ export class ClusterWorld {
     return Buffer.concat(segments.map((name) => disk.readSmall(`${folder}/${name}`)))
   }
 
-  /** Lets time pass until `done`; returns how long it took. */
+  /** Advances time until `done` returns true. Returns the elapsed time. */
   async until(done: () => boolean, limitMs: Millis): Promise<Millis> {
     const start = this.clock.mono()
     while (!done()) {
-      if (this.clock.mono() - start > limitMs) throw new Error(`not within ${limitMs} ms\n${this.describe()}`)
+      if (this.clock.mono() - start > limitMs) throw new Error(`timed out after ${limitMs} ms\n${this.describe()}`)
       await this.clock.advance(step)
     }
     return this.clock.mono() - start
   }
 
-  /** Lets time pass until `work` has come to its end. */
+  /** Advances time until `work` settles. */
   async run<T>(work: Promise<T>, limitMs: Millis = 30_000): Promise<T> {
     let settled = false
     const settle = (): void => {

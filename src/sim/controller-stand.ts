@@ -11,7 +11,7 @@ import { MemoryNetwork } from './memory-network.ts'
 
 export const standHost = '127.0.0.1'
 
-/** Listeners that answer like controllers, by a script, and what the tested side is told of the quorum's leader. */
+/** Scripted controller listeners, and the quorum leader that the code under test sees. */
 export class ControllerStand {
   readonly clock = new ManualClock()
   readonly network = new MemoryNetwork(this.clock, { latencyMs: 1 })
@@ -38,7 +38,7 @@ export class ControllerStand {
     this.leader = { id: -1, epoch: this.leader.epoch + 1, endpoint: null }
   }
 
-  /** Lets time pass until `work` has come to its end. */
+  /** Advances time until `work` settles. */
   async run<T>(work: Promise<T>, limitMs: Millis = 20_000): Promise<T> {
     let settled = false
     const settle = (): void => {
@@ -46,7 +46,7 @@ export class ControllerStand {
     }
     work.then(settle, settle)
     for (const start = this.clock.mono(); !settled; await this.clock.advance(1)) {
-      assert(this.clock.mono() - start <= limitMs, `not within ${limitMs} ms: ${this.lines.join('\n')}`)
+      assert(this.clock.mono() - start <= limitMs, `timed out after ${limitMs} ms: ${this.lines.join('\n')}`)
     }
     return work
   }

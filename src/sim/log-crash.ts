@@ -16,7 +16,7 @@ interface ModelBatch {
   readonly bytes: Buffer
 }
 
-/** What the log was told, in all the versions that truncations made since everything was last durable. */
+/** The expected log. Each truncation since the last flush adds a version that a crash may restore. */
 class Model {
   batches: readonly ModelBatch[] = []
   versions: (readonly ModelBatch[])[] = [[]]
@@ -42,7 +42,7 @@ class Model {
     this.sequences.clear()
   }
 
-  /** A power cut has left this much of one of the versions, and all that is left is durable. */
+  /** Adopts the prefix of one version that survived a power loss. That prefix is durable. */
   recovered(end: Offset, content: Buffer): void {
     const version = this.versions.find((it) => isPrefix(content, it)) ?? []
     this.batches = version.filter((batch) => batch.end <= end)
@@ -87,7 +87,7 @@ async function work(world: LogWorld, log: PartitionLog, model: Model, prng: Prng
   }
 }
 
-/** Whoever has seen one sync fail believes none that comes after it: what could not be written may be gone from the page cache. */
+/** After one fsync fails, no later one may succeed, because the kernel may have dropped the unwritten pages. */
 async function failingFlush({ disk }: LogWorld, log: PartitionLog): Promise<void> {
   const { fault } = disk
   disk.fault = (action) => (action === 'sync' ? 'EIO' : null)
@@ -97,17 +97,17 @@ async function failingFlush({ disk }: LogWorld, log: PartitionLog): Promise<void
   )
   disk.fault = fault
   if (!(failure instanceof Error)) return
-  await assert.rejects(log.flush(), DiskError, 'S-6: a flush succeeds after one has failed')
+  await assert.rejects(log.flush(), DiskError, 'S-6: a flush succeeded after a failed one')
   throw failure
 }
 
-/** What comes from a leader with a bit that is wrong goes nowhere. */
+/** A follower must reject a batch with a flipped bit. */
 function appendRot(log: PartitionLog, model: Model, prng: Prng): void {
   const bytes = makeBatch({ baseOffset: log.logEndOffset, leaderEpoch: model.epoch, records: 2, valueBytes: 30 })
   const at = prng.between(23, bytes.length - 1)
   bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << prng.below(8)), at)
   const outcome = log.appendAsFollower(bytes, model.epoch)
-  assert.equal(outcome.kind, 'refused', 'S-4: a batch with a wrong bit is appended')
+  assert.equal(outcome.kind, 'refused', 'S-4: a corrupt batch was appended')
 }
 
 function append(log: PartitionLog, model: Model, prng: Prng): void {
@@ -125,13 +125,13 @@ function append(log: PartitionLog, model: Model, prng: Prng): void {
   model.add({ base: log.logEndOffset - records, end: log.logEndOffset, epoch: model.epoch, bytes: Buffer.from(appended) })
 }
 
-/** What is never appended, or not yet, is in no version of the log. */
+/** Bytes that are written ahead belong to no version of the log until they are appended. */
 function writeAhead(log: PartitionLog, model: Model, bytes: Buffer, prng: Prng): void {
   const pieceBytes = prng.pick([40, 100, 300])
   for (let left = prng.between(1, 20); left > 0; left -= 1) if (log.writeAheadAsLeader(bytes, model.epoch, 0, pieceBytes)) return
 }
 
-/** What dies within an append has written it, or has not. */
+/** A crash during an append may or may not leave the batch in the log. */
 function appendOrDie(log: PartitionLog, model: Model, bytes: Buffer, records: number): AppendOutcome {
   const base = log.logEndOffset
   try {
@@ -152,7 +152,7 @@ async function workUntilCrash(world: LogWorld, log: PartitionLog, model: Model, 
   }
 }
 
-/** Opens, maybe dying on the way a few times. */
+/** Reopens the log, with up to three further crashes during recovery. */
 async function recover(world: LogWorld, prng: Prng, powerCut: boolean): Promise<PartitionLog> {
   for (let tries = 0; ; tries++) {
     if (powerCut) world.disk.crash(prng)
@@ -175,7 +175,7 @@ async function check(log: PartitionLog, model: Model, powerCut: boolean): Promis
     model.versions.some((version) => isPrefix(content, version)),
     `S-1: the log (end ${log.logEndOffset}) is a prefix of none of ${model.versions.length} versions`,
   )
-  assert.ok(log.logEndOffset >= model.durable, `S-1: ends at ${log.logEndOffset}, durable was ${model.durable}`)
+  assert.ok(log.logEndOffset >= model.durable, `S-1: the log ends at ${log.logEndOffset}, below durable offset ${model.durable}`)
   checkFolds(log, content)
   await checkLookups(log, content)
 }
@@ -194,8 +194,8 @@ function checkFolds(log: PartitionLog, content: Buffer): void {
     if (epochs.at(-1)?.epoch !== header.leaderEpoch) epochs.push({ epoch: header.leaderEpoch, startOffset: header.baseOffset })
   }
   const byId = (list: ReturnType<PartitionLog['describeProducers']>): unknown => [...list].sort((a, b) => a.producerId - b.producerId)
-  assert.deepEqual(byId(log.describeProducers()), byId(producers.describe()), 'REP-12: producers are the fold of the log')
-  assert.deepEqual(log.describe()['epochs'], epochs, 'REP-5: the epochs are those of the log')
+  assert.deepEqual(byId(log.describeProducers()), byId(producers.describe()), 'REP-12: the producer state matches the log')
+  assert.deepEqual(log.describe()['epochs'], epochs, 'REP-5: the leader epoch cache matches the log')
 }
 
 async function checkLookups(log: PartitionLog, content: Buffer): Promise<void> {
@@ -211,8 +211,8 @@ async function checkLookups(log: PartitionLog, content: Buffer): Promise<void> {
 }
 
 /**
- * A log that is worked on until its disk or its process dies, at any change of the disk, perhaps again while it recovers: what is then read is a prefix of
- * what was appended and holds what was durable. @throws when it does not
+ * Runs random operations on a log until a power loss or a process crash at a random disk change, possibly followed by crashes during
+ * recovery. @throws unless the recovered log is a prefix of the appended batches and includes all flushed ones
  */
 export async function simulateLogCrash(seed: number): Promise<void> {
   const prng = new Prng(seed)
@@ -231,7 +231,11 @@ export async function simulateLogCrash(seed: number): Promise<void> {
   world.disk.kill()
   for (const name of world.disk.list('logs/t-0')) if (/index$|snapshot$|checkpoint$/.test(name)) world.disk.remove(`logs/t-0/${name}`)
   const again = await world.open()
-  assert.deepEqual({ ...again.describe(), flushed: 0 }, { ...described, flushed: 0 }, 'S-3: indexes and snapshots were a short cut only')
+  assert.deepEqual(
+    { ...again.describe(), flushed: 0 },
+    { ...described, flushed: 0 },
+    'S-3: rebuilt indexes and snapshots give the same state',
+  )
   again.appendAsLeader(makeBatch(), again.latestEpoch + 1, 0)
   await again.close()
   const clean = await world.open({ cleanShutdown: true })
@@ -239,10 +243,10 @@ export async function simulateLogCrash(seed: number): Promise<void> {
   await checkRot(world, clean)
 }
 
-/** What was durable and is not whole any more is no torn tail. */
+/** Corruption in flushed data must not be treated as a torn tail. */
 async function checkRot(world: LogWorld, log: PartitionLog): Promise<void> {
   await log.flush()
-  // Apache Kafka's recovery point may be anywhere; ours is where a segment begins
+  // Kafka's recovery point may be at any offset; Odradek's is at the start of a segment.
   world.recoveryPoint = log.flushedOffset
   world.disk.kill()
   const last = world.disk
@@ -254,5 +258,5 @@ async function checkRot(world: LogWorld, log: PartitionLog): Promise<void> {
   const byte = Buffer.alloc(1)
   file.read(70, byte)
   file.write(70, [Buffer.from([byte.readUInt8(0) ^ 1])])
-  await assert.rejects(world.open(), CorruptLogError, 'S-5: rot is taken for a torn tail')
+  await assert.rejects(world.open(), CorruptLogError, 'S-5: corruption was mistaken for a torn tail')
 }

@@ -58,7 +58,7 @@ function varint(value: number): Buffer {
   return Buffer.from([...bytes, rest])
 }
 
-/** Wall time stands still until it is moved; timers fire in the next turn. */
+/** Time changes only when a test sets it. Timers fire in the next event-loop iteration, whatever their delay. */
 export class StillClock implements Clock {
   now: Timestamp = 1_000_000
 
@@ -82,12 +82,12 @@ export class StillClock implements Clock {
 
 export const silentLog: Log = { write: () => undefined }
 
-/** One partition log on a disk in memory, to be opened again and again. */
+/** One partition log on an in-memory disk, which tests can reopen. */
 export class LogWorld {
   readonly disk: MemoryDisk
   readonly clock = new StillClock()
   readonly config: LogConfig
-  /** Codes of all warnings that logs have written. */
+  /** The event ids of all logged warnings. */
   readonly warnings: string[] = []
   /** The stored recovery point, as a log directory would keep it. */
   recoveryPoint: Offset = 0
@@ -131,7 +131,7 @@ export class LogWorld {
   }
 }
 
-/** The whole log as one buffer, read piece by piece. */
+/** Reads the whole log in chunks and returns it as one buffer. */
 export async function readAll(log: PartitionLog, pieceBytes = 1000): Promise<Buffer> {
   const pieces: Buffer[] = []
   for (let offset = log.logStartOffset; offset < log.logEndOffset;) {
@@ -144,6 +144,6 @@ export async function readAll(log: PartitionLog, pieceBytes = 1000): Promise<Buf
 }
 
 export function asRead(outcome: ReadOutcome): Read {
-  if (outcome.kind !== 'read') throw new Error(`read said ${outcome.kind}`)
+  if (outcome.kind !== 'read') throw new Error(`the read returned ${outcome.kind}`)
   return outcome
 }

@@ -12,7 +12,7 @@ interface Entry {
 /** More timers than this at one instant are a busy loop, which would hang the simulation. */
 const eventsPerInstantMax = 200_000
 
-/** A clock that stands still until it is told to move. Each event is followed by all that it set going: microtasks and ends of turns. */
+/** A clock that moves only in `advance`. After each timer, it runs all resulting microtasks and end-of-iteration callbacks. */
 export class ManualClock implements Clock {
   private now: Millis
   private readonly wallOffset: number
@@ -20,7 +20,7 @@ export class ManualClock implements Clock {
   private turnEnd: (() => void)[] = []
   private order = 0
   private eventsAtThisInstant = 0
-  /** Carried out so far. */
+  /** The number of timers that have fired. */
   events = 0
 
   constructor(now: Millis = 1_000, wallStart: Timestamp = 1_700_000_000_000) {
@@ -47,12 +47,12 @@ export class ManualClock implements Clock {
     this.turnEnd.push(run)
   }
 
-  /** Carries out all that is due now. */
+  /** Runs everything that is due now. */
   async settle(): Promise<void> {
     await this.advance(0)
   }
 
-  /** Moves time on by `delay`, event by event. */
+  /** Advances time by `delay`, one timer at a time. */
   async advance(delay: Millis): Promise<void> {
     const end = this.now + delay
     await this.finishTurn()
@@ -68,13 +68,13 @@ export class ManualClock implements Clock {
     }
     if (end > this.now) this.eventsAtThisInstant = 0
     this.now = end
-    // Rejections that nobody handles are told only when no tick is waiting
+    // Node reports unhandled rejections only when the tick queue is empty.
     await new Promise((resolve) => void setImmediate(resolve))
   }
 
   private async finishTurn(): Promise<void> {
     for (;;) {
-      // A tick that is asked for in a microtask comes when there are no more microtasks; it is far cheaper than an immediate
+      // A tick scheduled from a microtask runs after all microtasks, and is much cheaper than an immediate.
       await new Promise((resolve) => process.nextTick(resolve))
       if (this.turnEnd.length === 0) return
       const runs = this.turnEnd

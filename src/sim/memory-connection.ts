@@ -12,10 +12,10 @@ export interface Address {
   readonly port: number
 }
 
-/** On its way to an end of a connection: bytes, or the other end's end (`code` null: in order). */
+/** Data in flight to one end of a connection: bytes, or the peer's close. A null `code` is a clean close. */
 type Arrival = { readonly at: Millis } & ({ readonly bytes: Buffer } | { readonly code: string | null })
 
-/** Times are sums of fractions: so much before is not before. */
+/** Tolerance for floating-point error when comparing times. */
 const timeGrain: Millis = 1e-6
 
 export function connectedPair(network: MemoryNetwork, server: Address, client: Address): [MemoryConnection, MemoryConnection] {
@@ -26,7 +26,7 @@ export function connectedPair(network: MemoryNetwork, server: Address, client: A
   return [near, far]
 }
 
-/** One end. What its peer writes waits in `arriving` until it is here and is taken. */
+/** One end of a connection. The peer's writes wait in `arriving` until they are due and delivered. */
 export class MemoryConnection implements Connection {
   readonly place: Place
   readonly remotePlace: Place
@@ -101,7 +101,7 @@ export class MemoryConnection implements Connection {
     this.state = 'ending'
   }
 
-  /** As when something between the two ends resets both. */
+  /** Resets both ends, as a middlebox would. */
   reset(): void {
     this.peer?.finish('ECONNRESET')
     this.network.clock.after(0, () => this.close('ECONNRESET'))
@@ -111,7 +111,7 @@ export class MemoryConnection implements Connection {
     this.network.clock.after(delay, () => this.deliver())
   }
 
-  /** Hands over what has arrived, and then the end. */
+  /** Delivers the bytes that are due, and then the close. */
   deliver(): void {
     const { events, network } = this
     if (events === null || this.state === 'closed' || network.isHeldUp(this)) return
@@ -142,7 +142,7 @@ export class MemoryConnection implements Connection {
     this.deliverAfter(at - this.network.clock.mono())
   }
 
-  /** Nothing arrives before what was sent earlier. */
+  /** The arrival time of a write, which is never before that of an earlier write. */
   private arrivalOf(bytes: number): Millis {
     const delay = this.network.delayOf(this.remotePlace, this.place, bytes)
     this.latest = Math.max(this.latest, this.network.clock.mono() + delay)

@@ -1,12 +1,12 @@
 import type { Prng } from '../base/prng.ts'
 import type { MemoryFile } from './memory-file.ts'
 
-/** A directory in the cache, with what the platter held at its last sync and the changes since then, in order. */
+/** A directory: its cached entries, the durable entries as of the last fsync, and the ordered changes since then. */
 export class MemoryDirectory {
   entries = new Map<string, Node>()
   private durable = new Map<string, Node>()
   private changes: ((entries: Map<string, Node>) => void)[] = []
-  /** Changes that are durable, ever. */
+  /** The total number of changes that are durable. */
   private settled = 0
 
   change(apply: (entries: Map<string, Node>) => void): void {
@@ -18,7 +18,7 @@ export class MemoryDirectory {
     this.beginSync()()
   }
 
-  /** The names that are here now are durable when the returned function has been called. */
+  /** Starts an fsync. The current entries become durable when the returned function is called. */
   beginSync(): () => void {
     const entries = new Map(this.entries)
     const count = this.settled + this.changes.length
@@ -30,7 +30,7 @@ export class MemoryDirectory {
     }
   }
 
-  /** The power goes: some first part of the unsynced changes has reached the journal. */
+  /** Simulates a power loss: a random prefix of the unsynced changes has reached the journal. */
   crash(prng: Prng): void {
     const survivors = this.changes.slice(0, prng.between(0, this.changes.length))
     this.entries = new Map(this.durable)

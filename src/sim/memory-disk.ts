@@ -12,26 +12,29 @@ export type DiskAction = 'create' | 'write' | 'truncate' | 'sync' | 'rename' | '
 export type Misdirection = 'nowhere' | { readonly path: string; readonly position: number }
 
 export interface MemoryDiskOptions {
-  /** Bytes that files may hold together; a write beyond it is short and throws ENOSPC. */
+  /** The disk's capacity. A write beyond it is partial and throws ENOSPC. */
   readonly spaceBytes?: number
-  /** Asked before every change: an error code makes it fail. */
+  /** Called before every change. A returned error code fails the change. */
   readonly fault?: (action: DiskAction, path: string) => string | null
-  /** Completes a call that returns a Promise; by default in a microtask. */
+  /** Resolves when an asynchronous call should complete. Default: in a microtask. */
   readonly settle?: () => Promise<void>
 }
 
 /**
- * A file system in memory with the manners of a real one. What is written is seen at once by whoever reads, but outlives `crash` only
- * after `sync` (content) and `syncDirectory` (names). `kill` is the death of a process: all handles go, the page cache stays, and with it the boot id.
+ * An in-memory file system with realistic durability. Reads see a write at once, but it is guaranteed to survive `crash` only after `sync`
+ * (content) and `syncDirectory` (names). `kill` simulates a process crash: all handles close, but the page cache and the boot id stay.
  */
 export class MemoryDisk implements Disk {
   spaceBytes: number
   fault: (action: DiskAction, path: string) => string | null
-  /** Asked before every read of an open file, or of a small one: an error code makes it fail. */
+  /** Called before every file read. A returned error code fails the read. */
   readFault: (path: string) => string | null = () => null
-  /** Asked before every write of an open file: where it lands instead; 'nowhere' although the disk says that it has written it; null: where it should. */
+  /**
+   * Called before every write to an open file. Returns another destination, 'nowhere' to drop the write silently, or null for a normal
+   * write.
+   */
   misdirect: (path: string, position: number, content: Buffer) => Misdirection | null = () => null
-  /** Asked whenever a call needs a descriptor: EMFILE or ENFILE makes that attempt fail. */
+  /** Called whenever an operation needs a descriptor. Returning EMFILE or ENFILE fails that attempt. */
   descriptorFault: (path: string) => string | null = () => null
   /** Files that `open` may keep open at once. */
   openFilesMax = Infinity
@@ -40,22 +43,22 @@ export class MemoryDisk implements Disk {
   descriptorWaits = 0
   private hasWaited = false
   descriptors = this.newDescriptors()
-  /** Changes made so far: what `crashAfter` counts. */
+  /** The number of changes so far, as counted by `crashAfter`. */
   changes = 0
-  /** Calls made so far, by name: for tests of what something costs. */
+  /** The number of calls by method name, for tests of I/O cost. */
   readonly calls = new Map<string, number>()
   private readonly root = new MemoryDirectory()
   private readonly locks = new Set<string>()
-  /** Completes a call that returns a Promise. */
+  /** Resolves when an asynchronous call should complete. */
   settle: () => Promise<void>
-  /** What `sync` makes durable is so only when it has settled, and not when the power goes before. */
+  /** If true, an fsync takes effect only when it completes, so an earlier power loss discards it. */
   syncsLate = false
-  /** Called with every change: the number of sectors that a write touches, 1 for anything else. */
+  /** Called for every change. `sectors` is the number of sectors that a write touches, or 1 for other changes. */
   onChange: (action: DiskAction, path: string, sectors: number) => void = () => undefined
   private generation = 0
   private boots = 1
   private crashAt = Infinity
-  /** So many sectors of the write that would be change `crashAt` are written before the crash. */
+  /** The number of sectors of change `crashAt` that are written before the crash. */
   private tornSectors = 0
 
   constructor(options: MemoryDiskOptions = {}) {
@@ -81,7 +84,7 @@ export class MemoryDisk implements Disk {
     this.tornSectors = tornSectors
   }
 
-  /** The process dies: handles and locks are gone, content and names stay. */
+  /** Simulates a process crash: handles and locks are released, and contents and names stay. */
   kill(): void {
     this.generation += 1
     this.locks.clear()
@@ -91,7 +94,7 @@ export class MemoryDisk implements Disk {
     this.tornSectors = 0
   }
 
-  /** The power goes. */
+  /** Simulates a power loss. */
   crash(prng: Prng): void {
     this.kill()
     this.boots += 1
@@ -234,7 +237,7 @@ export class MemoryDisk implements Disk {
     return { free: this.spaceBytes - this.usedBytes(this.root), total: this.spaceBytes }
   }
 
-  /** The file itself, for who looks at the platter or spoils it. */
+  /** Direct access to a file, for inspection or corruption. */
   fileAt(path: string): MemoryFile | undefined {
     const node = this.find(path)
     return node instanceof MemoryFile ? node : undefined
@@ -362,7 +365,7 @@ export class MemoryDisk implements Disk {
     if (elsewhere !== 'nowhere') this.fileAt(elsewhere.path)?.write(elsewhere.position, content)
   }
 
-  /** What a write that does not come to its end leaves. */
+  /** Writes the first sectors of a write that a crash interrupts. */
   private tear(node: MemoryFile, position: number, content: Buffer): void {
     if (this.changes !== this.crashAt || this.tornSectors === 0) return
     const bytes = (Math.floor(position / sectorBytes) + this.tornSectors) * sectorBytes - position

@@ -1,21 +1,21 @@
 import type { Prng } from '../base/prng.ts'
 
-/** A disk promises nothing finer: a write may be torn between sectors, never inside one. */
+/** The unit of atomic writes: a write may tear between sectors, but never inside one. */
 export const sectorBytes = 512
 
-/** Bytes of a file that somebody wants to know the fate of. */
+/** A byte range that is tracked until it is overwritten or truncated. */
 export interface MarkedBytes {
   readonly position: number
   readonly until: number
-  /** The next write there brings them. */
+  /** The next write to the range stores the tracked bytes, and so does not replace them. */
   isComing: boolean
-  /** They were written over, or cut off: what is there since is something else, whatever it reads like. */
+  /** The range was overwritten or truncated, even if the new bytes are equal. */
   isReplaced: boolean
 }
 
 /**
- * The content of one file in a simulated page cache, with what the platter held at the last sync: for every sector changed since then
- * its durable content. A sector without one was beyond the durable size, where the platter holds zeros.
+ * One file in a simulated page cache. For each sector changed since the last fsync, it also keeps the durable content. Durable content
+ * beyond the durable size is zeros.
  */
 export class MemoryFile {
   private bytes: Buffer = Buffer.alloc(0)
@@ -23,7 +23,7 @@ export class MemoryFile {
   private durableLength = 0
   private readonly durableSectors = new Map<number, Buffer>()
   private readonly marks = new Set<MarkedBytes>()
-  /** Syncs by number: one that ends after a later one takes nothing back. */
+  /** Fsyncs are numbered, so that one that completes after a later one is ignored. */
   private syncsBegun = 0
   private newestEnded = 0
 
@@ -73,7 +73,7 @@ export class MemoryFile {
     this.durableLength = this.length
   }
 
-  /** What is here now is durable when the returned function has been called; what is written until then need not be. */
+  /** Starts an fsync. The current content becomes durable when the returned function is called; writes in between need not. */
   beginSync(): () => void {
     const length = this.length
     const own = (this.syncsBegun += 1)
@@ -96,19 +96,19 @@ export class MemoryFile {
     return Buffer.from(this.bytes.subarray(sector * sectorBytes, (sector + 1) * sectorBytes))
   }
 
-  /** Bytes go bad where they lie: nobody has written, and what is synced already is bad too. */
+  /** Corrupts bytes in place, without a write. This also affects data that is already durable. */
   rot(position: number, content: Buffer): void {
     content.copy(this.bytes, position, 0, Math.max(0, this.length - position))
   }
 
-  /** The file has lost its end. */
+  /** Corrupts the file by dropping everything beyond `size`. */
   lose(size: number): void {
     this.bytes.fill(0, size)
     this.length = size
     this.durableLength = Math.min(this.durableLength, size)
   }
 
-  /** The power goes: each sector not synced may have reached the platter or not, and so may the new size. */
+  /** Simulates a power loss: each unsynced sector, and the new size, may or may not have reached the disk. */
   crash(prng: Prng): void {
     const cachedLength = this.length
     const size = prng.pick([this.durableLength, cachedLength, prng.between(0, Math.max(cachedLength, this.durableLength))])
@@ -143,7 +143,7 @@ export class MemoryFile {
   }
 }
 
-/** Which of the unsynced sectors reach the platter: all, none, those before a point (the common torn tail), or any. */
+/** Chooses the unsynced sectors that survive: all, none, a prefix (the usual torn tail) or a random subset. */
 function survival(prng: Prng): (sector: number) => boolean {
   switch (prng.below(4)) {
     case 0:

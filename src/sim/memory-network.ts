@@ -5,13 +5,13 @@ import { connectedPair, type MemoryConnection } from './memory-connection.ts'
 import { type LinkState, NetworkLinks, type Place } from './network-links.ts'
 
 export interface MemoryNetworkOptions {
-  /** One way; 0 when left out (delivered in a later turn all the same). */
+  /** One-way latency. Default: 0, which still delivers in a later event-loop iteration. */
   readonly latencyMs?: Millis
-  /** Longest piece in which bytes arrive; 65,536 when left out. */
+  /** Maximum size of a delivered chunk. Default: 65,536. */
   readonly pieceBytesMax?: number
-  /** Bytes under way on one connection from which `write` says false; 65,536 when left out. */
+  /** `write` returns false once this many bytes are in flight on a connection. Default: 65,536. */
   readonly windowBytes?: number
-  /** Of jitter and of TCP's patience; 1 when left out. */
+  /** Seeds the jitter and the TCP retransmission delays. Default: 1. */
   readonly seed?: number
 }
 
@@ -22,12 +22,12 @@ interface Bound {
   readonly take: Taker
 }
 
-/** When TCP asks again for a connection, since the first time. */
+/** The times of TCP's connection attempts, relative to the first. */
 const dialRetriesMs: readonly Millis[] = [0, 1_000, 3_000, 7_000, 15_000]
 
 /**
- * A network in memory, under a clock's control: what is written arrives in order, in pieces, after the latency. Seen `from` a place, what passes between
- * two places is subject to the way between them (`change`): cut, slow, narrow.
+ * An in-memory network driven by a clock. Written bytes arrive in order, in chunks, after the latency. Traffic between two places (see
+ * `from`) passes over a directed link, which `change` can block, delay or throttle.
  */
 export class MemoryNetwork implements Network {
   readonly latencyMs: Millis
@@ -35,10 +35,10 @@ export class MemoryNetwork implements Network {
   readonly windowBytes: number
   readonly clock: Clock
   readonly links: NetworkLinks
-  /** Told of all that arrives. */
+  /** Called for every delivered chunk. */
   onDelivered: ((from: Place, to: Place, bytes: Buffer) => void) | null = null
   private readonly listeners = new Map<string, Bound>()
-  /** Also of those that do not listen any more: a machine is where it is. */
+  /** The place of each address. An entry outlives its listener, because the machine does not move. */
   private readonly places = new Map<string, Place>()
   private readonly frozen = new Set<string>()
   private readonly open = new Set<MemoryConnection>()
@@ -52,7 +52,7 @@ export class MemoryNetwork implements Network {
     this.links = new NetworkLinks(new Prng(options.seed ?? 1))
   }
 
-  /** The network as it is seen there. */
+  /** The network interface of the machine at `place`. */
   from(place: Place): Network {
     return {
       dial: (host, port, options) => this.dialFrom(place, host, port, options.timeoutMs),
@@ -78,7 +78,7 @@ export class MemoryNetwork implements Network {
       }
       const giveUp = (): void => {
         for (const timer of timers) timer.cancel()
-        reject(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no answer`))
+        reject(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: timed out`))
       }
       for (const delay of dialRetriesMs) if (delay < timeoutMs) timers.push(this.clock.after(delay, attempt))
       timers.push(this.clock.after(timeoutMs, giveUp))
@@ -121,18 +121,18 @@ export class MemoryNetwork implements Network {
     return Promise.resolve({ host, port: own, close })
   }
 
-  /** Changes the way from one place to another; the way back is another. */
+  /** Changes the link from one place to another. The reverse link is not affected. */
   change(from: Place, to: Place, change: Partial<LinkState>): void {
     this.releaseAfter(from, to, this.links.change(from, to, change, this.clock.mono()))
   }
 
-  /** All ways are as they were at the beginning. */
+  /** Restores all links to their default state. */
   mendAll(): void {
     const now = this.clock.mono()
     for (const [from, to] of this.links.mendAll(now)) this.releaseAfter(from, to, this.links.change(from, to, {}, now))
   }
 
-  /** Resets the connections between two places, as many as chance has it. Returns how many. */
+  /** Resets each connection between two places for which `isHit` returns true. Returns the number of resets. */
   reset(one: Place, other: Place, isHit: () => boolean): number {
     const between = [...this.open].filter((it) => it.place === one && it.remotePlace === other && isHit())
     for (const connection of between) connection.reset()
@@ -147,13 +147,13 @@ export class MemoryNetwork implements Network {
     return this.latencyMs + this.links.delayOf(from, to, bytes)
   }
 
-  /** As `kill -9` of the process behind an address: nothing listens, its connections are reset. */
+  /** Like `kill -9` of the process at an address: its listener closes and its connections are reset. */
   kill(host: string, port: number): void {
     this.listeners.delete(`${host}:${port}`)
     for (const connection of this.open) if (connection.serverPort === port) connection.destroy()
   }
 
-  /** As SIGSTOP of the process behind an address: nothing it is sent arrives, nobody is refused. */
+  /** Like SIGSTOP of the process at an address: nothing is delivered, and no connection is refused. */
   freeze(host: string, port: number): void {
     this.frozen.add(`${host}:${port}`)
   }
@@ -163,7 +163,7 @@ export class MemoryNetwork implements Network {
     for (const connection of this.open) connection.deliver()
   }
 
-  /** What is on its way to this end does not arrive now. */
+  /** Whether delivery to this end is currently suspended. */
   isHeldUp(connection: MemoryConnection): boolean {
     if (this.frozen.size > 0 && [...this.frozen].some((key) => key.endsWith(`:${connection.serverPort}`))) return true
     return this.links.isQuiet(connection.remotePlace, connection.place, this.clock.mono() + timeGrain)
@@ -174,5 +174,5 @@ export class MemoryNetwork implements Network {
   }
 }
 
-/** Times are sums of fractions: so much before is not before. */
+/** Tolerance for floating-point error when comparing times. */
 const timeGrain: Millis = 1e-6

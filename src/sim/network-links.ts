@@ -1,20 +1,20 @@
 import type { Prng } from '../base/prng.ts'
 import type { Millis } from '../base/units.ts'
 
-/** Where something stands on the simulated network: a machine's name. What stands nowhere in particular is at ''. */
+/** A location in the simulated network: the name of a machine. The default location is ''. */
 export type Place = string
 
-/** What a way from one place to another does to what is sent on it. */
+/** The state of a directed link between two places. */
 export interface LinkState {
-  /** Nothing arrives. What was sent waits, as TCP sends it again, and arrives some time after the way is mended. */
+  /** Nothing arrives. As with TCP retransmission, sent data waits and arrives some time after the link is restored. */
   readonly cut: boolean
-  /** New connections do not come about; those that are there live on. */
+  /** New connections fail, but existing ones keep working. */
   readonly refusesNew: boolean
-  /** Added to the latency of the network, one way. */
+  /** Added to the network's one-way latency. */
   readonly delayMs: Millis
-  /** Added to that, from nothing up to this, by chance for each write. */
+  /** Maximum extra delay, drawn at random for each write. */
   readonly jitterMs: Millis
-  /** Bytes that arrive in a millisecond; Infinity when all arrive at once. */
+  /** The bandwidth; Infinity if unlimited. */
   readonly bytesPerMs: number
 }
 
@@ -23,16 +23,16 @@ export const plainLink: LinkState = { cut: false, refusesNew: false, delayMs: 0,
 interface Link {
   state: LinkState
   cutAt: Millis
-  /** Until then TCP has not tried again since the way was mended. */
+  /** After the link is restored, TCP does not retransmit until this time. */
   quietUntil: Millis
 }
 
-/** However long a way was cut, TCP tries again within this of its being mended. */
+/** TCP retransmits within this time after a link is restored, however long it was blocked. */
 const retryMsMax: Millis = 3_000
 
-/** The state of every way from one place to another. Ways that were never touched are `plain`. */
+/** The state of all directed links. */
 export class NetworkLinks {
-  /** What ways are when nothing else is said of them. */
+  /** The state of links that were never changed. */
   plain: LinkState = plainLink
   private readonly links = new Map<string, Link>()
   private readonly prng: Prng
@@ -45,18 +45,18 @@ export class NetworkLinks {
     return this.links.get(keyOf(from, to))?.state ?? this.plain
   }
 
-  /** Nothing gets through from one to the other now: it is cut, or was cut and TCP has not tried again. */
+  /** The link carries nothing now: it is blocked, or TCP has not retransmitted since it was restored. */
   isQuiet(from: Place, to: Place, now: Millis): boolean {
     const link = this.links.get(keyOf(from, to))
     return link !== undefined && (link.state.cut || link.quietUntil > now)
   }
 
-  /** From when on all ways that were mended carry something again; `now` if they do already. */
+  /** The time at which all restored links carry data again; `now` if they already do. */
   passableAt(now: Millis): Millis {
     return Math.max(now, ...[...this.links.values()].map((link) => link.quietUntil))
   }
 
-  /** Returns how long it takes after a way is mended until what waits on it goes on. */
+  /** Changes a link. Returns the delay until waiting data moves again. */
   change(from: Place, to: Place, change: Partial<LinkState>, now: Millis): Millis {
     const key = keyOf(from, to)
     let link = this.links.get(key)
@@ -64,19 +64,19 @@ export class NetworkLinks {
     const wasCut = link.state.cut
     link.state = { ...link.state, ...change }
     if (link.state.cut && !wasCut) link.cutAt = now
-    // TCP waits about as long until it tries again as it has been trying
+    // With exponential backoff, TCP's next retry takes up to about as long as it has already been retrying.
     if (wasCut && !link.state.cut) link.quietUntil = now + Math.min(now - link.cutAt, this.prng.fraction() * retryMsMax)
     return Math.max(0, link.quietUntil - now)
   }
 
-  /** All ways are as they were at the beginning. Returns those that were touched. */
+  /** Restores all links to their default state. Returns the links that had been changed. */
   mendAll(now: Millis): readonly (readonly [Place, Place])[] {
     const touched = [...this.links.keys()].map((key) => key.split('→') as [Place, Place])
     for (const [from, to] of touched) this.change(from, to, this.plain, now)
     return touched
   }
 
-  /** How long `bytes` are under way, beyond the latency. */
+  /** The transfer time of `bytes`, in addition to the network's latency. */
   delayOf(from: Place, to: Place, bytes: number): Millis {
     const { delayMs, jitterMs, bytesPerMs } = this.stateOf(from, to)
     const jitter = jitterMs === 0 ? 0 : this.prng.fraction() * jitterMs

@@ -3,7 +3,7 @@ import { simulateQuorumLife } from './quorum-life.ts'
 
 const seeds = 6
 
-test('a quorum that loses power, node by node or all at once, forgets nothing that was committed, no epoch and no vote', async () => {
+test('a quorum keeps its committed records, epochs and votes when one or all nodes lose power', async () => {
   for (let seed = 1; seed <= seeds; seed += 1) {
     await simulateQuorumLife(seed).catch((error: unknown) => {
       throw new Error(`seed ${seed}: ${String(error)}`, { cause: error })

@@ -10,9 +10,10 @@ const settleMs: Millis = 10_000
 const listMax = 10
 
 /**
- * Whole quorum nodes with their files, on quick and slow disks, whose power goes: of one, of all, and at any change that is made to a disk. What was committed stays, and so do
- * epochs and votes (RAFT-1, RAFT-2, RAFT-6, RAFT-8, RAFT-9, S-7, S-8), for all of it was synced before anyone heard of it.
- * @throws with what was broken
+ * Runs quorum nodes with their files on fast and slow disks, and powers off one or all of them, also in the middle of disk changes.
+ * Committed records, epochs and votes must survive, because each is fsynced before it is acknowledged (RAFT-1, RAFT-2, RAFT-6, RAFT-8,
+ * RAFT-9, S-7, S-8).
+ * @throws if an invariant is violated
  */
 export async function simulateQuorumLife(seed: number): Promise<void> {
   const life = new QuorumLife(seed)
@@ -24,7 +25,7 @@ export async function simulateQuorumLife(seed: number): Promise<void> {
 class QuorumLife {
   private readonly world: QuorumWorld
   private readonly prng: Prng
-  /** What any listener was told, in its order. */
+  /** The values delivered to any listener, in log order. */
   private readonly committed: string[] = []
   private readonly leaders = new Map<Epoch, NodeId>()
   private readonly epochs = new Map<NodeId, Epoch>()
@@ -98,7 +99,7 @@ class QuorumLife {
     })
   }
 
-  /** Its disk stands still at some change soon, and then the power goes. */
+  /** Fails the node's disk at one of its next changes. The node then loses power. */
   private dieWithin(id: NodeId): void {
     const { disk } = this.world.member(id)
     if (!this.dead.has(id)) disk.crashAfter(disk.changes + this.prng.between(1, 12))
@@ -115,7 +116,7 @@ class QuorumLife {
     this.dead.delete(id)
     const { node } = await this.world.start(id)
     const before = this.epochs.get(id) ?? 0
-    assert(node.epoch >= before, `RAFT-2, S-8: node ${id} comes back in epoch ${node.epoch} after ${before}`)
+    assert(node.epoch >= before, `RAFT-2, S-8: node ${id} restarted in epoch ${node.epoch} after epoch ${before}`)
     const slowestMs = this.prng.pick([0, 0, 5, 100, 1_000])
     if (slowestMs > 0) this.world.slowDown(id, () => this.prng.between(1, slowestMs))
   }
@@ -132,16 +133,16 @@ class QuorumLife {
   private lookAtLeader(id: NodeId, { witness }: Member): void {
     if (witness.leading < 0) return
     const known = this.leaders.get(witness.leading)
-    assert(known === undefined || known === id, `RAFT-1: epoch ${witness.leading} is led by ${known} and by ${id}`)
+    assert(known === undefined || known === id, `RAFT-1: epoch ${witness.leading} has two leaders, ${known} and ${id}`)
     this.leaders.set(witness.leading, id)
-    assert(witness.values.length >= 0, 'a leader has heard of all before it leads')
+    assert(witness.values.length >= 0, 'a leader has applied all records before it leads')
   }
 
   private lookAtValues(id: NodeId, { witness }: Member): void {
     for (const [at, value] of witness.values.entries()) {
       const known = this.committed[at]
       if (known === undefined) this.committed.push(value)
-      else assert(known === value, `RAFT-9: the value ${at} of node ${id} is ${value.slice(0, 12)}, not ${known.slice(0, 12)}`)
+      else assert(known === value, `RAFT-9: value ${at} of node ${id} is ${value.slice(0, 12)}, not ${known.slice(0, 12)}`)
     }
   }
 
@@ -149,21 +150,21 @@ class QuorumLife {
     for (const member of this.world.members.values()) member.disk.crashAfter(Infinity)
     for (let id = 1; id <= voters; id += 1) if (this.failed.has(id)) this.cut(id)
     for (const id of this.dead.keys()) await this.start(id)
-    // Those who have just started may elect another than who leads now, and what that one appends is lost with good right
+    // Wait, because the restarted nodes may depose the current leader, whose appends would then legitimately be lost.
     await this.world.clock.advance(settleMs / 2)
-    await this.world.until(() => this.world.leader() !== null, settleMs).catch(() => assert(false, 'RAFT-15: nobody leads'))
+    await this.world.until(() => this.world.leader() !== null, settleMs).catch(() => assert(false, 'RAFT-15: no leader was elected'))
     this.append()
     const count = this.committed.length + 1
     const isSettled = (): boolean => [...this.world.members.values()].every(({ witness }) => witness.values.length >= count)
     await this.world.until(isSettled, settleMs).catch(() => this.lost())
     this.look()
     const rot = this.world.lines.find((line) => line.includes('metadata-log-rotten'))
-    assert(rot === undefined, `S-5: a loss of power is taken for rot: ${rot}`)
+    assert(rot === undefined, `S-5: a power loss was mistaken for corruption: ${rot}`)
   }
 
   private lost(): void {
     this.look()
     const counts = [...this.world.members].map(([id, { witness }]) => `node ${id} has ${witness.values.length}`).join(', ')
-    assert(false, `RAFT-6: of ${this.committed.length} committed values and one more ${counts}`)
+    assert(false, `RAFT-6: expected ${this.committed.length} committed values and one more, but ${counts}`)
   }
 }

@@ -17,7 +17,7 @@ async function filled(voters: number): Promise<QuorumWorld> {
   return world
 }
 
-/** A bit in the middle of the log, or of a snapshot, which was synced. */
+/** Flips a bit in the middle of a flushed log or snapshot. */
 function spoil(world: QuorumWorld, id: number, kind: '.log' | '.checkpoint' = '.log'): void {
   const { disk } = world.member(id)
   const name = disk.list(folder(id)).find((it) => it.endsWith(kind)) ?? ''
@@ -29,7 +29,7 @@ function spoil(world: QuorumWorld, id: number, kind: '.log' | '.checkpoint' = '.
   file.rot(at, Buffer.of((byte[0] ?? 0) ^ 4))
 }
 
-test('a voter whose log has rot below its durable point does not vote until it has everything again', async () => {
+test('a voter with corruption below its durable point does not vote until it has recovered its log', async () => {
   const world = await filled(3)
   const leader = world.leader()?.id ?? 1
   const [spoilt = 2, other = 3] = [1, 2, 3].filter((it) => it !== leader)
@@ -38,7 +38,7 @@ test('a voter whose log has rot below its durable point does not vote until it h
   world.kill(leader)
   await world.start(spoilt)
   await world.clock.advance(8_000)
-  assert.equal(world.leader(), null, 'who has lost something elects nobody')
+  assert.equal(world.leader(), null, 'a voter that lost records must not help to elect a leader')
   assert.equal(world.member(spoilt).witness.values.length, 0)
   await world.start(leader)
   await world.until(() => world.member(spoilt).witness.values.length === 20, 8_000)
@@ -46,10 +46,10 @@ test('a voter whose log has rot below its durable point does not vote until it h
   const now = world.leader()?.id ?? 0
   world.kill(now)
   await world.until(() => world.leader() !== null, 8_000)
-  assert.ok([spoilt, other, leader].includes(world.leader()?.id ?? 0), 'it votes again')
+  assert.ok([spoilt, other, leader].includes(world.leader()?.id ?? 0), 'the recovered voter votes again')
 })
 
-test('of two voters the one that has everything leads, by the vote of the other, and gives it all back', async () => {
+test('with two voters, the corrupt one votes for the intact one and recovers its log from it', async () => {
   const world = await filled(2)
   for (const id of [1, 2]) world.kill(id)
   spoil(world, 2)
@@ -60,7 +60,7 @@ test('of two voters the one that has everything leads, by the vote of the other,
   await world.until(() => world.member(2).witness.values.length === 20, 8_000)
 })
 
-test('what is torn above the durable point is cut, and the voter votes', async () => {
+test('a torn tail above the durable point is truncated and is not treated as corruption', async () => {
   const world = await filled(3)
   world.kill(2)
   const { disk } = world.member(2)
@@ -71,7 +71,7 @@ test('what is torn above the durable point is cut, and the voter votes', async (
   assert.ok(!world.lines.some((it) => it.includes('metadata-log-rotten')))
 })
 
-test('a leader whose snapshot has rot serves it to nobody, and wants a new one', async () => {
+test('a leader does not serve a corrupt snapshot, and requests a new one', async () => {
   const world = await filled(3)
   const leader = world.leader()
   assert.ok(leader !== null)
@@ -92,7 +92,7 @@ test('a leader whose snapshot has rot serves it to nobody, and wants a new one',
   await world.until(() => observer.witness.values.length === 20, 1_000)
 })
 
-test('the only voter does not start on rot, keeps what it has, and says what can be done', async () => {
+test('a single voter with a corrupt log refuses to start, keeps its files and names a remedy', async () => {
   const world = await filled(1)
   world.kill(1)
   spoil(world, 1)

@@ -11,7 +11,7 @@ import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'
 
-/** What a listener saw: the fold of the log (here simply all values, by offset), and who led when. */
+/** A quorum listener that records the committed values and the leader changes. */
 export class Witness implements QuorumListener {
   /** Values by offset; a snapshot's are numbered from 0. */
   values: string[] = []
@@ -60,7 +60,7 @@ const host = '127.0.0.1'
 const firstPort = 9190
 const step: Millis = 1
 
-/** Raft nodes with their listeners on one simulated network, each with a disk of its own. */
+/** Raft nodes with their listeners on one simulated network, each with its own disk. */
 export class QuorumWorld {
   readonly clock = new ManualClock()
   readonly network: MemoryNetwork
@@ -77,7 +77,7 @@ export class QuorumWorld {
     this.voters = Array.from({ length: voters }, (_unused, at) => ({ id: at + 1, host, port: firstPort + at + 1 }))
   }
 
-  /** Starts a voter (its disk is kept from its earlier life) or, with an id above the voters', an observer. */
+  /** Starts a voter, or an observer if the id is above those of the voters. A restarted node keeps its disk. */
   async start(id: NodeId): Promise<Member> {
     const disk = this.members.get(id)?.disk ?? new MemoryDisk()
     disk.settle = () => Promise.resolve()
@@ -120,12 +120,12 @@ export class QuorumWorld {
     return found
   }
 
-  /** The member that leads and may act, if any. */
+  /** The running member that is the active leader, if any. */
   leader(): Member | null {
     return [...this.members.values()].find((member) => member.witness.leading >= 0 && member.server !== null) ?? null
   }
 
-  /** As kill -9: memory, connections and listener go; with `power` also what was not synced. */
+  /** Like kill -9: the node loses its memory, connections and listener. With `power`, it also loses unflushed data. */
   kill(id: NodeId, power = false): void {
     const member = this.member(id)
     member.server = null
@@ -136,7 +136,7 @@ export class QuorumWorld {
     member.node.abandon()
   }
 
-  /** Until it is started again, what its disk does beside the turn takes so long, and is not durable before. */
+  /** Until the node restarts, its asynchronous disk calls take `delayMs()`, and an fsync takes effect only when it completes. */
   slowDown(id: NodeId, delayMs: () => Millis): void {
     const member = this.member(id)
     member.disk.syncsLate = true
@@ -167,11 +167,11 @@ export class QuorumWorld {
     member.server = null
   }
 
-  /** Lets time pass until `done`; returns how long it took. */
+  /** Advances time until `done` returns true. Returns the elapsed time. */
   async until(done: () => boolean, limitMs: Millis): Promise<Millis> {
     const start = this.clock.mono()
     while (!done()) {
-      if (this.clock.mono() - start > limitMs) throw new Error(`not within ${limitMs} ms\n${this.describe()}`)
+      if (this.clock.mono() - start > limitMs) throw new Error(`timed out after ${limitMs} ms\n${this.describe()}`)
       await this.clock.advance(step)
     }
     return this.clock.mono() - start

@@ -1,13 +1,13 @@
 import type { SimulatedNode, Snapshot } from './raft-simulated-node.ts'
 import type { RaftWorld } from './raft-world.ts'
 
-/** Followers are left alone until the first leader is settled. */
+/** Followers are not isolated before this time, so that the first leader can establish itself. */
 export const settledAfterMs = 2000
 
-/** Load, and all that can go wrong. */
+/** The workload and the faults of the Raft simulation. */
 export class RaftFaults {
   private readonly world: RaftWorld
-  /** Off: no more records are proposed. */
+  /** When false, no more records are proposed. */
   proposing = true
 
   constructor(world: RaftWorld) {
@@ -29,14 +29,14 @@ export class RaftFaults {
     this.world.crash(leader !== undefined && this.world.random.chance(0.5) ? leader : this.world.random.pick(this.world.nodes))
   }
 
-  /** Of one voter at a time: the others have what it has acknowledged. */
+  /** Corrupts one voter at a time, so the others still have the records that it acknowledged. */
   rotOne(): void {
     if (!this.world.faulty || this.world.voters.some((voter) => voter.loss !== null)) return
     const node = this.world.random.pick(this.world.voters)
     this.world.crash(node)
     if (node.machine !== null) return
     node.rot()
-    this.world.tell(`the disk of ${node.name} spoils its log, which ended at ${node.loss?.endOffset}`)
+    this.world.tell(`the log of ${node.name} is corrupted; it ended at ${node.loss?.endOffset}`)
   }
 
   pauseOne(): void {
@@ -47,7 +47,7 @@ export class RaftFaults {
     this.world.tell(`${node.name} pauses until ${node.pausedUntil.toFixed(0)}`)
   }
 
-  /** Any set of directed links, an isolated node, or a bridge: two sides that only one node sees both of. */
+  /** Blocks random directed links, isolates a node, or creates a bridge: two sides that only one node connects. */
   partition(): void {
     this.world.cut.clear()
     if (!this.world.faulty || this.world.random.chance(0.4)) return
@@ -71,7 +71,7 @@ export class RaftFaults {
       this.world.cut.add(`${follower.id}>${other.id}`)
       this.world.cut.add(`${other.id}>${follower.id}`)
     }
-    this.world.tell(`${follower.name} is cut off from ${others.length === 1 ? 'the leader' : 'all'}`)
+    this.world.tell(`${follower.name} is isolated from ${others.length === 1 ? 'the leader' : 'all nodes'}`)
   }
 
   private isCut(shape: 'links' | 'isolate' | 'oneWay' | 'bridge', chosen: SimulatedNode, a: SimulatedNode, b: SimulatedNode): boolean {
@@ -88,7 +88,7 @@ export class RaftFaults {
     if (applied.offset > node.durable.endOffset) return
     const snapshot: Snapshot = { id: { offset: applied.offset, epoch: machine.epochBefore(applied.offset) }, hash: applied.hash }
     for (const store of [node.written, node.durable]) store.snapshots.push(snapshot)
-    this.world.tell(`${node.name} makes a snapshot at ${applied.offset}`)
+    this.world.tell(`${node.name} creates a snapshot at ${applied.offset}`)
     this.world.step(node, { kind: 'snapshotCreated', snapshotId: snapshot.id })
   }
 
@@ -105,7 +105,7 @@ export class RaftFaults {
   heal(): void {
     this.world.faulty = false
     this.world.cut.clear()
-    this.world.tell('all is healed')
+    this.world.tell('all faults end')
     for (const node of this.world.nodes) {
       node.pausedUntil = Math.min(node.pausedUntil, this.world.now)
       this.world.start(node)

@@ -2,14 +2,14 @@ import { assert } from '../base/assert.ts'
 import type { Epoch, NodeId, Offset } from '../base/units.ts'
 import { type Entry, mixHash, type SimulatedNode } from './raft-simulated-node.ts'
 
-/** Sees all nodes at once and knows what must never happen. The invariants are RAFT-1 to RAFT-16; each assertion says which one broke. */
+/** Checks the invariants RAFT-1 to RAFT-16 with a global view of all nodes. Each assertion names its invariant. */
 export class Oracle {
   readonly committed: Entry[] = []
-  /** hashes[n]: of the first n committed entries. */
+  /** hashes[n] is the hash of the first n committed entries. */
   private readonly hashes: number[] = [0]
   private readonly leaders = new Map<Epoch, NodeId>()
   private readonly votes = new Map<string, NodeId>()
-  /** What a leader put at an offset in its epoch, and the epoch of the entry before it: the same pair everywhere (RAFT-5). */
+  /** By epoch and offset: the entry's value and the previous entry's epoch. All logs must agree on both (RAFT-5). */
   private readonly made = new Map<string, { readonly value: number; readonly before: Epoch }>()
   private readonly voters: () => readonly SimulatedNode[]
   elections = 0
@@ -24,7 +24,7 @@ export class Oracle {
 
   onLeader(node: SimulatedNode, epoch: Epoch): void {
     const other = this.leaders.get(epoch)
-    assert(other === undefined || other === node.id, `RAFT-1: epoch ${epoch} is led by ${other} and by ${node.id}`)
+    assert(other === undefined || other === node.id, `RAFT-1: epoch ${epoch} has two leaders, ${other} and ${node.id}`)
     if (other === undefined) this.elections += 1
     this.leaders.set(epoch, node.id)
     const offset = this.lastCommittedBefore(epoch)
@@ -32,7 +32,7 @@ export class Oracle {
     assert(complete, `RAFT-6: leader ${node.id} of epoch ${epoch} lacks committed offset ${offset}`)
   }
 
-  /** A candidate that was paused may become leader of an epoch that is long past: it need not have what later ones committed. */
+  /** A paused candidate may win an epoch that is long past, so it need not have the commits of later epochs. */
   private lastCommittedBefore(epoch: Epoch): Offset {
     let offset = this.committed.length - 1
     while (offset >= 0 && (this.committed[offset]?.epoch ?? 0) >= epoch) offset -= 1
@@ -47,7 +47,7 @@ export class Oracle {
   }
 
   onSpoken(node: SimulatedNode, epoch: Epoch): void {
-    assert(epoch >= node.spokenEpoch, `RAFT-2: ${node.name} speaks of epoch ${epoch} after ${node.spokenEpoch}`)
+    assert(epoch >= node.spokenEpoch, `RAFT-2: ${node.name} sent epoch ${epoch} after ${node.spokenEpoch}`)
     node.spokenEpoch = epoch
   }
 
@@ -56,14 +56,14 @@ export class Oracle {
     const before = node.written.epochBefore(offset)
     const made = this.made.get(key)
     if (made === undefined) this.made.set(key, { value: entry.value, before })
-    else assert(made.value === entry.value && made.before === before, `RAFT-5: ${node.name} holds another entry at ${key}`)
+    else assert(made.value === entry.value && made.before === before, `RAFT-5: ${node.name} has a conflicting entry at ${key}`)
   }
 
   onTruncate(node: SimulatedNode, endOffset: Offset): void {
-    assert(node.machine?.role !== 'leader', `RAFT-4: leader ${node.id} cuts its log`)
+    assert(node.machine?.role !== 'leader', `RAFT-4: leader ${node.id} truncates its log`)
     for (let offset = endOffset; offset < Math.min(node.written.endOffset, this.committed.length); offset += 1) {
       const lost = node.written.at(offset)?.epoch === this.committed[offset]?.epoch
-      assert(!lost, `RAFT-12: ${node.name} cuts committed offset ${offset}`)
+      assert(!lost, `RAFT-12: ${node.name} truncates committed offset ${offset}`)
     }
   }
 
@@ -80,13 +80,14 @@ export class Oracle {
 
   private apply(node: SimulatedNode, offset: Offset): void {
     const entry = node.written.at(offset)
-    assert(entry !== undefined, `${node.name} lacks offset ${offset} that it calls committed`)
+    assert(entry !== undefined, `${node.name} lacks offset ${offset}, which is below its high watermark`)
     const agreed = this.committed[offset]
     if (agreed === undefined) this.extend(offset, entry)
-    else assert(agreed.epoch === entry.epoch && agreed.value === entry.value, `RAFT-9: ${node.name} commits another entry at ${offset}`)
+    else
+      assert(agreed.epoch === entry.epoch && agreed.value === entry.value, `RAFT-9: ${node.name} commits a conflicting entry at ${offset}`)
     const hash = mixHash(mixHash(node.applied.hash, entry.epoch), entry.value)
     node.applied = { offset: offset + 1, hash }
-    assert(this.hashes[offset + 1] === hash, `RAFT-9: the state of ${node.name} after ${offset} is another`)
+    assert(this.hashes[offset + 1] === hash, `RAFT-9: the state of ${node.name} differs after offset ${offset}`)
   }
 
   private extend(offset: Offset, entry: Entry): void {
@@ -101,14 +102,14 @@ export class Oracle {
     const epoch = leader.written.epochBefore(offset)
     const holders = this.voters().filter((voter) => {
       const { durable, loss } = voter
-      // It said so, and does not vote until it has it again
+      // This voter acknowledged the records before it lost them, and does not vote until it has recovered them.
       if (loss !== null && loss.endOffset >= offset) return true
       return durable.start.offset >= offset || (durable.endOffset >= offset && durable.epochBefore(offset) === epoch)
     })
-    assert(holders.length >= this.majority, `RAFT-8: ${offset} is called committed, durable on ${holders.length} voters`)
+    assert(holders.length >= this.majority, `RAFT-8: high watermark ${offset} is durable on only ${holders.length} voters`)
   }
 
-  /** At the end, all healed: what every voter holds below the high watermark is what was committed. */
+  /** After recovery, every node must have applied exactly the committed entries. */
   checkConverged(nodes: readonly SimulatedNode[]): void {
     for (const node of nodes) {
       const { written, applied } = node

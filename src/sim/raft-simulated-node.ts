@@ -4,14 +4,14 @@ import { type EpochStart, type LogOutline, type OffsetAndEpoch } from '../raft/l
 import type { DurableState, LogLoss, WriteId } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
 
-/** A simulated replica: its machine, its log twice over (as written, and as a crash would leave it), its clock. */
+/** A simulated Raft replica: its state machine, its clock, and its log both as written and as durable. */
 
 export interface Entry {
   readonly epoch: Epoch
   readonly value: number
 }
 
-/** What a snapshot says: the hash of all entries below its offset. */
+/** A snapshot's content is the hash of all entries below its offset. */
 export interface Snapshot {
   readonly id: OffsetAndEpoch
   readonly hash: number
@@ -41,7 +41,7 @@ export class Store {
   }
 
   truncate(endOffset: Offset): void {
-    assert(endOffset >= this.start.offset, 'the log is cut above its start')
+    assert(endOffset >= this.start.offset, 'the truncation offset is not below the log start')
     this.entries.length = Math.min(this.entries.length, endOffset - this.start.offset)
   }
 
@@ -79,7 +79,7 @@ export class Store {
 export type StoreChange = (store: Store) => void
 
 export interface PendingWrite {
-  /** 0: a change that nobody waits for. */
+  /** 0 for a write that needs no completion event. */
   readonly write: WriteId
   readonly change: StoreChange
 }
@@ -87,11 +87,11 @@ export interface PendingWrite {
 export class SimulatedNode {
   readonly id: NodeId
   readonly isVoter: boolean
-  /** Local milliseconds per simulated one, and where the local clock stood at 0. */
+  /** The speed of the local clock relative to simulated time. `clockOffset` is its value at time 0. */
   readonly clockRate: number
   readonly clockOffset: number
   machine: Raft | null = null
-  /** Rises with each start: late events of an earlier life are not delivered. */
+  /** Increases at each start and crash, so that late events for an earlier incarnation are dropped. */
   life = 0
   pausedUntil = 0
   written = new Store()
@@ -99,10 +99,10 @@ export class SimulatedNode {
   pending: PendingWrite[] = []
   applied: { offset: Offset; hash: number } = { offset: 0, hash: 0 }
   wakeSequence = 0
-  /** The highest epoch of which this node has told anyone, in any life. */
+  /** The highest epoch in any message that this node has sent, across restarts. */
   spokenEpoch = 0
   receiving: Snapshot | null = null
-  /** Its disk has spoilt its log, and it has not got everything again. */
+  /** Set from the corruption of the log until the node has recovered its records. */
   loss: LogLoss | null = null
 
   constructor(id: NodeId, isVoter: boolean, clockRate: number, clockOffset: number) {
@@ -124,7 +124,7 @@ export class SimulatedNode {
     return `${this.isVoter ? 'voter' : 'observer'} ${this.id}`
   }
 
-  /** While it is down its disk spoils its log: all of it goes, the vote stays. */
+  /** Corrupts the log of a stopped node: all entries are lost, but the vote survives. */
   rot(): void {
     this.loss = {
       endOffset: this.durable.endOffset,
@@ -137,7 +137,7 @@ export class SimulatedNode {
     this.applied = { offset: 0, hash: 0 }
   }
 
-  /** Memory is gone; of the writes under way the first `kept` have reached the disk. An observer has no disk. */
+  /** Loses all memory. The first `kept` pending writes have reached the disk. An observer has no disk. */
   crash(kept: number): void {
     for (const pending of this.pending.slice(0, kept)) pending.change(this.durable)
     if (!this.isVoter) this.durable = new Store()

@@ -1,6 +1,6 @@
 import { Prng } from '../base/prng.ts'
 
-/** Swarm options: each fault is off in a third of the seeds, else of any strength. */
+/** Swarm testing: each fault is off in a third of the seeds, and has a random intensity in the others. */
 export interface SimulationOptions {
   readonly seed: number
   readonly voters: number
@@ -11,11 +11,11 @@ export interface SimulationOptions {
   readonly delayMaxMs: number
   readonly slowDiskChance: number
   readonly crashEveryMs: number
-  /** The disk of one voter at a time spoils its whole log. */
+  /** Mean interval between corruptions of one voter's whole log. */
   readonly rotEveryMs: number
   readonly pauseEveryMs: number
   readonly partitionEveryMs: number
-  /** One follower at a time is cut off, from all or from the leader only, while a majority stays whole (RAFT-13). */
+  /** Isolates one follower at a time, from all nodes or only from the leader, while a majority stays connected (RAFT-13). */
   readonly isolateFollowerEveryMs: number
   readonly snapshotEveryMs: number
   readonly resignEveryMs: number
@@ -49,13 +49,13 @@ export function drawOptions(seed: number): SimulationOptions {
   }
 }
 
-/** With a generator of its own: a seed without rot is the run that it was before there was any. */
+/** Uses a separate generator, so corruption does not affect the seed's other options. */
 function rotOf(seed: number): number {
   const random = new Prng(seed ^ 0x707)
   return random.chance(0.7) ? 0 : random.between(300, 3000)
 }
 
-/** Nothing but one follower at a time that is cut off and comes back: nobody may be deposed (RAFT-13). */
+/** The only fault is one follower at a time that is isolated and returns. It must not depose the leader (RAFT-13). */
 export const oneFollowerAway: Partial<SimulationOptions> = {
   crashEveryMs: 0,
   rotEveryMs: 0,

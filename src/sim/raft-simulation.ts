@@ -5,18 +5,18 @@ import { drawOptions, type SimulationOptions } from './raft-simulation-options.t
 import { RaftWorld } from './raft-world.ts'
 
 /**
- * Core simulation: whole quorums of machines on one seeded scheduler, under faults; the oracle's invariants hold after every event. Then all
- * is healed, and a leader and convergence are demanded (RAFT-15). The seed draws every option.
+ * Simulates a quorum of Raft state machines under faults on one seeded scheduler, and checks the oracle's invariants after every event.
+ * After the faults end, a leader must be elected and the logs must converge (RAFT-15). The seed determines every option.
  */
 
 export interface SimulationResult {
   readonly options: SimulationOptions
   readonly events: number
   readonly elections: number
-  /** Those after the cluster had time to settle. */
+  /** Elections after the initial start-up period. */
   readonly lateElections: number
   readonly committed: number
-  /** From the end of the faults to a leader that may act. */
+  /** Time from the end of the faults until a leader has committed a record in its epoch. */
   readonly healedLeaderMs: number
   /** Same seed, same digest. */
   readonly digest: number
@@ -26,7 +26,7 @@ export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
 }
 
-/** @throws SimulationFailure with the seed's story. */
+/** @throws SimulationFailure with the seed's trace */
 export function simulate(seed: number, changes: Partial<SimulationOptions> = {}): SimulationResult {
   const world = new RaftWorld({ ...drawOptions(seed), ...changes })
   try {
@@ -67,7 +67,7 @@ class Simulation {
     this.faults.heal()
     const healedAt = this.world.now
     const led = this.world.runUntil(healedAt + healMaxMs, () => this.establishedLeader() !== null)
-    assert(led, `RAFT-15: no leader ${healMaxMs} ms after all was healed`)
+    assert(led, `RAFT-15: no leader ${healMaxMs} ms after the faults ended`)
     const healedLeaderMs = this.world.now - healedAt
     this.settle()
     return {
@@ -81,11 +81,11 @@ class Simulation {
     }
   }
 
-  /** After healing a few more records are committed everywhere. */
+  /** After the faults, a few more records must commit and reach every node. */
   private settle(): void {
     const target = this.world.oracle.committed.length + 5
     const done = this.world.runUntil(this.world.now + settleMaxMs, () => this.world.oracle.committed.length >= target)
-    assert(done, 'RAFT-15: nothing is committed after all was healed')
+    assert(done, 'RAFT-15: nothing was committed after the faults ended')
     this.faults.proposing = false
     const converged = this.world.runUntil(this.world.now + settleMaxMs, () => this.world.nodes.every((node) => this.isConverged(node)))
     assert(converged, 'RAFT-15: the nodes do not converge')

@@ -32,11 +32,11 @@ export class RaftWorld {
   readonly voters: SimulatedNode[] = []
   readonly oracle: Oracle
   private readonly voterSet: VoterSet
-  /** Directed: `from>to`. */
+  /** The blocked directed links, as `from>to`. */
   readonly cut = new Set<string>()
   private readonly tickets = new Map<number, { readonly from: SimulatedNode; readonly life: number; readonly call: number }>()
   private lastTicket = 0
-  /** Until all is healed. */
+  /** True until the faults end. */
   faulty = true
   private nextValue = 1
   private readonly lines: string[] = []
@@ -150,7 +150,7 @@ export class RaftWorld {
     this.afterEvent(node)
   }
 
-  /** RAFT-14: who has not been fetched from by a majority for long enough has resigned. */
+  /** RAFT-14: a leader resigns if a majority has not fetched from it for 1.5 fetch timeouts. */
   private checkQuorum(node: SimulatedNode): void {
     const epoch = node.machine?.epoch ?? 0
     const since = this.voters.map((voter) =>
@@ -160,7 +160,7 @@ export class RaftWorld {
     const patience = (1.5 * defaultTiming.fetchTimeoutMs) / node.clockRate + 5
     assert(
       this.now - heard <= patience || this.now - node.pausedUntil < 5,
-      `RAFT-14: ${node.name} leads epoch ${epoch} unheard since ${heard.toFixed(1)}`,
+      `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority since ${heard.toFixed(1)}`,
     )
   }
 
@@ -170,7 +170,7 @@ export class RaftWorld {
 
   crash(node: SimulatedNode): void {
     if (node.machine === null) return
-    this.tell(`${node.name} crashes with ${node.pending.length} writes under way: ${node.machine.describe()}`)
+    this.tell(`${node.name} crashes with ${node.pending.length} pending writes: ${node.machine.describe()}`)
     this.note(node.id, 3)
     node.crash(this.random.chance(0.5) ? 0 : this.random.below(node.pending.length + 1))
     node.life += 1
@@ -206,13 +206,13 @@ export class RaftWorld {
         )
       }
       case 'appendFetched':
-        assert(this.fetched !== null && effect.baseOffset === this.fetched.from, 'the fetched records are at hand')
+        assert(this.fetched !== null && effect.baseOffset === this.fetched.from, 'the fetched records are available')
         return this.append(node, effect.write, this.fetched.entries.slice(0, effect.endOffset - effect.baseOffset))
       case 'truncate':
         this.oracle.onTruncate(node, effect.endOffset)
         return this.write(node, effect.write, (store) => store.truncate(effect.endOffset))
       case 'snapshotChunk':
-        assert(this.chunk !== null, 'the fetched chunk is at hand')
+        assert(this.chunk !== null, 'the fetched chunk is available')
         node.receiving = this.chunk
         return
       case 'installSnapshot':
@@ -222,7 +222,7 @@ export class RaftWorld {
       case 'highWatermark':
         return this.oracle.onHighWatermark(node, Math.max(effect.offset, node.applied.offset))
       case 'restored':
-        this.tell(`${node.name} has all again`)
+        this.tell(`${node.name} has recovered its log`)
         node.loss = null
         return
       case 'shutdownComplete':
@@ -258,7 +258,7 @@ export class RaftWorld {
     this.persist(node, write, change)
   }
 
-  /** Durable some time later, in order; the word of it later still. A crash likes the time between. */
+  /** Writes become durable later and in order, and the node is notified later still. A crash may fall between the two. */
   private persist(node: SimulatedNode, write: number, change: StoreChange): void {
     node.pending.push({ write, change })
     const { life } = node
@@ -301,7 +301,7 @@ export class RaftWorld {
     if (node.isVoter) this.oracle.onSpoken(node, request.epoch)
     if (request.kind === 'vote' && !request.preVote) this.oracle.onVote(node.id, request.epoch, node.id)
     const peer = this.nodes[to - 1]
-    assert(peer !== undefined, `node ${to} is one of us`)
+    assert(peer !== undefined, `node ${to} exists`)
     const { life } = node
     const copies = this.faulty && this.random.chance(this.options.duplicateChance) ? 2 : 1
     for (let copy = 0; copy < copies; copy += 1) {
@@ -311,7 +311,7 @@ export class RaftWorld {
     }
   }
 
-  /** A process that is not there is noticed at once, mostly. */
+  /** A connection to a dead process is usually refused at once. */
   private refuse(node: SimulatedNode, life: number, call: number): void {
     if (this.random.chance(0.9)) this.deliver(node, life, this.delay(), () => this.step(node, { kind: 'failed', call, refused: true }))
   }
@@ -326,12 +326,12 @@ export class RaftWorld {
 
   private reply(node: SimulatedNode, ticket: number, reply: RaftReply): void {
     const asker = this.tickets.get(ticket)
-    assert(asker !== undefined, `ticket ${ticket} is answered once`)
+    assert(asker !== undefined, `ticket ${ticket} gets exactly one response`)
     this.tickets.delete(ticket)
     if (node.isVoter) this.oracle.onSpoken(node, reply.epoch)
     if (reply.kind === 'vote' && reply.granted) this.onGranted(node, reply.epoch, asker)
     const response = this.respond(node, reply)
-    // The moment after a vote is the best one to forget it in.
+    // A crash right after a vote is the most likely to expose a vote that was not persisted.
     const forgetful = this.faulty && this.options.crashEveryMs > 0 && reply.kind === 'vote' && reply.granted && this.random.chance(0.1)
     if (forgetful) this.after(0, () => this.crash(node))
     if (!this.arrives(node.id, asker.from.id)) return
@@ -341,7 +341,7 @@ export class RaftWorld {
     }
   }
 
-  /** Pre-votes bind nobody; which kind this was, the asker's state says: it has voted for itself in this epoch, or not. */
+  /** Pre-votes are not binding. A grant is a real vote only if the voter has stored it for this epoch. */
   private onGranted(node: SimulatedNode, epoch: number, asker: { from: SimulatedNode }): void {
     if (node.written.state.voted?.id === asker.from.id && node.written.state.epoch === epoch)
       this.oracle.onVote(node.id, epoch, asker.from.id)

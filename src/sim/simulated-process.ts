@@ -8,13 +8,13 @@ export interface SimulatedWorld {
 }
 
 /**
- * A process of the simulation: gives its program ports, and does to it what kill -9, SIGSTOP and SIGCONT do. All that the program hears of the world
- * (timers, connections, bytes, answers to dials) comes through `hear`: a dead process hears nothing, a frozen one hears it when it is thawed, while its
- * kernel goes on taking connections and bytes for it.
+ * A simulated process. It provides ports to its program, and implements kill -9, SIGSTOP and SIGCONT. Every event (timers, connections,
+ * bytes, dial results) passes through `dispatch`. A dead process drops events. A frozen process queues them until it is thawed, while its
+ * kernel keeps accepting connections and bytes.
  */
 export class SimulatedProcess implements Clock, Network {
   private readonly world: SimulatedWorld
-  /** Given what its program threw, after which it is dead; without it that is thrown on. */
+  /** Receives an exception from the program, which kills the process. If null, the exception propagates. */
   private readonly onCrash: ((error: unknown) => void) | null
   private state: 'running' | 'frozen' | 'dead' = 'running'
   private held: (() => void)[] = []
@@ -30,7 +30,7 @@ export class SimulatedProcess implements Clock, Network {
     return this.state === 'dead'
   }
 
-  /** Frozen or dead: its program does nothing now. */
+  /** The process is frozen or dead, so its program does not run. */
   get isStopped(): boolean {
     return this.state !== 'running'
   }
@@ -50,7 +50,7 @@ export class SimulatedProcess implements Clock, Network {
     if (this.state === 'running') this.state = 'frozen'
   }
 
-  /** What was held comes in its order, each in an event of its own. */
+  /** Resumes the process. Queued events run in order, each from its own timer. */
   thaw(): void {
     if (this.state !== 'frozen') return
     this.state = 'running'

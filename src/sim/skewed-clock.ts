@@ -1,17 +1,17 @@
 import type { Clock, Timer } from '../base/ports.ts'
 import type { Millis, Timestamp } from '../base/units.ts'
 
-/** Timers are never early, whatever the sums of fractions say. */
+/** Added to delays, so that floating-point error never fires a timer early. */
 const timerGrain: Millis = 0.01
 
-/** A machine's own clocks over the world's: one that runs a little fast or slow, and a wall clock that somebody may set. */
+/** A machine's clocks, derived from simulated time: a monotonic clock that runs slightly fast or slow, and an adjustable wall clock. */
 export class SkewedClock implements Clock {
-  /** The wall clock is so much ahead. */
+  /** The amount by which the wall clock is ahead. */
   wallShiftMs: Millis = 0
   private readonly world: Clock
   private readonly rate: number
 
-  /** `rate`: milliseconds here for each of the world's. */
+  /** `rate` is the speed of this clock relative to simulated time. */
   constructor(world: Clock, rate: number) {
     this.world = world
     this.rate = rate

@@ -14,15 +14,15 @@ test('the demo counts nothing lost and nothing doubled, and says so by its exit 
   const demo = new DevProcess(argv, { env })
   const { code } = await demo.ended
   assert.equal(code, 0, demo.output + demo.errors)
-  assert.match(demo.output, /kill -9 node \d, the leader of demo-/)
-  assert.match(demo.output, /read again +\d+ +lost 0, doubled 0, out of order 0/)
-  assert.match(demo.output, /The promise held/)
+  assert.match(demo.output, /Killing node \d \(kill -9\), the leader of demo-/)
+  assert.match(demo.output, /Consumed again +\d+ records: 0 lost, 0 duplicated, 0 out of order/)
+  assert.match(demo.output, /PASSED: every acknowledged record/)
   assert.deepEqual(processesOf('odradek-demo-'), [])
 })
 
 test('broken off in the middle it leaves no process behind', async () => {
   const demo = new DevProcess(argv, { env })
-  await demo.says(/kafkajs writes/)
+  await demo.says(/Producing with kafkajs/)
   demo.child.kill('SIGINT')
   assert.equal((await demo.ended).code, 1)
   await until('its nodes are gone', () => processesOf('odradek-demo-').length === 0)

@@ -1,4 +1,4 @@
-// Makes a program of the hunters and the product, with the edits of a mutant.
+// Bundles the detectors and the product into one program, with a mutant's edits applied.
 import { readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
@@ -8,7 +8,10 @@ import { build } from 'esbuild'
 const folder = dirname(fileURLToPath(import.meta.url))
 export const root = dirname(dirname(folder))
 
-/** The text of a source file with the edits of a mutant. @throws Error when what an edit looks for is not there exactly once: the mutant is stale */
+/**
+ * Applies edits to the text of a source file. @throws Error if a `find` text does not occur exactly once, which means that the mutant is
+ * stale
+ */
 export function edited(file, text, edits) {
   let changed = text
   for (const { find, replace } of edits) {
@@ -20,7 +23,7 @@ export function edited(file, text, edits) {
   return changed
 }
 
-/** By file, its text after all edits. */
+/** The edited text of each file that the mutant changes. */
 export function editedSources(mutant) {
   const files = new Map()
   for (const { file, ...edit } of mutant.edits) {
@@ -42,12 +45,12 @@ function mutation(sources) {
   }
 }
 
-/** @param mutant null: the product as it is. @returns the path of the program */
+/** @param mutant null for the unmodified product. @returns the path of the program */
 export function bundle(mutant) {
   return bundled(mutant, join(folder, 'hunters.mjs'), 'hunters.mjs')
 }
 
-/** One test file of src/ as a program. */
+/** Bundles one test file of src/. */
 export function bundleTest(mutant, test) {
   return bundled(mutant, join(root, 'src', test), `${test.replaceAll(/[^a-z]+/g, '-')}.mjs`)
 }

@@ -1,11 +1,12 @@
-// One mutant is hunted, in a process of its own: node hunt.mjs MUTATED CLEAN '[{"simulation": …, "overrides": …, "seeds": …}]'. Tells its parent what it found.
+// Worker process that runs the simulations against one mutant, and sends the result to its parent.
+//   node worker.mjs MUTATED CLEAN '[{"simulation": …, "overrides": …, "seeds": …}]'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 const [mutated, clean, hunters] = process.argv.slice(2)
 const load = async (path) => (await import(pathToFileURL(resolve(path)).href)).hunt
 
-/** The first seed that stumbles over the mutant; null when none does. */
+/** The first seed that kills the mutant; null if none does. */
 async function first(hunt) {
   let tried = 0
   for (const { simulation, overrides = {}, seeds, from = 1 } of JSON.parse(hunters)) {
@@ -19,17 +20,17 @@ async function first(hunt) {
   return null
 }
 
-// What the product throws where nobody catches it is a finding as well; the campaign has ears of its own
+// Unhandled rejections are reported to the parent too. The cluster simulation has its own handler.
 let uncaught = null
 process.on('unhandledRejection', (error) => (uncaught ??= error))
 
-// Nobody waits for what is found any more
+// Exit when the parent is gone.
 process.on('disconnect', () => process.exit(0))
 
 const started = performance.now()
 const found = await first(await load(mutated))
 const wallMs = performance.now() - started
-// The product as it is must hold where the mutant does not: otherwise something else was found
+// The unmodified product must pass the same seed. Otherwise the failure is not caused by the mutant.
 const alsoClean = found === null ? null : await (await load(clean))(found.simulation, found.seed, found.overrides)
 process.send({ type: 'done', found, wallMs, alsoClean, uncaught: uncaught === null ? null : String(uncaught) })
 process.disconnect()

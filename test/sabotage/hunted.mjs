@@ -1,15 +1,16 @@
-// Hunts one mutant in a process of its own, by the hunters it names, until it is found or its budget of seeds is over.
+// Runs a mutant's detectors in child processes until one kills the mutant or all seeds are used.
 import { execFile, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { bundle, bundleTest, root } from './bundle.mjs'
 
-/** A seed that takes longer does not end: the mutant is caught as well. */
+/** A seed that takes longer counts as a hang, which also kills the mutant. */
 const seedMsMax = 120_000
 const testMsMax = 180_000
 
 /**
- * @typedef {{ outcome: 'found' | 'survived' | 'stale' | 'broken' | 'unjust', found: object | null, why: string, wallMs: number }} Result
- * `broken`: the mutant does not run at all; `unjust`: the product as it is was found guilty of the same.
+ * @typedef {{ outcome: 'killed' | 'survived' | 'stale' | 'broken' | 'inconclusive', found: object | null, why: string, wallMs: number }}
+ * Result
+ * `broken`: the mutant does not run at all. `inconclusive`: the unmodified product fails too.
  */
 
 /** @returns {Promise<Result>} */
@@ -28,7 +29,7 @@ export async function hunted(mutant, clean) {
 
 const nobodyYet = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
 
-/** Seeded tests hunt what no simulation of its own has. */
+/** Runs the mutant's test files, after no simulation has killed it. */
 async function byTests(mutant, result) {
   let { wallMs } = result
   for (const { test } of mutant.hunters) {
@@ -39,8 +40,8 @@ async function byTests(mutant, result) {
     if (failure === null) continue
     const alsoClean = await failureOf(await bundleTest(null, test))
     const found = { simulation: test.replace(/\.test\.ts$/, ''), seed: 0, tried: 0, rule: failure, line: failure }
-    if (alsoClean !== null) return { outcome: 'unjust', found, why: `${test}: ${alsoClean}`, wallMs }
-    return { outcome: 'found', found, why: '', wallMs }
+    if (alsoClean !== null) return { outcome: 'inconclusive', found, why: `${test}: ${alsoClean}`, wallMs }
+    return { outcome: 'killed', found, why: '', wallMs }
   }
   return { ...result, wallMs }
 }
@@ -51,7 +52,7 @@ function failureOf(program) {
     const options = { cwd: root, timeout: testMsMax, maxBuffer: 64 * 1024 * 1024, killSignal: 'SIGKILL' }
     execFile(process.execPath, ['--test-reporter=tap', program], options, (error, stdout) => {
       if (error === null) return resolve(null)
-      resolve(/^ *not ok \d+ - (.*)$/m.exec(stdout)?.[1] ?? 'the tests do not end')
+      resolve(/^ *not ok \d+ - (.*)$/m.exec(stdout)?.[1] ?? 'the tests time out or crash')
     })
   })
 }
@@ -98,11 +99,12 @@ function verdict({ died, last, tried, found, wallMs, alsoClean }) {
   if (died !== undefined) {
     const line = died.split('\n').find((it) => /Error|longer/.test(it)) ?? died
     if (last === null) return { outcome: 'broken', found: null, why: line, wallMs }
-    return { outcome: 'found', found: { ...last, tried, rule: 'the process ends', line }, why: '', wallMs }
+    return { outcome: 'killed', found: { ...last, tried, rule: 'crash or hang', line }, why: '', wallMs }
   }
-  if (found === null) return { outcome: 'survived', found, why: 'its budget of seeds is over', wallMs }
-  if (alsoClean !== null) return { outcome: 'unjust', found, why: `${found.simulation}, seed ${found.seed}: ${alsoClean.line}`, wallMs }
+  if (found === null) return { outcome: 'survived', found, why: 'all its seeds pass', wallMs }
+  if (alsoClean !== null)
+    return { outcome: 'inconclusive', found, why: `${found.simulation}, seed ${found.seed}: ${alsoClean.line}`, wallMs }
   const isBroken = found.rule === 'ReferenceError' || found.rule === 'SyntaxError' || found.line.endsWith(' is not defined')
   if (isBroken) return { outcome: 'broken', found, why: found.line, wallMs }
-  return { outcome: 'found', found, why: '', wallMs }
+  return { outcome: 'killed', found, why: '', wallMs }
 }

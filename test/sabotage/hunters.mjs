@@ -1,4 +1,5 @@
-// What mutants are hunted with: each hunter runs one seed of a simulation and says what was broken, or null. This file is bundled with the product, mutated or not.
+// The detectors: each runs one seed of a simulation and returns the violation, or null. This file is bundled with the mutated or the
+// unmodified product.
 import { finderOf, simulateGroups } from '../../src/sim/groups/simulate-groups.ts'
 import { drawOptions as drawGroups } from '../../src/sim/groups/options.ts'
 import { runSeed } from '../../src/sim/campaign/run-seed.ts'
@@ -8,7 +9,7 @@ import { oneFollowerAway } from '../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../src/sim/raft-simulation.ts'
 import { simulateReplication } from '../../src/sim/replication/simulate-replication.ts'
 
-/** @typedef {{ rule: string, line: string }} Finding `rule`: the name of the invariant, or the kind of error; `line`: what was said first */
+/** @typedef {{ rule: string, line: string }} Finding `rule`: the invariant or the error class; `line`: the first line of the message */
 
 const ruleNames = /\b(?:REP|RAFT|ZK|G|H|S|T|P)-\d+/
 
@@ -21,22 +22,22 @@ function findingOf(error, rule = null) {
   return { rule: rule ?? ruleNames.exec(said)?.[0] ?? (name === 'Error' || name === 'SimulationFailure' ? 'assertion' : name), line: said }
 }
 
-/** Groups of the kinds that are named only; null when the seed draws none. */
+/** The seed's options, restricted to groups of the given kinds; null if the seed has no such group. */
 function groupsOptions(seed, { kinds, ...world }) {
   const drawn = drawGroups(seed)
   const groups = drawn.groups.filter(({ kind }) => kinds === undefined || kinds.includes(kind))
   return groups.length === 0 ? null : { ...drawn, ...world, groups }
 }
 
-/** By name: a function of a seed and of what the mutant says instead of chance. It throws, or returns a finding, or null. */
+/** The simulations by name. Each takes a seed and the mutant's option overrides, and throws, returns a finding or returns null. */
 const simulations = {
   quorum: (seed, overrides) => void simulate(seed, overrides),
-  /** One follower at a time is cut off while the majority is well: nobody may be deposed. */
+  /** Isolates one follower at a time while the majority stays connected. The leader must not be deposed. */
   'quorum at ease': (seed, overrides) => {
     const { lateElections } = simulate(seed, { ...oneFollowerAway, ...overrides })
-    return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was well` }
+    return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was connected` }
   },
-  /** Whole nodes with their files, whose power goes. */
+  /** Quorum nodes with their files, under power loss. */
   'quorum nodes': (seed) => simulateQuorumLife(seed),
   replication: (seed, overrides) => void simulateReplication(seed, overrides),
   log: (seed) => simulateLogCrash(seed),

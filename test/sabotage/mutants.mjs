@@ -1,4 +1,4 @@
-// All mutants, by subject, and what cannot be one.
+// All mutants by subject, and the known bugs that cannot have a mutant.
 import { clusterMutants } from './mutants/cluster.mjs'
 import { durableMutants } from './mutants/durable.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
@@ -17,7 +17,9 @@ import { storageMutants } from './mutants/storage.mjs'
  *   rule: string,
  *   edits: readonly { file: string, find: string, replace: string }[],
  *   hunters: readonly ({ simulation: string, seeds: number, from?: number, overrides?: object } | { test: string })[],
- * }} Mutant `rule`: what it breaks; `edits`: in src/, each text there exactly once; `hunters`: in their order
+ * }} Mutant
+ * `history` gives the origin of the bug, and `rule` the invariant that it violates. `edits` apply to files in src/, where each `find` must
+ * occur exactly once. Simulations run in the listed order, followed by test files.
  */
 
 const of = (subject, mutants) => mutants.map((mutant) => ({ subject, ...mutant }))
@@ -32,22 +34,22 @@ export const mutants = [
   ...of('ZooKeeper', ensembleMutants),
 ]
 
-const noTransactions = 'Transactions are not built yet: a transactional id is refused.'
+const noTransactions = 'Transactions are not supported: a transactional id is rejected.'
 
-/** What is not there cannot be built wrongly. */
+/** Known bugs in features that Odradek does not have. */
 export const notApplicable = [
-  { name: 'AddPartitions races with an abort: a transaction that hangs (KIP-890)', why: noTransactions },
-  { name: 'EndTxn, sent again, ends the next transaction (Jepsen 2024)', why: noTransactions },
-  { name: 'InitProducerId does not raise the epoch', why: noTransactions },
+  { name: 'AddPartitionsToTxn races with an abort and leaves a hanging transaction (KIP-890)', why: noTransactions },
+  { name: 'a retried EndTxn ends the next transaction (Jepsen 2024)', why: noTransactions },
+  { name: 'InitProducerId does not bump the epoch', why: noTransactions },
   { name: 'a marker of an old coordinator epoch is accepted', why: noTransactions },
   { name: 'the last stable offset ignores a pending transaction', why: noTransactions },
-  { name: 'offsets of a transaction are visible before it has committed', why: noTransactions },
+  { name: "a transaction's offsets are visible before it commits", why: noTransactions },
   {
-    name: 'a voter whose disk is lost votes again in an epoch in which it has voted (RAFT-17)',
-    why: 'Voters are static (`kraft.version` 0), and one without its directory does not start before it is formatted by hand, as in Kafka. Nothing guards against that formatting.',
+    name: 'a voter that lost its disk votes twice in one epoch (RAFT-17)',
+    why: 'Voters are static (`kraft.version` 0). As in Kafka, a voter without its directory does not start until an operator formats it, and nothing guards against that.',
   },
   {
-    name: 'a consumer that reads from a follower is shown what is beyond its high watermark (KIP-392)',
-    why: 'Followers serve no consumers: `replica.selector.class` is refused. That a follower does not believe too much has its mutants.',
+    name: 'a consumer that fetches from a follower reads beyond the high watermark (KIP-392)',
+    why: "Followers do not serve consumers: `replica.selector.class` is rejected. Other mutants cover the follower's high watermark.",
   },
 ]

@@ -1,16 +1,15 @@
-// docs/internals/sabotage.md: what was built in wrongly on purpose, and who found it.
+// Formats .build/sabotage/report.md: each mutant and the detector that killed it.
 
-const head = `# Sabotage
+const head = `# Mutation testing
 
-What went wrong in systems like this one, and what its rules exclude, is built into a copy of the product, one mistake at a time, and hunted until it is found.
-A simulation that finds nothing in the product is worth as much as what it finds here. Nothing of it is in the package: a mutant is an edit of a source file,
-made while the simulations are bundled with it (\`test/sabotage\`). This page is written by \`npm run sabotage\`.
+Each mutant builds one bug into a copy of the product: a known bug of a similar system, or a violation of an invariant. The results show
+which bugs the simulations can detect. Mutants are edits applied at bundling time (\`test/sabotage\`) and are not part of the package.
+\`npm run sabotage\` writes this report.
 
-- *Found by*: the simulation, and the rule that was broken first. A mutant counts as found only when the same seed holds for the product as it is.
-- *Seeds*: tried until then, over all its hunters, of how many at most. *s*: wall time of that on one core.
-- *test*: a test file of its own, seeded or not, fails, where no simulation has been able to tell.
-- *directed*: the seed draws less, because what shows the mistake is named: options, or a whole plan of faults.
-`
+- *Killed by*: the simulation and the first violated rule. A kill counts only if the unmodified product passes the same seed.
+- *Seeds*: the seeds tried across all detectors, and the limit. *s*: wall time on one core.
+- *test*: no simulation detects the mutant, but a test file fails.
+- *directed*: the mutant fixes some options, or the whole fault plan, to expose the bug.\n`
 
 const cell = (text) => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
 const budgetOf = ({ hunters }) => hunters.reduce((sum, { seeds = 0 }) => sum + seeds, 0)
@@ -28,25 +27,25 @@ function isSame(one, other) {
 }
 
 function notFound(mutants, results) {
-  if (mutants.length === 0) return 'All are found.\n'
+  if (mutants.length === 0) return 'All mutants were killed.\n'
   const rows = mutants.map((mutant) => {
     const { outcome, why } = results.get(mutant.name)
     return `| ${cell(mutant.name)} | ${cell(mutant.history)} | ${outcome}: ${cell(why)} | ${budgetOf(mutant)} |\n`
   })
-  return `| not found | history | why | budget |\n|---|---|---|---|\n${rows.join('')}`
+  return `| mutant | origin | outcome | seeds |\n|---|---|---|---|\n${rows.join('')}`
 }
 
-/** @returns the page: survivors first */
+/** @returns the report, with the survivors first */
 export function pageOf(mutants, results, notApplicable) {
-  const isFound = ({ name }) => results.get(name).outcome === 'found'
+  const isFound = ({ name }) => results.get(name).outcome === 'killed'
   const lost = mutants.filter((mutant) => !isFound(mutant))
   const sections = [...new Set(mutants.map(({ subject }) => subject))].map((subject) => {
     const rows = mutants
       .filter((mutant) => mutant.subject === subject && isFound(mutant))
       .map((mutant) => rowOf(mutant, results.get(mutant.name)))
-    return `\n## ${subject}\n\n| mutant | history | found by | seeds | s |\n|---|---|---|--:|--:|\n${rows.join('')}`
+    return `\n## ${subject}\n\n| mutant | origin | killed by | seeds | s |\n|---|---|---|--:|--:|\n${rows.join('')}`
   })
   const missing = notApplicable.map(({ name, why }) => `| ${cell(name)} | ${cell(why)} |\n`)
-  const count = `\n${mutants.length - lost.length} of ${mutants.length} mutants are found.\n\n`
-  return `${head}${count}## Not found\n\n${notFound(lost, results)}${sections.join('')}\n## Not there\n\n| what | why |\n|---|---|\n${missing.join('')}`
+  const count = `\n${mutants.length - lost.length} of ${mutants.length} mutants were killed.\n\n`
+  return `${head}${count}## Not killed\n\n${notFound(lost, results)}${sections.join('')}\n## Not applicable\n\n| bug | reason |\n|---|---|\n${missing.join('')}`
 }

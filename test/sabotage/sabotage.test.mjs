@@ -4,7 +4,7 @@ import { bundle, editedSources } from './bundle.mjs'
 import { hunted } from './hunted.mjs'
 import { mutants } from './mutants.mjs'
 
-/** Found within a second or two, one for each simulation and more. */
+/** Mutants that are killed within a second or two. */
 const quick = [
   'acks=all is answered when the leader has it',
   'a shrink of the in-sync set counts before the controller has agreed',
@@ -15,7 +15,7 @@ const quick = [
   'a partition is given on before its owner has let it go',
 ]
 
-test('mutants have names of their own, and say what they break and who hunts them', () => {
+test('each mutant has a unique name, an origin, a rule, edits and detectors', () => {
   assert.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length)
   for (const { name, history, rule, edits, hunters } of mutants) {
     assert.ok(history.length > 0 && /^(REP|RAFT|ZK|G|H|S|P|T)-\d+$/.test(rule), name)
@@ -23,7 +23,7 @@ test('mutants have names of their own, and say what they break and who hunts the
   }
 })
 
-test('no mutant is stale: the text of each edit is in the product, once', () => {
+test('no mutant is stale: the text of each edit occurs exactly once in the product', () => {
   const stale = mutants.flatMap((mutant) => {
     try {
       const changed = [...editedSources(mutant)].length > 0
@@ -35,13 +35,13 @@ test('no mutant is stale: the text of each edit is in the product, once', () => 
   assert.deepEqual(stale, [])
 })
 
-test('the simulations find mutants', { timeout: 240_000 }, async (context) => {
+test('the simulations kill the quick mutants', { timeout: 240_000 }, async (context) => {
   const clean = await bundle(null)
   for (const name of quick) {
     const mutant = mutants.find((it) => it.name === name)
     assert.ok(mutant !== undefined, name)
     const { outcome, found, why } = await hunted(mutant, clean)
-    assert.equal(outcome, 'found', `${name}: ${why}`)
+    assert.equal(outcome, 'killed', `${name}: ${why}`)
     context.diagnostic(`${name}: ${found.rule} in ${found.simulation}, seed ${found.seed}`)
   }
 })

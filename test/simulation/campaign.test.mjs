@@ -1,5 +1,4 @@
-// Whole clusters, seed after seed, on all processors: `npm run sim -- --kind cluster` over the first seeds. ODRADEK_CLUSTERS says how many; a fifth of them
-// again with nodes that agree through a ZooKeeper ensemble.
+// Runs `npm run sim -- --kind cluster` over the first ODRADEK_CLUSTERS seeds on all CPUs, and a fifth as many in ZooKeeper mode.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
@@ -10,7 +9,7 @@ import { root } from '../../scripts/prepare.mjs'
 const dist = process.env.ODRADEK_DIST ?? join(root, 'dist')
 const seeds = Number(process.env.ODRADEK_CLUSTERS ?? '200')
 
-// It runs beside tests that look at the clock: whatever is started from here has what they leave
+// Timing-sensitive tests run at the same time, so the simulation processes inherit a low priority.
 setPriority(constants.priority.PRIORITY_LOW)
 
 /** @returns {Promise<{ status: number | null, out: string }>} */
@@ -24,19 +23,19 @@ function simulate(...args) {
   return new Promise((resolve) => child.on('close', (status) => resolve({ status, out })))
 }
 
-test(`${seeds} clusters come through the faults of their seeds: nothing acknowledged is lost, and all become well again`, async (t) => {
+test(`${seeds} clusters survive their faults, lose no acknowledged record and recover`, async (t) => {
   const { status, out } = await simulate('--seeds', String(seeds))
   t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
   assert.equal(status, 0, out)
 })
 
-test(`${Math.ceil(seeds / 5)} clusters over a ZooKeeper ensemble come through the faults of both`, async (t) => {
+test(`${Math.ceil(seeds / 5)} ZooKeeper-mode clusters survive node and ensemble faults`, async (t) => {
   const { status, out } = await simulate('--quorum', 'zookeeper', '--seeds', String(Math.ceil(seeds / 5)))
   t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
   assert.equal(status, 0, out)
 })
 
-test('a seed is told as a timeline, with what it is about and how to read it', async () => {
+test('--explain prints a description of the run, a legend and the timeline', async () => {
   const { status, out } = await simulate('--seed', '1', '--explain')
   assert.equal(status, 0, out)
   for (const part of [
@@ -44,8 +43,8 @@ test('a seed is told as a timeline, with what it is about and how to read it', a
     /^The faults: for /m,
     /^How to read it/m,
     / s {2}fault /,
-    /all is well after/,
-    /seed 1 holds/,
+    /recovered after/,
+    /seed 1 passed/,
   ])
     assert.match(out, part)
 })

@@ -16,7 +16,7 @@ import type { BrokerContext, ServedPartition } from '../../broker/api/context.ts
 import type { GroupHandlersContext } from '../../broker/api/groups/context.ts'
 import { FakeGroups } from './fake-groups.ts'
 
-/** A broker for the tests of handlers: an image made of records, partitions by hand, a controller that answers what it is told to. */
+/** A broker for handler tests: a metadata image built from records, fake partitions and a stubbed controller. */
 
 export const topicId = 'dGVzdC10b3BpYy1pZC0wMQ'
 const metadataVersion = 30
@@ -81,7 +81,7 @@ export function addTopic(image: ClusterImage, name: string, options: TopicOption
   }
 }
 
-/** Answers a forwarded request, found in its envelope, by the name of its API; or is not there. */
+/** Responds to a controller request, unwrapped from its Envelope if it was forwarded. Null means that no controller is available. */
 export type ControllerStub = (api: Api, version: number, request: Message<Schema>) => Draft<Schema> | ErrorCode | null
 
 export class FakeBroker implements GroupHandlersContext {
@@ -131,7 +131,7 @@ export class FakeBroker implements GroupHandlersContext {
   private answer(api: Api, version: number, request: unknown): Draft<Schema> {
     this.seen.push({ api: api.name, version, request })
     const given = this.stub(api, version, request as Message<Schema>)
-    if (given === null || typeof given === 'number') throw new NoControllerError('there is none')
+    if (given === null || typeof given === 'number') throw new NoControllerError('no controller is available')
     return given
   }
 
@@ -139,11 +139,11 @@ export class FakeBroker implements GroupHandlersContext {
     const envelope = decode(envelopeRequest, 0, bytes)
     const { header, body } = readRequestHeader(envelope.requestData, (key) => apiByKey.get(key))
     const api = apiByKey.get(header.requestApiKey)
-    if (api === undefined) throw new Error(`no API ${header.requestApiKey}`)
+    if (api === undefined) throw new Error(`unknown API key ${header.requestApiKey}`)
     const request = codec(api.request, header.requestApiVersion).read(body)
     this.seen.push({ api: api.name, version: header.requestApiVersion, request })
     const given = this.stub(api, header.requestApiVersion, request)
-    if (given === null) throw new NoControllerError('there is none')
+    if (given === null) throw new NoControllerError('no controller is available')
     if (typeof given === 'number') return { responseData: null, errorCode: given }
     const frame = Buffer.concat(writeResponse(api, header.requestApiVersion, header.correlationId, given)).subarray(4)
     return { responseData: frame, errorCode: ErrorCode.NONE }
@@ -161,7 +161,7 @@ export interface FakePartitionOptions {
   readonly cleanup?: readonly string[]
 }
 
-/** A partition whose log has a record at each offset, with the offset times ten as its timestamp, all of epoch 7. */
+/** A partition with one record at each offset. Each timestamp is ten times the offset, and each leader epoch is 7. */
 export class FakePartition implements ServedPartition {
   readonly topic: string
   readonly partition: number
@@ -248,7 +248,7 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
   }
 }
 
-/** What a client of that version would read: also proves that the answer can be sent in it. */
+/** Encodes and decodes a response as a client of that version would see it. Throws if the version cannot carry the response. */
 export function sent<Res extends Schema>(api: Api<Schema, Res>, version: number, answer: unknown): Message<Res> {
   return decode(api.response, version, encode(api.response, version, answer as Draft<Res>))
 }

@@ -2,11 +2,11 @@ import type { GroupCoordinatorPort } from '../../broker/api/groups/context.ts'
 import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
 
-/** Coordinators for the tests of handlers: remembers what it is asked, and answers what it is told to; what it is not told it refuses. */
+/** Group coordinators for handler tests. Records each command and responds from `stub`, by default with NOT_COORDINATOR. */
 export class FakeGroups implements GroupCoordinatorPort {
   readonly asked: { readonly groupId: string; readonly command: ApiCommand }[] = []
   stub: (command: ApiCommand, groupId: string) => GroupReply['response'] = (command) => refusedReply(command, 'NOT_COORDINATOR').response
-  /** Answers of the partitions to ListGroups. */
+  /** The ListGroups response of each coordinator partition. */
   listed: readonly GroupResponse<'listGroups'>[] = []
   partitionCount = 4
 
@@ -16,7 +16,7 @@ export class FakeGroups implements GroupCoordinatorPort {
     return this.stub(known, groupId) as GroupResponse<K>
   }
 
-  /** By the length of the name: easily foreseen. */
+  /** Uses the length of the group id, so that tests can predict the partition. */
   partitionFor(groupId: string): number {
     return groupId.length % this.partitionCount
   }

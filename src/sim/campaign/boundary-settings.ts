@@ -26,7 +26,7 @@ function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, v
   return settings
 }
 
-/** Boundary values for a topic whose records nobody checks. The checkers report an unclean election on any topic. */
+/** Boundary values for a topic whose records are not checked. The checkers report an unclean election on any topic. */
 export function drawAnyTopicSettings(prng: Prng): Settings {
   return draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
 }

@@ -27,13 +27,13 @@ import { hold, Violation } from './violation.ts'
 import { Weather } from './weather.ts'
 
 const topic = 'campaign'
-/** All must be well within this after healing. */
+/** The cluster must recover within this time after the faults end. */
 const healMsMax: Millis = 30_000
-/** Clients end what they do within this. */
+/** Time limit for the clients to finish their operations. */
 const quietMsMax: Millis = 30_000
-/** Between two looks while nothing begins or ends. */
+/** Interval between invariant checks while no fault begins or ends. */
 const lookMs: Millis = 250
-/** Between two looks after processes that have ended by themselves. */
+/** Interval between checks for processes that have exited. */
 const tickMs: Millis = 10
 
 export interface RunReport {
@@ -47,7 +47,7 @@ export interface RunReport {
   readonly healedMs: Millis
 }
 
-/** One seed: a cluster, its clients, and all that happens to them. */
+/** One run of the cluster simulation: a cluster, its clients and its faults. */
 export class CampaignRun {
   readonly story: Story
   private readonly options: CampaignOptions
@@ -102,7 +102,7 @@ export class CampaignRun {
       onLine: (line) => this.story.onLine(line),
       survivesCrashes: true,
       longAppends: { fromBytes: options.longAppendBytes, pieceBytes: Math.ceil(options.longAppendBytes / 4) },
-      // Where appends of a few hundred bytes are long, so is metadata of two records
+      // Seeds that split small appends into slices also apply metadata one record at a time.
       metadataPerTurn: options.longAppendBytes < 1_000_000 ? 1 : 200,
       ...agreed,
     })
@@ -131,7 +131,7 @@ export class CampaignRun {
       { ...settings, 'min.insync.replicas': '2' },
       options.partitions,
     )
-    this.story.tell('campaign', `${options.nodes} nodes serve; faults begin`)
+    this.story.tell('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.population.start()
     await this.faultsPhase()
     await this.healPhase()
@@ -139,7 +139,7 @@ export class CampaignRun {
     return this.report()
   }
 
-  /** Something was thrown where nobody caught it. What fails on a disk ends the process of that disk, as it would in production. */
+  /** Handles an uncaught error. As in production, a disk error crashes the node that owns the disk; any other error fails the run. */
   onUncaught(error: unknown): void {
     const found = error instanceof DiskError ? /^\/(?:data|metadata)\/(\d+)/.exec(error.path)?.[1] : undefined
     const reason = error instanceof Error ? error : new Error(String(error))
@@ -170,7 +170,7 @@ export class CampaignRun {
     this.quorumJudge.look((id) => this.nodes.isStopping(id))
   }
 
-  // --- faults ---
+  // --- Faults ---
 
   private async faultsPhase(): Promise<void> {
     const { clock } = this.world
@@ -182,7 +182,7 @@ export class CampaignRun {
     await this.passUntil(begin + this.options.faultsMs)
   }
 
-  /** Lets time pass, ends what is over, buries the dead. */
+  /** Advances time, ends expired faults and handles processes that have exited. */
   private async passUntil(time: Millis): Promise<void> {
     const { clock } = this.world
     while (clock.mono() < time) {
@@ -197,20 +197,20 @@ export class CampaignRun {
     }
   }
 
-  // --- healing ---
+  // --- Recovery ---
 
   private async healPhase(): Promise<void> {
-    this.story.tell('campaign', 'faults are over')
+    this.story.tell('campaign', 'faults end')
     this.population.settle()
     const away = this.options.healsInTwoSteps ? this.whoStaysAway() : null
     this.faults.endAll()
     if (away !== null) {
-      this.story.tell('fault', `node ${away} stays away; the others must go on without it`)
+      this.story.tell('fault', `node ${away} stays down; the others must make progress without it`)
       this.nodes.kill(away)
       await this.demandProgress(this.nodes.ids.filter((id) => id !== away))
     }
     this.startAll(null)
-    this.story.tell('campaign', 'all are back')
+    this.story.tell('campaign', 'all nodes are started')
     await this.demandProgress(this.nodes.ids)
   }
 
@@ -224,19 +224,19 @@ export class CampaignRun {
     for (const id of this.nodes.ids) if (id !== but && this.nodes.lifeOf(id) === null && !this.nodes.isStopping(id)) this.nodes.start(id)
   }
 
-  /** A log directory that has failed is out of service until the next start, which is for an operator to bring about when the disk is well again. */
+  /** A failed log directory stays offline until the next start. Restarts such nodes, as an operator would after repairing the disk. */
   private restartCrippled(alive: readonly NodeId[]): void {
     const { nodes, world, story } = this
     for (const id of alive) {
       const known = world.image().brokers.byId(id)?.logDirs.length ?? Infinity
       if (nodes.lifeOf(id)?.started !== true || nodes.isStopping(id) || known >= world.node(id).config.logDirs.length) continue
-      story.tell('cluster', `node ${id}, of which a log directory is out of service, is started again`)
+      story.tell('cluster', `restarting node ${id}, which has an offline log directory`)
       nodes.kill(id)
       nodes.start(id)
     }
   }
 
-  /** REP-15: what is there comes together. @throws Violation with what is stuck */
+  /** REP-15: the live nodes recover. @throws Violation that lists the stalled parts */
   private async demandProgress(alive: readonly NodeId[]): Promise<void> {
     const { clock } = this.world
     const begin = clock.mono()
@@ -254,7 +254,7 @@ export class CampaignRun {
       ]
     })
     this.healedMs = Math.max(this.healedMs, clock.mono() - begin)
-    this.story.tell('campaign', `all is well after ${(clock.mono() - begin).toFixed(0)} ms`)
+    this.story.tell('campaign', `recovered after ${(clock.mono() - begin).toFixed(0)} ms`)
   }
 
   /** @throws Violation */
@@ -265,21 +265,21 @@ export class CampaignRun {
       hold(
         clock.mono() - begin < healMsMax,
         'REP-15',
-        () => `not well after ${healMsMax / 1000} s without faults:\n  ${stuck.join('\n  ')}`,
+        () => `not recovered after ${healMsMax / 1000} s without faults:\n  ${stuck.join('\n  ')}`,
       )
       await this.passUntil(clock.mono() + 50)
     }
   }
 
-  // --- the end ---
+  // --- Final checks ---
 
   private async quietPhase(): Promise<void> {
     const { world } = this
     await world.run(this.population.stop(), quietMsMax)
-    // A follower that is cut off stays in sync for long, so all may look well before TCP has tried again
+    // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
     await world.run(drain(this.of, 'drain'), quietMsMax)
-    // What faults leave behind may show late: who was cut off at the end is fenced, who was told to stop has stopped, when all looked well
+    // Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes.
     await this.untilNothingIsStuck(() => {
       this.startAll(null)
       this.restartCrippled(this.nodes.ids)
@@ -297,21 +297,21 @@ export class CampaignRun {
     const [first] = verdict.errors
     if (first === undefined) return
     const counts = [...verdict.errorCounts].map(([kind, count]) => `${count} ${kind}`).join(', ')
-    throw new Violation(first.kind, `${counts}; the first: ${JSON.stringify(first, null, 1).slice(0, 3_000)}`)
+    throw new Violation(first.kind, `${counts}; first anomaly: ${JSON.stringify(first, null, 1).slice(0, 3_000)}`)
   }
 }
 
-/** A node that starts waits so long for its ensemble, and ends otherwise; it is started again then. */
+/** A starting node waits this long for ZooKeeper. It then exits and is restarted. */
 const reachMs: Millis = 6_000
 
-/** Segments of some dozens of batches: where one ends and the next begins is where names have to be durable too. */
+/** Segments of a few dozen batches, so that rolls are frequent: a roll must also make the new file names durable. */
 const durableProperties = {
   'log.flush.interval.messages': '1',
   'log.index.interval.bytes': '0',
   'log.index.size.max.bytes': '512',
 }
 
-/** What is spoilt and read by nobody is found in time; most of it lies in segments that are done. */
+/** The scrubber must find corruption that no client reads in time. Small segments put most data into closed segments. */
 const silentProperties = {
   'odradek.log.scrub.bytes.per.second': '100000000',
   'log.flush.offset.checkpoint.interval.ms': '1000',

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeFailure, runSeed } from './run-seed.ts'
 
-/** Seeds that have found something, and what that was. */
+/** Seeds that found a bug, with its description. */
 const regressions = [
   { seed: 3, what: 'the active controller wrote a snapshot between two batches that were committed together' },
   { seed: 5, what: 'the active controller wrote a snapshot between two batches that were committed together' },
-  { seed: 73, what: 'a controller whose log failed in the middle of a request lived on and refused votes' },
-  { seed: 801530, what: 'a segment that had lost all its bytes was taken for a gap in its log' },
-  { seed: 5059, what: 'a long answer for an epoch that is over kept a replica from being followed' },
-  { seed: 820520, what: 'a node ended for what it could not take away from a full disk' },
-  { seed: 923000, what: 'replicas were compared before a follower could reach its leader again' },
+  { seed: 73, what: 'a controller whose log failed during a request kept running and rejected votes' },
+  { seed: 801530, what: 'an emptied segment was mistaken for a gap in the log' },
+  { seed: 5059, what: 'a large fetch response from an old leader epoch stopped a follower from fetching' },
+  { seed: 820520, what: 'a node exited because it could not delete a file from a full disk' },
+  { seed: 923000, what: 'replicas were compared before a follower had reconnected to its leader' },
 ]
 const seedsTwice = [1, 2, 4, 7]
 const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
@@ -22,30 +22,28 @@ async function holds(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasB
 }
 
 for (const seed of seedsTwice) {
-  test(`a cluster and its clients come through what a seed has for them, twice in the same way (seed ${seed})`, async () => {
+  test(`a cluster survives its faults, with the same digest in two runs (seed ${seed})`, async () => {
     assert.equal(await holds(seed), await holds(seed))
   })
 }
 
-for (const seed of seedsOnce)
-  test(`a cluster and its clients come through what a seed has for them (seed ${seed})`, () => holds(seed).then(() => {}))
+for (const seed of seedsOnce) test(`a cluster survives its faults (seed ${seed})`, () => holds(seed).then(() => {}))
 
-for (const { seed, what } of regressions) test(`it does not happen again that ${what} (seed ${seed})`, () => holds(seed).then(() => {}))
+for (const { seed, what } of regressions) test(`regression: ${what} (seed ${seed})`, () => holds(seed).then(() => {}))
 
 for (const seed of [21, 22, 23])
   test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => holds(seed, 'kraft', true).then(() => {}))
 
 const seedsOverEnsemble = [3, 4, 6, 8]
 
-test('a cluster over a ZooKeeper ensemble comes through what a seed has for both, twice in the same way', async () => {
+test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same digest in two runs', async () => {
   assert.equal(await holds(1, 'zookeeper'), await holds(1, 'zookeeper'))
 })
 
 for (const seed of seedsOverEnsemble)
-  test(`a cluster over a ZooKeeper ensemble comes through what a seed has for both (seed ${seed})`, () =>
-    holds(seed, 'zookeeper').then(() => {}))
+  test(`a ZooKeeper-mode cluster survives node and ensemble faults (seed ${seed})`, () => holds(seed, 'zookeeper').then(() => {}))
 
-test('what disks spoil, and write elsewhere, is served to nobody, and is made good', async () => {
+test('corruption and misdirected writes are never served and are repaired', async () => {
   let spoilt = 0
   for (const seed of [2, 4]) {
     const faults = ['rot', 'misdirected', 'kill', 'stop'] as const

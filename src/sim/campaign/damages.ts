@@ -5,20 +5,20 @@ import { batchCrcIsValid, batchHeaders, wholeBatchesEnd } from '../../protocol/r
 import type { ClusterWorld } from '../cluster-world.ts'
 import type { MarkedBytes, MemoryFile } from '../memory-file.ts'
 
-/** Bytes of a segment that are not what was written there. */
+/** A range of a segment that differs from the data that was written there. */
 interface Damage {
   readonly node: NodeId
   readonly path: string
   readonly file: MemoryFile
   readonly position: number
-  /** What is there instead; empty where bytes are gone. */
+  /** The corrupt bytes; empty if the bytes are missing. */
   readonly bad: Buffer
   readonly marked: MarkedBytes
 }
 
 /**
- * What the disks of nodes have done to segments without a word, as long as it is there. A file that was set aside may come back under its name: a rename that was not
- * synced is undone by a loss of power.
+ * Tracks injected segment corruption until it is repaired. A corrupt file that was renamed can reappear under its old name, because a power
+ * loss undoes a rename that was not fsynced.
  */
 export class Damages {
   private readonly world: ClusterWorld
@@ -29,7 +29,7 @@ export class Damages {
     this.world = world
   }
 
-  /** Something may be spoilt on this node at any time until the returned function is called. */
+  /** Marks the node as subject to corruption until the returned function is called. */
   expect(node: NodeId): () => void {
     this.expected.add(node)
     return () => void this.expected.delete(node)
@@ -39,29 +39,29 @@ export class Damages {
     return this.expected.has(node)
   }
 
-  /** `isComing`: the next write there is what spoils it. */
+  /** With `isComing`, the next write to that range causes the corruption. */
   add(node: NodeId, path: string, position: number, bad: Buffer, isComing = false): void {
     const file = this.world.node(node).disk.fileAt(path)
     if (file === undefined) return
     this.found.push({ node, path, file, position, bad: Buffer.from(bad), marked: file.mark(position, bad.length, isComing) })
   }
 
-  /** Something is bad on this node, or is about to be. */
+  /** The node has corrupt data, or is about to. */
   isDamaged(node: NodeId): boolean {
     return this.expected.has(node) || this.present().some((it) => it.node === node)
   }
 
-  /** This replica has bad bytes. `folder`: its partition's. */
+  /** Whether the replica in this partition directory has corrupt bytes. */
   has(node: NodeId, folder: string): boolean {
     return this.present().some((it) => it.node === node && it.path.startsWith(`${folder}/`))
   }
 
-  /** What is bad still, in words. */
+  /** Describes the corruption that remains. */
   describe(): readonly string[] {
-    return [...new Set(this.present().map(({ node, path, position }) => `${path} of node ${node} is bad at byte ${position}`))]
+    return [...new Set(this.present().map(({ node, path, position }) => `${path} of node ${node} is corrupt at byte ${position}`))]
   }
 
-  /** In files that have their names. One is well when its whole replica can be seen to be: its node runs, and every byte of it checks. */
+  /** Corruption in files that still have their names. An entry is dropped once its node is running and the whole replica verifies. */
   private present(): readonly Damage[] {
     const isInPlace = (it: Damage): boolean => this.world.node(it.node).disk.fileAt(it.path) === it.file
     this.found = this.found.filter((it) => {
@@ -82,14 +82,17 @@ export function folderOf(hosted: HostedPartition): string {
   return `${hosted.directory.path}/${hosted.name}`
 }
 
-/** What has no checksum (an offset, a leader epoch) can be bad in a batch that checks. What has been written since may well read the same. */
+/**
+ * The CRC does not cover the offset or the leader epoch, so a valid batch can still hold the corruption. Overwritten bytes count as
+ * repaired even if they are equal.
+ */
 function isThere({ file, position, bad, marked }: Damage): boolean {
   if (bad.length === 0 || marked.isReplaced) return false
   const now = Buffer.alloc(bad.length)
   return file.read(position, now) === bad.length && now.equals(bad)
 }
 
-/** Every batch checks, none is missing between two others, and the last is where the log ends. */
+/** Every CRC is valid, no batch is missing, and the last batch ends at the log end offset. */
 function isSound(world: ClusterWorld, node: NodeId, hosted: HostedPartition): boolean {
   const { disk } = world.node(node)
   const folder = folderOf(hosted)

@@ -1,11 +1,11 @@
 import { crc32c } from '../../protocol/records/crc32c.ts'
 
-/** One number over all that happened: two runs with the same digest went the same way. */
+/** A hash of all events of a run. Two runs with the same digest behaved identically. */
 export class Digest {
   private high = 0
   private low = 0
   private readonly numbers = Buffer.alloc(16)
-  /** What was taken in. */
+  /** The number of events added. */
   count = 0
 
   add(at: number, what: string, bytes: Buffer | null = null): void {

@@ -7,11 +7,11 @@ import type { EnsembleFaultKind, PlannedFault, Target } from './fault-kinds.ts'
 import type { Begun, FaultSurroundings } from './faults.ts'
 import { between, oneWay, type WayFault } from './weather.ts'
 
-/** What happens to the ensemble and to its sessions. */
+/** Faults of the ZooKeeper ensemble and its sessions. */
 export class EnsembleFaults {
   private readonly around: FaultSurroundings
   private readonly ensemble: ModelEnsemble
-  /** Several may hold up the same thing. */
+  /** The active lag faults. They can overlap, and the largest applies. */
   private readonly lags = new Set<{ readonly ms: number }>()
   private readonly usualLagMs: number
 
@@ -21,7 +21,7 @@ export class EnsembleFaults {
     this.usualLagMs = ensemble.lagMsMax
   }
 
-  /** `node`: whom it hits, where it is about a node. Null: it could not begin. */
+  /** `node` is the target of faults that affect a node. Returns null if the fault cannot begin. */
   begin(planned: PlannedFault & { readonly kind: EnsembleFaultKind }, node: NodeId | null): Begun | null {
     const { kind, target, amount, forMs } = planned
     switch (kind) {
@@ -55,19 +55,19 @@ export class EnsembleFaults {
     if (at === null || ensemble.members[at]?.isUp !== true) return null
     if (kind === 'serverKill') {
       ensemble.kill(at)
-      return { text: `server ${at + 1} of the ensemble is killed`, end: () => ensemble.launch(at) }
+      return { text: `ZooKeeper server ${at + 1} is killed`, end: () => ensemble.launch(at) }
     }
     if (kind === 'serverFreeze') {
       ensemble.pause(at)
-      return { text: `server ${at + 1} of the ensemble stands still`, end: () => ensemble.resume(at) }
+      return { text: `ZooKeeper server ${at + 1} is paused`, end: () => ensemble.resume(at) }
     }
     const others = ensemble.places.filter((it) => it !== this.placeAt(at))
     if (others.length === 0) return null
     const { nodes } = this.around
-    // Who is cut off from its leader alone goes on answering for a while
+    // A server that loses only its leader keeps responding to clients for a while.
     const isAlone = amount < 0.5
     const ways = between([this.placeAt(at)], isAlone ? [...others, ...nodes.places] : others, { cut: true })
-    return this.cut(`server ${at + 1} of the ensemble is cut off from ${isAlone ? 'everybody' : 'the other servers'}`, ways)
+    return this.cut(`ZooKeeper server ${at + 1} is isolated from ${isAlone ? 'all servers and nodes' : 'the other servers'}`, ways)
   }
 
   private cut(text: string, ways: readonly WayFault[]): Begun {
@@ -83,10 +83,10 @@ export class EnsembleFaults {
       return { text: 'the whole ensemble is killed', end: () => hit.forEach((at) => ensemble.launch(at)) }
     }
     for (const at of hit) ensemble.pause(at)
-    return { text: 'the whole ensemble stands still', end: () => hit.forEach((at) => ensemble.resume(at)) }
+    return { text: 'the whole ensemble is paused', end: () => hit.forEach((at) => ensemble.resume(at)) }
   }
 
-  /** Each server by another time, anew for each transaction: what one session sees another does not yet, and watches come late. */
+  /** Each server applies each transaction after a random delay, so sessions see different states and watches fire late. */
   private holdUp(ms: number): Begun {
     const { ensemble, lags } = this
     const held = { ms }
@@ -97,7 +97,7 @@ export class EnsembleFaults {
       lags.delete(held)
       settle()
     }
-    return { text: `servers of the ensemble are up to ${ms} ms behind the one that leads`, end }
+    return { text: `ZooKeeper followers lag up to ${ms} ms behind their leader`, end }
   }
 
   private toNode(
@@ -109,31 +109,31 @@ export class EnsembleFaults {
     const here = [placeOf(id)]
     switch (kind) {
       case 'cutFromEnsemble':
-        return this.cut(`node ${id} is cut off from the ensemble`, between(here, places, { cut: true }))
+        return this.cut(`node ${id} is isolated from the ensemble`, between(here, places, { cut: true }))
       case 'cutFromEnsembleOneWay':
-        if (amount < 0.5) return this.cut(`node ${id} does not hear the ensemble`, oneWay(places, here, { cut: true }))
-        return this.cut(`the ensemble does not hear node ${id}`, oneWay(here, places, { cut: true }))
+        if (amount < 0.5) return this.cut(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { cut: true }))
+        return this.cut(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { cut: true }))
       case 'cutFromServer': {
         const at = Math.floor(amount * places.length)
-        return this.cut(`node ${id} is cut off from server ${at + 1} of the ensemble`, between(here, [this.placeAt(at)], { cut: true }))
+        return this.cut(`node ${id} is isolated from ZooKeeper server ${at + 1}`, between(here, [this.placeAt(at)], { cut: true }))
       }
       case 'sessionEnds':
         return this.endSession(id, amount)
     }
   }
 
-  /** By hand, as an administrator has another one elected: the one that was it lives on, its session too, and hears of it late. */
+  /** An administrator forces a controller election. The old controller keeps running, keeps its session and notices late. */
   private removeController(): Begun | null {
     const there = [paths.activeController, paths.controller].map((path) => `/kafka${path}`).filter((path) => this.ensemble.nodes.get(path))
     if (there.length === 0 || !there.every((path) => this.ensemble.remove(path))) return null
-    return { text: 'somebody removes the znodes of the active controller', end: () => {} }
+    return { text: 'the znodes of the active controller are deleted', end: () => {} }
   }
 
-  /** As an administrator may end one, or a server whose clock has leapt. */
+  /** An administrator, or a clock jump on a server, can expire a session. */
   private endSession(id: NodeId, amount: number): Begun | null {
     const path = amount < 0.5 ? brokerIdPath(id) : paths.controller
     const owner = this.ensemble.nodes.get(`/kafka${path}`)?.owner
     if (owner === undefined || !this.ensemble.expire(owner)) return null
-    return { text: `the session that holds ${path} is expired`, end: () => {} }
+    return { text: `the session that owns ${path} expires`, end: () => {} }
   }
 }

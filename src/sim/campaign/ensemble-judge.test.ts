@@ -9,11 +9,11 @@ import { ClusterWorld } from '../cluster-world.ts'
 import { EnsembleJudge } from './ensemble-judge.ts'
 import { Violation } from './violation.ts'
 
-/** What somebody may do to the znodes of a cluster behind its back, and the rule that it breaks. */
+/** External changes to a cluster's znodes, and the rule that each violates. */
 const intrusions: readonly { readonly rule: string; readonly what: string; readonly run: (zk: ZooKeeper) => Promise<unknown> }[] = [
   {
     rule: 'ZK-1',
-    what: 'a controller epoch that leaps',
+    what: 'a jump in the controller epoch',
     run: (zk) => zk.set(paths.controllerEpoch, Buffer.from('7'), -1),
   },
   {
@@ -23,12 +23,12 @@ const intrusions: readonly { readonly rule: string; readonly what: string; reado
   },
   {
     rule: 'ZK-3',
-    what: 'an in-sync set that is written past the log',
+    what: 'an ISR change that bypasses the metadata log',
     run: (zk) => zk.set(`${paths.topics}/orders/partitions/0/state`, Buffer.from('{}'), -1),
   },
   {
     rule: 'ZK-3',
-    what: 'a log that is moved on by who was not elected',
+    what: 'a metadata append from a session that was not elected',
     run: async (zk) => {
       const stored = storedLogIn((await zk.get(paths.log)).data.toString())
       await zk.set(paths.log, Buffer.from(storedLogText({ ...stored, endOffset: stored.endOffset + 1 })), -1)
@@ -51,7 +51,7 @@ async function worldOverEnsemble() {
 }
 
 for (const { rule, what, run } of intrusions) {
-  test(`the judge of an ensemble sees ${what} (${rule})`, async () => {
+  test(`the ensemble checker detects ${what} (${rule})`, async () => {
     const { world, judge, zk } = await worldOverEnsemble()
     judge.lookAtEnd()
     await world.run(run(zk))

@@ -10,7 +10,7 @@ import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import type { Transaction } from '../zookeeper/transaction.ts'
 import { hold } from './violation.ts'
 
-/** `zookeeper.connect` of simulated clusters ends in it. */
+/** The chroot in `zookeeper.connect` of simulated clusters. */
 const chroot = '/kafka'
 const made: ReadonlySet<string> = new Set(persistentPaths)
 
@@ -21,14 +21,15 @@ interface Told {
 }
 
 /**
- * Looks at a cluster that agrees through a ZooKeeper ensemble, at every transaction that the ensemble has committed and at what nodes make of it:
- *  - ZK-1: each election raises the controller's epoch by one, together with who it is.
- *  - ZK-2: no node goes back to a controller of a lower epoch, or to older metadata, while its process lives.
- *  - ZK-3: the metadata changes in transactions of the controller of the newest epoch alone, each of which moves the log on: no in-sync set is written past it.
- *  - RAFT-1, 6: an epoch has one active controller, and it has all that earlier ones committed.
- *  - RAFT-9: at one offset the metadata is the same at all brokers, and in the end it is what the znodes say.
- * ZK-4 (who has lost its session holds nothing for committed that others have not) is REP-2 and REP-6 of the replicas' judge, which holds all leaders to them,
- * those that were replaced too.
+ * Checks a ZooKeeper-mode cluster: every committed ZooKeeper transaction, and the state of the nodes.
+ * - ZK-1: each election increments the controller epoch and sets the controller in the same transaction.
+ * - ZK-2: a running node never returns to a lower controller epoch or to older metadata.
+ * - ZK-3: only the controller of the latest epoch changes metadata, and each change advances the log. No ISR change bypasses it.
+ * - RAFT-1, RAFT-6: an epoch has one active controller, which has everything that earlier controllers committed.
+ * - RAFT-9: all brokers have the same metadata at an offset, and the final metadata matches the znodes.
+ *
+ * `ReplicaChecker` covers ZK-4 (a broker without a session commits nothing alone), because it applies REP-2 and REP-6 to deposed leaders
+ * too.
  */
 export class EnsembleJudge {
   private readonly world: ClusterWorld
@@ -59,36 +60,39 @@ export class EnsembleJudge {
     }
   }
 
-  /** What the ensemble has committed and no broker has heard of yet: the controller itself learns of it a moment later. @throws Violation */
+  /**
+   * Reports metadata that ZooKeeper has committed but no broker has received. The controller itself learns of a commit slightly later.
+   * @throws Violation
+   */
   untold(): readonly string[] {
     this.look()
     const { endOffset } = this.stored
-    return this.states.has(endOffset - 1) ? [] : [`no broker has the metadata up to ${endOffset}, where the znodes are`]
+    return this.states.has(endOffset - 1) ? [] : [`no broker has the metadata up to offset ${endOffset}, the end offset in ZooKeeper`]
   }
 
-  /** When all is quiet, and nothing is `untold`. @throws Violation */
+  /** Call when the cluster is idle and `undelivered` is empty. @throws Violation */
   lookAtEnd(): void {
     this.look()
     const state = this.states.get(this.stored.endOffset - 1)
     const image = new ClusterImage()
     for (const record of recordsIn(this.znodes())) image.apply(record)
-    hold(stateOf(image) === state, 'RAFT-9', () => 'the znodes do not say what brokers were told')
+    hold(stateOf(image) === state, 'RAFT-9', () => "the znodes differ from the brokers' metadata")
   }
 
-  // --- what the ensemble has committed ---
+  // --- ZooKeeper transactions ---
 
   private judge({ effects, session }: Transaction): void {
     const texts = new Map(effects.map((it) => [it.path.slice(chroot.length), it.type === 'delete' ? null : it.data.toString()]))
     const epoch = texts.get(paths.controllerEpoch)
     if (epoch !== undefined && epoch !== '0') {
-      hold(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch goes from ${this.epoch} to ${epoch}`)
-      hold(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} has come without a controller`)
+      hold(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch changed from ${this.epoch} to ${epoch}`)
+      hold(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} was written without a controller`)
       this.epoch = Number(epoch)
       this.owner = session
     }
     const log = texts.get(paths.log)
     const changed = [...texts.keys()].find(isMetadata)
-    if (changed !== undefined) hold(typeof log === 'string', 'ZK-3', () => `${changed} was written beside the log`)
+    if (changed !== undefined) hold(typeof log === 'string', 'ZK-3', () => `${changed} was written without advancing the log`)
     if (typeof log === 'string' && this.epoch > 0) this.judgeAppend(session, storedLogIn(log))
   }
 
@@ -96,13 +100,13 @@ export class EnsembleJudge {
     hold(
       session === this.owner,
       'ZK-3',
-      () => `epoch ${stored.epoch} is written by another session than the one that was elected in ${this.epoch}`,
+      () => `epoch ${stored.epoch} was written by a session other than the one elected in controller epoch ${this.epoch}`,
     )
     const before = this.stored
     hold(
       stored.endOffset >= before.endOffset && stored.epoch >= before.epoch,
       'ZK-3',
-      () => `the log goes from ${before.endOffset} of epoch ${before.epoch} back to ${stored.endOffset} of ${stored.epoch}`,
+      () => `the log end moved back from ${before.endOffset} in epoch ${before.epoch} to ${stored.endOffset} in epoch ${stored.epoch}`,
     )
     this.stored = stored
   }
@@ -116,15 +120,15 @@ export class EnsembleJudge {
     return tree
   }
 
-  // --- what nodes make of it ---
+  // --- Node state ---
 
   private lookAt(id: NodeId, life: NodeLife): void {
     const { epoch, logEndOffset } = life.controller.standing
     const { offset, image } = life.broker.metadata
     const before = this.told.get(id)
     if (before?.life === life) {
-      hold(epoch >= before.epoch, 'ZK-2', () => `node ${id} was in controller epoch ${before.epoch} and is in ${epoch}`)
-      hold(offset >= before.offset, 'ZK-2', () => `node ${id} knew the metadata up to ${before.offset} and knows it up to ${offset}`)
+      hold(epoch >= before.epoch, 'ZK-2', () => `the controller epoch of node ${id} fell from ${before.epoch} to ${epoch}`)
+      hold(offset >= before.offset, 'ZK-2', () => `the metadata offset of node ${id} fell from ${before.offset} to ${offset}`)
     }
     if (life.controller.isActive) this.lookAtActive(id, epoch, logEndOffset)
     if (before?.life !== life || before.offset !== offset) this.checkState(id, offset, image)
@@ -138,7 +142,7 @@ export class EnsembleJudge {
     hold(
       epoch < this.epoch || logEndOffset >= this.stored.endOffset,
       'RAFT-6',
-      () => `controller ${id}, active in epoch ${epoch}, ends at ${logEndOffset}; the znodes are at ${this.stored.endOffset}`,
+      () => `controller ${id}, active in epoch ${epoch}, has end offset ${logEndOffset}, but ZooKeeper has ${this.stored.endOffset}`,
     )
   }
 
@@ -147,7 +151,7 @@ export class EnsembleJudge {
     const state = stateOf(image)
     const known = this.states.get(offset)
     if (known === undefined) this.states.set(offset, state)
-    else hold(known === state, 'RAFT-9', () => `node ${id} has other metadata at offset ${offset} than another node had`)
+    else hold(known === state, 'RAFT-9', () => `the metadata of node ${id} at offset ${offset} differs from another node's`)
   }
 }
 
@@ -159,7 +163,7 @@ function isMetadata(path: string): boolean {
   return isBelowRoots(path) && !made.has(path)
 }
 
-/** Without the order in which it came to be. */
+/** A canonical form of the image, independent of the order of its records. */
 function stateOf(image: ClusterImage): string {
   return [...image.toRecords()]
     .map((record) => `${record.type} ${encodeRecord(record).toString('latin1')}`)

@@ -2,22 +2,22 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
 import { type EnsembleFaultKind, ensembleFaultKinds, type PlannedFault, type Target } from './fault-kinds.ts'
 
-/** What the ZooKeeper ensemble of a seed is like, and what may happen to it. */
+/** The configuration and fault kinds of a run's ZooKeeper ensemble. */
 export interface EnsembleOptions {
   readonly servers: number
   /** `zookeeper.session.timeout.ms` */
   readonly sessionMs: Millis
   readonly tickMs: Millis
-  /** So long nobody leads when the server that led was lost. */
+  /** How long the ensemble has no leader after it loses one. */
   readonly electionMs: Millis
-  /** Each server shows what was committed up to so much later than the one that leads, and tells of it later: sessions see one order at different times. */
+  /** Maximum delay before a follower applies a commit and fires its watches. Sessions see the same order at different times. */
   readonly lagMsMax: Millis
   readonly faults: readonly EnsembleFaultKind[]
   readonly pauseMsMax: Millis
   readonly faultMsMax: Millis
 }
 
-/** With generators of their own: what else a seed draws is as it is without an ensemble. */
+/** The ensemble uses separate generators, so a seed's other options are the same with and without it. */
 const optionsSalt = 17_000_023
 const planSalt = 19_000_013
 
@@ -37,7 +37,7 @@ export function drawEnsemble(seed: number): EnsembleOptions {
   }
 }
 
-/** What is going to happen to the ensemble; `first` is the number of the first fault. */
+/** Draws the ensemble's fault schedule. `first` is the number of the first fault. */
 export function drawEnsemblePlan(
   { seed, nodes, faultsMs }: { readonly seed: number; readonly nodes: number; readonly faultsMs: Millis },
   ensemble: EnsembleOptions,
@@ -62,7 +62,7 @@ function drawServer({ servers }: EnsembleOptions, prng: Prng): Target {
   return prng.chance(0.4) ? { kind: 'serverThatLeads' } : { kind: 'server', at: prng.below(servers) }
 }
 
-/** Who leads the cluster is who has most to do with the ensemble. */
+/** Favours the controller, which uses ZooKeeper the most. */
 function drawNode(nodes: number, prng: Prng): Target {
   return prng.chance(0.5) ? { kind: 'controller' } : { kind: 'node', id: prng.between(1, nodes) }
 }

@@ -1,7 +1,7 @@
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
 
-/** What a seed is about, for who reads its timeline and has never seen one. */
+/** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
   const { ensemble } = options
   const agreed = ensemble === null ? [] : [ensembleOf(ensemble)]
@@ -9,9 +9,9 @@ export function explainOptions(options: CampaignOptions): string {
 }
 
 const howToRead = `
-How to read it: times are simulated seconds since the nodes were switched on. "fault" is what we do to the cluster (numbered: it begins, and it ends), "cluster"
-what becomes of processes, "node" what a node itself writes to its log, "client" what a client saw, "campaign" where the run stands. The cluster is first
-damaged, then left alone and asked to become well; then everything that clients were told is compared with what all replicas hold.`
+How to read it: times are in simulated seconds. "fault" lines mark the start and end of a numbered fault, "cluster" lines show process
+starts and exits, "node" lines come from a node's log, "client" lines show what a client observed, and "campaign" lines mark the phases.
+The run injects faults, waits for the cluster to recover, and then checks the client history and compares the replicas.`
 
 function clusterOf({ nodes, partitions, replicationFactor, logDirs, metadataApart }: CampaignOptions): string {
   const disks = `${logDirs === 1 ? 'one log directory' : `${logDirs} log directories`}${metadataApart ? ' and one for the metadata' : ''}`
@@ -23,8 +23,8 @@ function clusterOf({ nodes, partitions, replicationFactor, logDirs, metadataApar
 
 function ensembleOf({ servers, sessionMs, faults }: EnsembleOptions): string {
   return (
-    `The ensemble: the nodes agree through ${several(servers, 'server')} of ZooKeeper; a node that it does not hear for ${sessionMs} ms has lost its session. ` +
-    `What happens to it besides: ${faults.join(', ')}.`
+    `The ensemble: ${several(servers, 'ZooKeeper server')}, with a session timeout of ${sessionMs} ms. ` +
+    `Its faults: ${faults.join(', ')}.`
   )
 }
 
@@ -32,8 +32,8 @@ function worldOf({ latencyMs, jitterMs, pieceBytesMax, diskDelayMs, clockRates }
   const rates = [...clockRates.values()]
   const drift = (Math.max(...rates) - Math.min(...rates)) * 100
   return (
-    `The world: a message takes ${latencyMs}${jitterMs > 0 ? ` to ${latencyMs + jitterMs}` : ''} ms and arrives in pieces of up to ${pieceBytesMax} bytes; ` +
-    `a sync of a disk takes up to ${diskDelayMs} ms; the nodes' clocks drift apart by ${drift.toFixed(2)} %.`
+    `The environment: a message takes ${latencyMs}${jitterMs > 0 ? ` to ${latencyMs + jitterMs}` : ''} ms and arrives in chunks of up to ${pieceBytesMax} bytes; ` +
+    `an fsync takes up to ${diskDelayMs} ms; the nodes' clocks drift apart by ${drift.toFixed(2)} %.`
   )
 }
 
@@ -47,7 +47,9 @@ function clientsOf({ producers, readers, classicMembers, consumerMembers, hasAdm
 }
 
 function faultsOf({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {
-  const then = healsInTwoSteps ? 'then one node stays away for a while and the others must go on without it' : 'then all is healed at once'
+  const then = healsInTwoSteps
+    ? 'then one node stays down for a while and the others must make progress without it'
+    : 'then all faults end at once'
   return `The faults: for ${faultsMs / 1000} s, up to ${faultsAtOnceMax} at once, of these kinds: ${[...new Set(faults)].join(', ')}; ${then}.`
 }
 

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
 
-/** What a seed may draw. */
+/** Fault kinds that any seed may use. */
 export const faultKinds = [
   'kill',
   'killAll',
@@ -29,13 +29,13 @@ export const faultKinds = [
   'syncError',
 ] as const
 
-/** What only a cluster of durable topics is promised to survive; its seeds draw it besides. */
+/** Faults that only durable topics are guaranteed to survive. Seeds with durable topics add them. */
 export const durableFaultKinds = ['powerCutAll'] as const
 
-/** What a disk does without a word (`rot-faults.ts`); drawn apart from the others, by seeds whose topics are not durable. */
+/** Disk faults that return no error (`corruption-faults.ts`). Only seeds without durable topics draw them, from a separate generator. */
 export const silentFaultKinds = ['rot', 'misdirected'] as const
 
-/** What happens to a ZooKeeper ensemble, and between it and the nodes (`ensemble-faults.ts`); drawn apart, by seeds that agree through one. */
+/** Faults in the ZooKeeper ensemble or between it and the nodes (`ensemble-faults.ts`). Only ZooKeeper-mode runs draw them. */
 export const ensembleFaultKinds = [
   'serverKill',
   'serverFreeze',
@@ -57,26 +57,26 @@ export function isOfEnsemble(kind: FaultKind): kind is EnsembleFaultKind {
   return (ensembleFaultKinds as readonly FaultKind[]).includes(kind)
 }
 
-/** Whom a fault hits; who that is, is looked at when it begins. */
+/** The target of a fault. A role is resolved to a node when the fault begins. */
 export type Target =
   | { readonly kind: 'node'; readonly id: number }
   | { readonly kind: 'leader'; readonly partition: number }
   | { readonly kind: 'follower'; readonly partition: number }
   | { readonly kind: 'controller' }
   | { readonly kind: 'coordinator' }
-  /** Of the ensemble; `at` is its place there. */
+  /** A ZooKeeper server; `at` is its index in the ensemble. */
   | { readonly kind: 'server'; readonly at: number }
   | { readonly kind: 'serverThatLeads' }
 
 export interface PlannedFault {
-  /** Its place in the plan as it was drawn. */
+  /** The fault's index in the original plan. */
   readonly number: number
-  /** From the beginning of the faults. */
+  /** Relative to the start of the fault phase. */
   readonly at: Millis
   readonly forMs: Millis
   readonly kind: FaultKind
   readonly target: Target
-  /** 0 to 1, for what a kind leaves open: how much, to which side. */
+  /** From 0 to 1. Each kind uses it to choose a severity or a direction. */
   readonly amount: number
 }
 
@@ -91,10 +91,10 @@ export function targetName(target: Target): string {
     case 'controller':
       return 'the active controller'
     case 'coordinator':
-      return "the groups' coordinator"
+      return 'the group coordinator'
     case 'server':
-      return `server ${target.at + 1} of the ensemble`
+      return `ZooKeeper server ${target.at + 1}`
     case 'serverThatLeads':
-      return 'the server that leads the ensemble'
+      return 'the ZooKeeper leader'
   }
 }

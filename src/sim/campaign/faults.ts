@@ -22,11 +22,11 @@ export interface FaultSurroundings {
   readonly story: Story
   readonly prng: Prng
   readonly clients: readonly Place[]
-  /** The topic whose partitions targets name. */
+  /** The topic that partition targets refer to. */
   readonly topic: string
 }
 
-/** A fault that has begun: what it is, in words, and what ends it. */
+/** A fault that has begun: its description and the function that ends it. */
 export interface Begun {
   readonly text: string
   readonly end: () => void
@@ -43,14 +43,14 @@ const clogMsMax: Millis = 1_500
 const writesToLiveMax = 60
 const hourMs: Millis = 3_600_000
 
-/** Begins and ends what the plan has, one by one, and knows what is under way. */
+/** Begins and ends the planned faults, and tracks the active ones. */
 export class Faults {
-  /** How often each kind was begun. */
+  /** The number of injected faults of each kind. */
   readonly counts = new Map<FaultKind, number>()
   private readonly around: FaultSurroundings
   private readonly rot: RotFaults
   private readonly ensemble: EnsembleFaults | null
-  /** What disks take that are not slow, of those that were slow once: faults overlap. */
+  /** The normal latency of each disk that has been slowed. It is saved once, because slow-disk faults can overlap. */
   private readonly usualDelays = new Map<NodeId, () => Millis>()
   private underWay: UnderWay[] = []
 
@@ -65,12 +65,12 @@ export class Faults {
     return this.underWay.length
   }
 
-  /** When the next one under way ends; Infinity when there is none. */
+  /** The time at which the next active fault ends; Infinity if none is active. */
   get nextEnd(): Millis {
     return Math.min(Infinity, ...this.underWay.map((it) => it.until))
   }
 
-  /** Returns whether it could begin. */
+  /** Returns false if the fault cannot begin in the current state. */
   begin(planned: PlannedFault): boolean {
     const begun = this.attempt(planned)
     if (begun === null) return false
@@ -83,7 +83,7 @@ export class Faults {
     return true
   }
 
-  /** Ends those whose time is over. */
+  /** Ends the faults that have expired. */
   endDue(): void {
     const now = this.around.world.clock.mono()
     this.endThose((it) => it.until <= now)
@@ -147,7 +147,7 @@ export class Faults {
     return partition.replicas.find((it) => it !== partition.leader) ?? null
   }
 
-  // --- processes ---
+  // --- Processes ---
 
   private toProcess(kind: 'kill' | 'powerCut' | 'emptyDisk' | 'freeze' | 'stop', id: NodeId): Begun | null {
     const { nodes } = this.around
@@ -159,12 +159,12 @@ export class Faults {
     if (kind === 'freeze') {
       if (nodes.isFrozen(id)) return null
       nodes.freeze(id)
-      return { text: `node ${id} stands still`, end: () => nodes.thaw(id) }
+      return { text: `node ${id} is paused`, end: () => nodes.thaw(id) }
     }
     if (kind === 'stop') {
       if (!nodes.isRunning(id) || !life.started) return null
       nodes.stop(id)
-      return { text: `node ${id} is told to stop`, end: start }
+      return { text: `node ${id} begins a controlled shutdown`, end: start }
     }
     const lossy = kind === 'kill' ? null : this.loseMore(kind, id)
     if (lossy !== null) return { text: lossy, end: start }
@@ -172,7 +172,9 @@ export class Faults {
     return { text: `node ${id} is killed`, end: start }
   }
 
-  /** A death that loses what was not synced, or all: where the product promises to survive it. Returns what it is, in words. */
+  /**
+   * Kills a node with the loss of unflushed data, or of all its logs, if the guarantees cover that loss. Returns a description, or null.
+   */
   private loseMore(kind: 'powerCut' | 'emptyDisk', id: NodeId): string | null {
     const { world, nodes, permission } = this.around
     const { config } = world.node(id)
@@ -182,15 +184,15 @@ export class Faults {
     if (kind === 'powerCut') return this.cutPower(id)
     nodes.kill(id)
     world.replaceLogDisks(id)
-    return `node ${id} is killed, and its log directories are empty when it comes back`
+    return `node ${id} is killed and its log directories are wiped`
   }
 
   private cutPower(id: NodeId): string {
     this.around.nodes.cutPower(id)
-    return `node ${id} loses its power, and what it had not synced`
+    return `node ${id} loses power and its unflushed data`
   }
 
-  /** Dies right before one of its next changes to the disk, and so between what it says before and after it. */
+  /** Kills the node just before one of its next disk changes, so that it dies between the messages sent before and after that change. */
   private killAtWrite({ amount }: PlannedFault, id: NodeId): Begun | null {
     const { world, nodes, story, permission } = this.around
     const { disk } = world.node(id)
@@ -202,7 +204,7 @@ export class Faults {
       story.tell('fault', `node ${id} dies before it can ${action} ${path}`)
       if (permission.isUnlimited) nodes.cutPower(id)
       else nodes.kill(id)
-      // What the dead program still has to say in this moment does not reach its disk
+      // The killed node's code is still on the stack, and its remaining writes must not reach the disk.
       disk.fault = () => 'EIO'
       world.clock.after(0, () => (disk.fault = () => null))
       return 'EIO'
@@ -211,7 +213,7 @@ export class Faults {
       if (left > 0) disk.fault = () => null
       if (nodes.lifeOf(id) === null) nodes.start(id)
     }
-    return { text: `node ${id} is to die at its next change number ${left} of the disk`, end }
+    return { text: `node ${id} will be killed in ${left} disk changes`, end }
   }
 
   private toAll(kind: 'killAll' | 'powerCutAll'): Begun | null {
@@ -226,12 +228,12 @@ export class Faults {
       for (const id of alive) nodes.start(id)
     }
     return {
-      text: kind === 'powerCutAll' ? 'all nodes lose their power at once, and what they had not synced' : 'all nodes are killed',
+      text: kind === 'powerCutAll' ? 'all nodes lose power and their unflushed data' : 'all nodes are killed',
       end,
     }
   }
 
-  // --- the network ---
+  // --- Network ---
 
   private toWays(planned: PlannedFault, id: NodeId): Begun | null {
     const found = this.waysOf(planned, id)
@@ -246,41 +248,41 @@ export class Faults {
     const other = this.otherOf(id, amount)
     switch (kind) {
       case 'isolate':
-        if (amount < 0.5) return { text: `node ${id} is cut off from the other nodes`, ways: between(here, others, { cut: true }) }
-        return { text: `node ${id} is cut off from everybody`, ways: between(here, everybody, { cut: true }) }
+        if (amount < 0.5) return { text: `node ${id} is isolated from the other nodes`, ways: between(here, others, { cut: true }) }
+        return { text: `node ${id} is isolated from all nodes and clients`, ways: between(here, everybody, { cut: true }) }
       case 'isolateOneWay':
-        if (amount < 0.5) return { text: `node ${id} hears nobody`, ways: oneWay(everybody, here, { cut: true }) }
-        return { text: `nobody hears node ${id}`, ways: oneWay(here, everybody, { cut: true }) }
+        if (amount < 0.5) return { text: `all traffic to node ${id} is blocked`, ways: oneWay(everybody, here, { cut: true }) }
+        return { text: `all traffic from node ${id} is blocked`, ways: oneWay(here, everybody, { cut: true }) }
       case 'halves':
         return this.halves(amount)
       case 'bridge':
         return this.bridge(id)
       case 'cutPair':
-        return { text: `nodes ${id} and ${other} are cut off from each other`, ways: between(here, [placeOf(other)], { cut: true }) }
+        return { text: `nodes ${id} and ${other} are partitioned from each other`, ways: between(here, [placeOf(other)], { cut: true }) }
       case 'cutPairOneWay':
-        return { text: `node ${other} does not hear node ${id}`, ways: oneWay(here, [placeOf(other)], { cut: true }) }
+        return { text: `traffic from node ${id} to node ${other} is blocked`, ways: oneWay(here, [placeOf(other)], { cut: true }) }
       case 'cutFromController':
         return this.cutFromController(id)
       case 'cutFromClients':
-        return { text: `node ${id} is cut off from all clients`, ways: between(here, clients, { cut: true }) }
+        return { text: `node ${id} is isolated from all clients`, ways: between(here, clients, { cut: true }) }
       case 'clog':
-        if (forMs > clogMsMax) return { text: `what node ${id} sends is held up`, ways: oneWay(here, everybody, { delayMs: clogMsMax }) }
-        return { text: `what is sent to node ${id} is held up`, ways: oneWay(everybody, here, { delayMs: forMs }) }
+        if (forMs > clogMsMax) return { text: `traffic from node ${id} is delayed`, ways: oneWay(here, everybody, { delayMs: clogMsMax }) }
+        return { text: `traffic to node ${id} is delayed`, ways: oneWay(everybody, here, { delayMs: forMs }) }
       case 'slowLink':
         return this.slowLink(id, amount)
       case 'narrowLink':
         return {
-          text: `node ${id} and the others have ${Math.ceil(amount * 20)} KB/s between them`,
+          text: `links between node ${id} and the other nodes are limited to ${Math.ceil(amount * 20)} KB/s`,
           ways: between(here, others, { bytesPerMs: Math.ceil(amount * 20) }),
         }
       case 'refuseDials':
-        return { text: `nobody gets a new connection to node ${id}`, ways: oneWay(everybody, here, { refusesNew: true }) }
+        return { text: `new connections to node ${id} are blocked`, ways: oneWay(everybody, here, { refusesNew: true }) }
       default:
         return null
     }
   }
 
-  /** Of the ensemble, if there is one. */
+  /** The ZooKeeper servers, if any. */
   private get servers(): readonly Place[] {
     return this.around.world.ensemble?.places ?? []
   }
@@ -297,28 +299,28 @@ export class Faults {
     const size = Math.floor(all.length / 2)
     const few = Array.from({ length: size }, (_unused, at) => all[(from + at) % all.length] ?? 0)
     const many = all.filter((it) => !few.includes(it))
-    // Half of the clients are on each side, and of an ensemble's servers
+    // Each side gets half of the clients and ZooKeeper servers.
     const beside = [...clients, ...this.servers]
     const near = beside.filter((_unused, at) => at % 2 === 0)
     const far = beside.filter((_unused, at) => at % 2 === 1)
     const ways = between([...few.map(placeOf), ...near], [...many.map(placeOf), ...far], { cut: true })
-    return { text: `nodes ${few.join(', ')} and nodes ${many.join(', ')} are cut off from each other`, ways }
+    return { text: `nodes ${few.join(', ')} are partitioned from nodes ${many.join(', ')}`, ways }
   }
 
-  /** The node in the middle hears everybody; the two sides do not hear each other. */
+  /** Partitions the nodes into two sides. Only the middle node reaches both. */
   private bridge(middle: NodeId) {
     const others = this.around.nodes.ids.filter((it) => it !== middle)
     const left = others.filter((_unused, at) => at % 2 === 0)
     const right = others.filter((_unused, at) => at % 2 === 1)
     const ways = between(left.map(placeOf), right.map(placeOf), { cut: true })
-    return { text: `only through node ${middle} do ${left.join(', ')} and ${right.join(', ')} hear of each other`, ways }
+    return { text: `nodes ${left.join(', ')} are partitioned from nodes ${right.join(', ')}; node ${middle} reaches both sides`, ways }
   }
 
   private cutFromController(id: NodeId) {
     const controller = this.around.world.activeController()
     if (controller === null || controller === id) return null
     const ways = between([placeOf(id)], [placeOf(controller)], { cut: true })
-    return { text: `node ${id} is cut off from the active controller, node ${controller}`, ways }
+    return { text: `node ${id} is isolated from the active controller, node ${controller}`, ways }
   }
 
   private slowLink(id: NodeId, amount: number) {
@@ -326,7 +328,7 @@ export class Faults {
     const delayMs = Math.ceil(amount * 300)
     const others = [...nodes.places.filter((it) => it !== placeOf(id)), ...clients, ...this.servers]
     return {
-      text: `all ways of node ${id} take ${delayMs} ms longer`,
+      text: `all links of node ${id} have ${delayMs} ms of extra latency`,
       ways: between([placeOf(id)], others, { delayMs, jitterMs: delayMs }),
     }
   }
@@ -342,13 +344,13 @@ export class Faults {
     return count === 0 ? null : { text: `${count} connections of node ${id} are reset`, end: nothing }
   }
 
-  // --- clocks and disks ---
+  // --- Clocks and disks ---
 
   private toWallClock({ amount }: PlannedFault, id: NodeId): Begun {
     const { clock } = this.around.world.node(id)
     const by = Math.round((amount * 2 - 1) * hourMs)
     clock.wallShiftMs = by
-    return { text: `the wall clock of node ${id} is set ${(by / 60_000).toFixed(1)} minutes off`, end: nothing }
+    return { text: `the wall clock of node ${id} is shifted by ${(by / 60_000).toFixed(1)} minutes`, end: nothing }
   }
 
   private toDisk({ kind, amount }: PlannedFault, id: NodeId): Begun | null {
@@ -365,10 +367,10 @@ export class Faults {
       const end = (): void => {
         if (node.diskDelayMs === slow) node.diskDelayMs = usual
       }
-      return { text: `the disk of node ${id} takes up to ${most} ms`, end }
+      return { text: `disk operations of node ${id} take up to ${most} ms`, end }
     }
     if (kind === 'fullDisk') {
-      // Without all of its ballast, which comes back a while after there is room again, or after a loss of power, a node may end for want of room
+      // A node without its full ballast may exit on a full disk. The ballast is incomplete for a while after a full disk or a power loss.
       const { metadataLogDir, metadataBallastBytes } = node.config
       if ((disk.fileAt(`${metadataLogDir}/${ballastFileName}`)?.size ?? 0) < metadataBallastBytes) return null
       const ends = nodes.beginFullDisk(id)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { addReport, emptySum, ledgerHead, ledgerRow, nextSeed } from './ledger.ts'
 
-test('a campaign is a row, after which the next one begins with the seed that follows', () => {
+test('a campaign is recorded as one row, and the next campaign starts at the following seed', () => {
   const sum = emptySum()
   const report = { digest: '', events: 10, operations: 4, healedMs: 50, acknowledged: 7, simulatedMs: 1_800_000 }
   addReport(sum, { ...report, seed: 11, faults: new Map([['kill', 2]]) })

@@ -1,7 +1,7 @@
 import type { FaultKind } from './fault-kinds.ts'
 import type { RunReport } from './campaign-run.ts'
 
-/** What a campaign came to. */
+/** The totals of a campaign. */
 export interface CampaignSum {
   seeds: number
   simulatedMs: number
@@ -9,7 +9,7 @@ export interface CampaignSum {
   events: number
   acknowledged: number
   readonly faults: Map<FaultKind, number>
-  /** Seeds that failed, with the rule they broke. */
+  /** The failed seeds, with the rule that each violated. */
   readonly findings: { readonly seed: number; readonly rule: string }[]
 }
 
@@ -25,16 +25,15 @@ export function addReport(sum: CampaignSum, report: RunReport): void {
   for (const [kind, count] of report.faults) sum.faults.set(kind, (sum.faults.get(kind) ?? 0) + count)
 }
 
-export const ledgerHead = `# What has been simulated
+export const ledgerHead = `# Cluster simulation results
 
-Campaigns of the whole-cluster simulation (\`npm run sim -- --kind cluster --minutes N --ledger\`): each seed is a cluster with its clients, under faults that
-it draws. A finding is a seed that broke a rule; \`npm run sim -- --kind cluster --seed X --explain\` at that commit tells it again.
+Each row is one campaign (\`npm run sim -- --kind cluster --minutes N --ledger\`). A finding is a seed that violated a rule. To reproduce
+it, run \`npm run sim -- --kind cluster --seed X --explain\` at that commit.
 
 | Date | Commit | Seeds | Simulated hours | Acknowledged records | Faults | Findings |
-|---|---|---|---|---|---|---|
-`
+|---|---|---|---|---|---|---|\n`
 
-/** One row; \`first\`: the campaign had the seeds from there on. */
+/** Formats one row. `first` is the campaign's first seed. */
 export function ledgerRow(sum: CampaignSum, where: { readonly date: string; readonly commit: string; readonly first: number }): string {
   const last = where.first + sum.seeds + sum.findings.length - 1
   const hours = (sum.simulatedMs / 3_600_000).toFixed(2)
@@ -52,7 +51,7 @@ export function ledgerRow(sum: CampaignSum, where: { readonly date: string; read
   return `| ${cells.join(' | ')} |\n`
 }
 
-/** The first seed that no row of the ledger has. */
+/** The seed after the highest one in the results file. */
 export function nextSeed(ledger: string): number {
   const ends = [...ledger.matchAll(/^\|[^|]*\|[^|]*\| \d+ to (\d+) \|/gm)].map((row) => Number(row[1]))
   return Math.max(0, ...ends) + 1

@@ -6,27 +6,27 @@ import { hold } from './violation.ts'
 import type { Story } from './story.ts'
 import { between, type Weather } from './weather.ts'
 
-/** What a process that ends by itself is started again after, as by a supervisor. */
+/** Delay before a process that exited is restarted, as by a supervisor. */
 const restartMs: Millis = 300
-/** A disk that has failed may end a process so much later. */
+/** A process may still exit this long after a disk fault ends. */
 const diskFaultMs: Millis = 5_000
-/** A process that was told to stop is killed when it has not stopped by then. */
+/** A controlled shutdown that takes longer ends with a kill. */
 const stopMsMax: Millis = 20_000
 
-/** The processes of all nodes: their starts, stops and deaths, and who starts again what has ended by itself. */
+/** Starts, stops and kills the node processes, and restarts those that exit. */
 export class Nodes {
   private readonly world: ClusterWorld
   private readonly weather: Weather
   private readonly story: Story
   private readonly clients: readonly Place[]
   private readonly damages: Damages
-  /** Until when a node may end by itself, because its disk fails or has failed. */
+  /** The time until which a disk fault excuses a node's exit. */
   private readonly diskFaultUntil = new Map<NodeId, Millis>()
   private readonly full = new Set<NodeId>()
   private readonly restartAt = new Map<NodeId, Millis>()
   private readonly frozen = new Map<NodeId, NodeLife>()
   private readonly stopping = new Set<NodeLife>()
-  /** Ends what the loss of a machine's power does to the network. */
+  /** For each powered-off node, the function that reconnects it to the network. */
   private readonly powerless = new Map<NodeId, () => void>()
 
   constructor(world: ClusterWorld, weather: Weather, story: Story, clients: readonly Place[], damages: Damages) {
@@ -53,7 +53,7 @@ export class Nodes {
     return this.frozen.has(id)
   }
 
-  /** Runs, is not about to stop, and is not frozen. */
+  /** The process is up, and is neither shutting down nor paused. */
   isRunning(id: NodeId): boolean {
     const life = this.lifeOf(id)
     return life !== null && !this.frozen.has(id) && !this.stopping.has(life) && life.failure === null
@@ -70,14 +70,16 @@ export class Nodes {
     if (this.lifeOf(id) === null) this.world.start(id)
   }
 
-  /** What the disk has spoilt is known for a loss only when the machine dies with its process. */
+  /**
+   * A node with corrupt data also loses power, because a broker treats damage above its recovery point as data loss only after a reboot.
+   */
   kill(id: NodeId): void {
     this.restartAt.delete(id)
     this.frozen.delete(id)
     this.world.kill(id, this.damages.isDamaged(id))
   }
 
-  /** Nobody hears of it: what listens there does not refuse, connections are not reset until the machine is back. */
+  /** Peers get no signal: connection attempts are not refused, and open connections are not reset until the machine is back. */
   cutPower(id: NodeId): void {
     const others = [...this.places.filter((it) => it !== placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
     this.powerless.set(id, this.weather.begin(between([placeOf(id)], others, { cut: true })))
@@ -99,7 +101,7 @@ export class Nodes {
     if (life !== undefined && this.lifeOf(id) === life) this.world.thaw(id)
   }
 
-  /** As SIGTERM; it takes its time. `stopped` is called when it has come to its end by itself. */
+  /** Begins a controlled shutdown, like SIGTERM. Calls `stopped` if the shutdown completes cleanly. */
   stop(id: NodeId, stopped: () => void = () => {}): void {
     const life = this.lifeOf(id)
     if (life === null) return
@@ -123,7 +125,7 @@ export class Nodes {
     return life !== null && this.stopping.has(life)
   }
 
-  /** A full disk is no reason to end, but for nothing else may be done to the same disk. */
+  /** A full disk does not excuse an exit. It is tracked so that no other fault hits the same disk. */
   beginFullDisk(id: NodeId): () => void {
     this.full.add(id)
     return () => void this.full.delete(id)
@@ -133,7 +135,7 @@ export class Nodes {
     return this.full.has(id)
   }
 
-  /** Until a while after `end` is called the node may end by itself. */
+  /** Excuses the node's exit until shortly after the returned function is called. */
   beginDiskFault(id: NodeId): () => void {
     this.diskFaultUntil.set(id, Infinity)
     return () => void this.diskFaultUntil.set(id, this.world.clock.mono() + diskFaultMs)
@@ -143,17 +145,17 @@ export class Nodes {
     return this.diskFaultUntil.get(id) === Infinity
   }
 
-  /** Its disk has failed at some time. */
+  /** The node's disk has failed at some point in this run. */
   hadDiskFault(id: NodeId): boolean {
     return this.diskFaultUntil.has(id)
   }
 
-  /** Its disk fails, or has not long ago. */
+  /** The node's disk is failing or failed recently. */
   mayEnd(id: NodeId): boolean {
     return (this.diskFaultUntil.get(id) ?? -Infinity) > this.world.clock.mono()
   }
 
-  /** Buries processes that ended by themselves, and starts them again. @throws Violation for one that had no reason to end */
+  /** Cleans up processes that have exited, and restarts them. @throws Violation if no fault explains an exit */
   look(): void {
     const now = this.world.clock.mono()
     for (const id of this.ids) {
@@ -161,7 +163,7 @@ export class Nodes {
       if (life !== null && life.failure !== null) this.bury(id, life.failure)
       const restartAt = this.restartAt.get(id)
       if (restartAt !== undefined && now >= restartAt && !this.hasDiskFault(id)) {
-        this.story.tell('cluster', `node ${id} is started again`)
+        this.story.tell('cluster', `restarting node ${id}`)
         this.start(id)
       }
     }
@@ -170,10 +172,10 @@ export class Nodes {
   private bury(id: NodeId, reason: string): void {
     const [first] = reason.split('\n')
     const isDiskError = /DiskError|log director|EIO/.test(reason) && !/ENOSPC/.test(reason)
-    // A node that starts gives up when it does not reach its ensemble, as with Kafka
+    // As in Kafka, a starting node exits if it cannot reach ZooKeeper.
     const isUnreached = this.world.ensemble !== null && reason.startsWith('EnsembleUnreachableError')
-    hold(isUnreached || (isDiskError && this.mayEnd(id)), 'P-1', () => `node ${id} has ended: ${reason}`)
-    this.story.tell('cluster', `node ${id} ends by itself: ${first ?? ''}`)
+    hold(isUnreached || (isDiskError && this.mayEnd(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
+    this.story.tell('cluster', `node ${id} exits: ${first ?? ''}`)
     this.kill(id)
     this.restartAt.set(id, this.world.clock.mono() + restartMs)
   }

@@ -3,58 +3,60 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
 
-/** What a cluster of one seed is like, and what may happen to it. */
+/** The cluster, clients and fault kinds of one run. */
 export interface CampaignOptions {
   readonly seed: number
   readonly nodes: number
   readonly partitions: number
   readonly replicationFactor: number
-  /** One way, between any two places. */
+  /** One-way latency of every link. */
   readonly latencyMs: Millis
   readonly jitterMs: Millis
-  /** Longest piece in which bytes arrive. */
+  /** Maximum size of a delivered chunk of bytes. */
   readonly pieceBytesMax: number
-  /** Milliseconds of each node's clock for one of the world's. */
+  /** The speed of each node's clock relative to simulated time. */
   readonly clockRates: ReadonlyMap<NodeId, number>
-  /** What a call takes that the disk answers later, at most. */
+  /** Maximum latency of an asynchronous disk call. */
   readonly diskDelayMs: Millis
-  /** The metadata log has a directory of its own. */
+  /** The metadata log has its own directory. */
   readonly metadataApart: boolean
   readonly logDirs: number
-  /** A snapshot of the metadata after so many bytes. */
+  /** Bytes of metadata records between snapshots. */
   readonly snapshotBytes: number
-  /** `replica.fetch.response.max.bytes`: with few, what a follower has missed takes many answers, and one partition's share leaves no room for another's. */
+  /**
+   * `replica.fetch.response.max.bytes`. With a low value, a follower needs many fetches to catch up, and one partition fills a response.
+   */
   readonly replicaFetchBytes: number
-  /** From so many bytes on what a request brings is appended in several turns: most seeds never do. */
+  /** A request of at least this size is appended over several event-loop iterations. Most seeds never reach it. */
   readonly longAppendBytes: number
-  /** How often the scrubber looks, where disks spoil what they hold: what it has not found yet is come across by those who read. */
+  /** The scrub interval in runs with corruption. With a long interval, readers hit the corruption first. */
   readonly scrubMs: Millis
   readonly faults: readonly FaultKind[]
-  /** How long faults begin. */
+  /** Duration of the phase in which faults begin. */
   readonly faultsMs: Millis
   readonly pauseMsMax: Millis
   readonly faultMsMax: Millis
-  /** So many faults may be under way together. */
+  /** Maximum number of concurrent faults. */
   readonly faultsAtOnceMax: number
-  /** After the faults one node stays away for a while, and the others must go on. */
+  /** After the faults, one node stays down for a while and the others must make progress. */
   readonly healsInTwoSteps: boolean
   readonly producers: number
   readonly readers: number
   readonly classicMembers: number
   readonly consumerMembers: number
   readonly hasAdmin: boolean
-  /** All topics have `flush.messages` 1: any machines may lose their power at any time, all of them at once too. */
+  /** All topics have `flush.messages=1`, so any number of machines may lose power at any time. */
   readonly durable: boolean
   /** Brokers and topics get extreme settings (`boundary-settings.ts`), and the admin changes them under load. */
   readonly hasBoundarySettings: boolean
-  /** The ZooKeeper ensemble through which the nodes agree; null: they are a KRaft quorum. */
+  /** The ZooKeeper ensemble; null in KRaft mode. */
   readonly ensemble: EnsembleOptions | null
 }
 
-/** What a caller says instead of chance. */
+/** Options that the caller fixes and the seed does not draw. */
 export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & { readonly quorum?: 'kraft' | 'zookeeper' }
 
-/** Kinds that need what the product does not promise are drawn only when they are asked for (`faults`). */
+/** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
 export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: OptionOverrides = {}): CampaignOptions {
   const prng = new Prng(seed + 7_000_003)
   const nodes = prng.chance(0.15) ? 5 : 3
@@ -95,26 +97,26 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Op
   return { ...merged, faults: [...new Set<FaultKind>([...merged.faults, 'powerCut', ...durableFaultKinds])] }
 }
 
-/** Clocks that differ by up to two in a hundred, which is far more than any clock does. */
+/** Clock rates are off by up to 2 %, far more than real clocks. */
 function ratesOf(nodes: number, prng: Prng): ReadonlyMap<NodeId, number> {
   const drift = prng.pick([0, 0.001, 0.02])
   return new Map(Array.from({ length: nodes }, (_unused, at) => [at + 1, 1 + (prng.fraction() * 2 - 1) * drift]))
 }
 
-/** Each kind is there or not: what only happens where another kind is missing would otherwise be hidden by it (swarm testing). */
+/** Swarm testing: each seed enables a random subset of the fault kinds, because one kind can hide the bugs that another exposes. */
 function swarmOf(prng: Prng): readonly FaultKind[] {
   const drawn = faultKinds.filter(() => prng.chance(0.45))
   return drawn.length > 0 ? drawn : [prng.pick(faultKinds)]
 }
 
-/** With a generator of its own: a seed that draws none is the run that it was before there were any. */
+/** Uses a separate generator, so these kinds do not affect the seed's other options. */
 function silentFaultsOf(seed: number): readonly FaultKind[] {
   const prng = new Prng(seed + 13_000_027)
   if (!prng.chance(0.5)) return []
   return silentFaultKinds.filter(() => prng.chance(0.7)).flatMap((kind) => Array.from({ length: prng.between(1, 3) }, () => kind))
 }
 
-/** Whether disks may spoil what they hold. */
+/** Whether the run may corrupt disks. */
 export function hasSilentFaults({ faults }: CampaignOptions): boolean {
   return silentFaultKinds.some((kind) => faults.includes(kind))
 }

@@ -4,27 +4,28 @@ import type { ClusterWorld, NodeLife } from '../cluster-world.ts'
 import type { Damages } from './damages.ts'
 import type { Nodes } from './nodes.ts'
 
-/** Of the topics here: what `min.insync.replicas` asks for. */
+/** The `min.insync.replicas` of the simulated topics. */
 const copies = 2
 
 /**
- * Which losses the product promises to survive (decision 0013). A node *loses* when what it had written may be gone: its power is cut, its log directories
- * are replaced, or its disk fails with an I/O error. With `min.insync.replicas` 2, what is acknowledged is always on two replicas that are in sync or
- * eligible to lead; so one node may lose at any time, whatever else happens beside it: the others, and itself, may be killed, frozen, stopped, cut off and
- * slowed down, one by one or all at once, before, during and after. The same node may lose again at any time.
+ * Limits data-loss faults to those that the product guarantees to survive (decision 0013). A node may lose data when it loses power, when
+ * its log directories are replaced, or when its disk returns an I/O error.
  *
- * Another one may lose when the first has registered again, which takes it out of all lists of who is trusted, and every partition has two replicas
- * again that are in sync or eligible: for sure, and with all that the controller is about to decide. A node one of whose directories is out of service
- * has a loss before it: when it starts again it cannot say what is in there.
+ * With `min.insync.replicas=2`, every acknowledged record is on two replicas in the ISR or ELR. One node may therefore lose data at any
+ * time and repeatedly, even while any nodes are killed, paused, stopped, isolated or slowed.
+ *
+ * A second node may lose data only after the first has registered again, which removes it from every ISR and ELR, and every partition has
+ * two replicas in the ISR or ELR again. That must hold in both the committed metadata and the active controller's uncommitted state. A node
+ * with an offline log directory still counts as lossy, because it cannot vouch for that directory after its next start.
  */
 export class PowerPermission {
   private readonly world: ClusterWorld
   private readonly nodes: Nodes
   private readonly damages: Damages
-  /** Any machines may lose their power at any time: whatever is acknowledged is on stable storage (`flush.messages` 1). */
+  /** Any machines may lose power at any time, because all acknowledged records are fsynced (`flush.messages=1`). */
   readonly isUnlimited: boolean
   private wounded: { readonly id: NodeId; readonly life: NodeLife | null } | null = null
-  /** Whose disk spoils something goes on. */
+  /** Nodes whose data was corrupted. They can recover without a restart. */
   private readonly spoilt = new Set<NodeId>()
 
   constructor(world: ClusterWorld, nodes: Nodes, damages: Damages, durable: boolean) {
@@ -34,7 +35,7 @@ export class PowerPermission {
     this.isUnlimited = durable
   }
 
-  /** Whether a node may lose now; then it counts as one that has. */
+  /** Whether the node may lose data now. If so, it becomes the suspect node. */
   mayLose(id: NodeId): boolean {
     if (this.untrusted !== null && this.untrusted !== id) return false
     if (this.untrusted === null && !(this.world.activeController() !== null && isCovered(this.world, id, null))) return false
@@ -42,7 +43,7 @@ export class PowerPermission {
     return true
   }
 
-  /** Who has lost, and whom the cluster may still trust, or need. */
+  /** The node that may have lost data, while the cluster may still rely on it. */
   get untrusted(): NodeId | null {
     if (this.wounded !== null && this.isHealed(this.wounded.id, this.wounded.life)) this.wounded = null
     return this.wounded?.id ?? null
@@ -56,7 +57,7 @@ export class PowerPermission {
     }
     const life = nodes.lifeOf(id)
     if (life === null || !life.started || nodes.mayEnd(id) || world.activeController() === null) return false
-    // A disk that failed does not always end the process
+    // A disk failure does not always make the process exit.
     if (life === lost && !nodes.hadDiskFault(id) && !this.spoilt.has(id)) return false
     const { logDirs } = world.node(id).config
     return [world.image(), committedImage(world)].every((image) => {

@@ -13,7 +13,7 @@ test('a seed draws the same cluster and the same faults every time', () => {
   }
 })
 
-test('some seed has each kind of fault, and each seed has only kinds that it has drawn', () => {
+test('every fault kind occurs in some seed, and a plan uses only the kinds that its seed enables', () => {
   const seen = new Set<string>()
   for (const seed of seeds) {
     const options = drawOptions(seed)
@@ -26,7 +26,7 @@ test('some seed has each kind of fault, and each seed has only kinds that it has
   assert.deepEqual([...seen].sort(), [...faultKinds, ...durableFaultKinds, ...silentFaultKinds].sort())
 })
 
-test('with an ensemble a seed draws what it draws without one, and faults of the ensemble besides', () => {
+test('ZooKeeper mode adds ensemble faults and leaves the other options and faults unchanged', () => {
   const seen = new Set<string>()
   for (const seed of seeds) {
     const options = drawOptions(seed, { quorum: 'zookeeper' })

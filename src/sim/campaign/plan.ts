@@ -3,11 +3,11 @@ import { drawEnsemblePlan } from './ensemble-options.ts'
 import type { FaultKind, PlannedFault, Target } from './fault-kinds.ts'
 import type { CampaignOptions } from './options.ts'
 
-/** Faults that are over as soon as they have begun. */
+/** Faults that have no duration. */
 const momentary: ReadonlySet<FaultKind> = new Set(['resets', 'wallClock'])
 const shortestMs = 20
 
-/** All that is going to happen to the cluster of a seed, in its order. */
+/** Draws the fault schedule of a run, in time order. */
 export function drawPlan(options: CampaignOptions): readonly PlannedFault[] {
   const plan = drawNodesPlan(options)
   return options.ensemble === null
@@ -20,7 +20,7 @@ function drawNodesPlan(options: CampaignOptions): readonly PlannedFault[] {
   const plan: PlannedFault[] = []
   let at = 0
   for (;;) {
-    // Some things only go wrong when one fault follows at the heels of another
+    // Some bugs need two faults in quick succession.
     at += prng.chance(0.3) ? prng.between(1, 60) : prng.between(20, options.pauseMsMax)
     if (at >= options.faultsMs) return plan
     plan.push(drawFault(plan.length, at, options, prng))

@@ -3,13 +3,13 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 
-/** What keeps the cluster from being well; empty when it is. `alive`: who is to be there. */
+/** Lists the reasons why the cluster has not recovered. `alive` names the nodes that should be running. */
 export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readonly string[] {
   const found: string[] = []
   for (const id of alive) {
     const { life } = world.node(id)
     if (life === null) found.push(`node ${id} is down`)
-    else if (!life.started) found.push(`node ${id} has not come into service`)
+    else if (!life.started) found.push(`node ${id} has not finished starting`)
   }
   const controller = world.activeController()
   if (controller === null) return [...found, 'there is no active controller']
@@ -20,32 +20,34 @@ export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readon
       const name = `${topic.name}-${partition.partition}`
       const { leader, replicas, isr } = partition
       const wanted = replicas.filter((it) => alive.includes(it))
-      if (!alive.includes(leader)) found.push(`${name} is led by ${leader} (in sync: ${isr.join(', ')})`)
-      else if (!wanted.every((it) => isr.includes(it))) found.push(`${name}: in sync are ${isr.join(', ')} of ${replicas.join(', ')}`)
+      if (!alive.includes(leader)) found.push(`${name} has leader ${leader}, which is not a live node (ISR: ${isr.join(', ')})`)
+      else if (!wanted.every((it) => isr.includes(it))) found.push(`${name} has ISR ${isr.join(', ')} of replicas ${replicas.join(', ')}`)
       else if (isMoving(partition) && partition.addingReplicas.every((it) => alive.includes(it))) found.push(`${name} is being reassigned`)
     }
   }
   return found
 }
 
-/** Whose metadata is not the newest. */
+/** Lists the nodes whose metadata lags. */
 export function behind(world: ClusterWorld): readonly string[] {
   const offsets = new Map([...world.nodes].map(([id, { life }]) => [id, life?.broker.metadata.offset ?? -1]))
   const newest = Math.max(...offsets.values())
   return [...offsets]
     .filter(([, offset]) => offset < newest)
-    .map(([id, offset]) => `node ${id} knows metadata up to ${offset} of ${newest}`)
+    .map(([id, offset]) => `node ${id} is at metadata offset ${offset} of ${newest}`)
 }
 
 function isMoving({ addingReplicas, removingReplicas }: PartitionImage): boolean {
   return addingReplicas.length + removingReplicas.length > 0
 }
 
-/** Who is in no way needed for the others to go on: they have a majority, and everything that anybody needs. `untrusted` may have lost something. */
+/**
+ * The nodes that can each stay down: the others keep a majority and a leader candidate for every partition. `suspect` may have lost data.
+ */
 export function dispensable(world: ClusterWorld, untrusted: NodeId | null): readonly NodeId[] {
   const partitions = partitionsOf(world.image())
   return [...world.nodes.keys()].filter((id) => {
-    // Who has not come into service since it was started leaves the in-sync sets when it registers
+    // A node that has not finished starting leaves the ISRs when it registers.
     const serves = (it: NodeId): boolean => it !== id && world.node(it).life?.started === true
     const isLed = ({ isr, eligibleLeaderReplicas: elr }: PartitionImage): boolean => isr.some(serves) || elr.some((it) => it !== id)
     return isCovered(world, id, untrusted) && partitions.every(isLed)
@@ -53,8 +55,8 @@ export function dispensable(world: ClusterWorld, untrusted: NodeId | null): read
 }
 
 /**
- * In every partition somebody else than this node, and than `untrusted`, is in sync or eligible to lead: for sure, and with all that the controller is
- * about to decide.
+ * Whether every partition has an ISR or ELR member other than `id` and `suspect`, in both the committed metadata and the active
+ * controller's uncommitted state.
  */
 export function isCovered(world: ClusterWorld, id: NodeId, untrusted: NodeId | null): boolean {
   const hasOther = ({ isr, eligibleLeaderReplicas }: PartitionImage): boolean =>
@@ -62,7 +64,7 @@ export function isCovered(world: ClusterWorld, id: NodeId, untrusted: NodeId | n
   return [world.image(), committedImage(world)].every((image) => partitionsOf(image).every(hasOther))
 }
 
-/** What some broker knows to be committed. The active controller's own image may be ahead of that, and never come true. */
+/** The newest image on any broker. The active controller's image may include records that never commit. */
 export function committedImage(world: ClusterWorld): ClusterImage {
   let newest = { image: world.image(), offset: -1 }
   for (const { life } of world.nodes.values()) {

@@ -9,11 +9,11 @@ interface Committed {
 }
 
 /**
- * Looks at the metadata quorum:
- *  - RAFT-1: an epoch has one leader.
- *  - RAFT-2: a voter's epoch never falls, through all lives of its process.
- *  - RAFT-5, 9: what is committed is the same batch at every voter.
- *  - RAFT-6, 7: an active controller of a later epoch has all that was ever committed.
+ * Checks the metadata quorum:
+ * - RAFT-1: an epoch has one leader.
+ * - RAFT-2: a voter's epoch never falls, even across restarts.
+ * - RAFT-5, RAFT-9: all voters have the same batch at a committed offset.
+ * - RAFT-6, RAFT-7: the active controller of a later epoch has every committed record.
  */
 export class QuorumJudge {
   private readonly world: ClusterWorld
@@ -26,7 +26,7 @@ export class QuorumJudge {
     this.world = world
   }
 
-  /** What a voter that is stopping has heard of last need not be durable: it has said nothing since. @throws Violation */
+  /** The latest epoch of a stopping voter need not be durable, because the voter has sent no message in it. @throws Violation */
   look(isStopping: (id: NodeId) => boolean): void {
     for (const { id, life } of this.world.nodes.values()) {
       if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
@@ -37,7 +37,7 @@ export class QuorumJudge {
   private lookAt(id: NodeId, life: NodeLife, isDurable: boolean): void {
     const { epoch: current, highWatermark, logEndOffset } = life.controller.standing
     const before = this.epochs.get(id) ?? -1
-    hold(current >= before, 'RAFT-2', () => `controller ${id} was in epoch ${before} and is in ${current}`)
+    hold(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
     if (isDurable) this.epochs.set(id, current)
     this.checkCommitted(id, highWatermark)
     if (life.controller.isActive) {
@@ -48,7 +48,8 @@ export class QuorumJudge {
       hold(
         current <= epoch || logEndOffset >= offset,
         'RAFT-6',
-        () => `controller ${id}, active in epoch ${current}, ends at ${logEndOffset}; ${offset} were committed in epoch ${epoch}`,
+        () =>
+          `controller ${id}, active in epoch ${current}, has end offset ${logEndOffset}, but the high watermark was ${offset} in epoch ${epoch}`,
       )
     }
     if (highWatermark > this.highest.offset) this.highest = { offset: highWatermark, epoch: current }
@@ -64,7 +65,7 @@ export class QuorumJudge {
           known.crc === header.crc && known.epoch === header.leaderEpoch,
           'RAFT-5',
           () =>
-            `controller ${id} has committed a batch of epoch ${header.leaderEpoch} at ${header.baseOffset}, another one of epoch ${known.epoch}`,
+            `controller ${id} committed a batch of epoch ${header.leaderEpoch} at offset ${header.baseOffset}; another voter committed a different one of epoch ${known.epoch}`,
         )
     }
   }

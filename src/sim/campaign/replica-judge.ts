@@ -8,12 +8,12 @@ import { type Damages, folderOf } from './damages.ts'
 import { before, difference, wasCleaned } from './same-batches.ts'
 import { hold } from './violation.ts'
 
-/** One replica of a live node, as it is now. */
+/** The current state of one replica on a live node. */
 interface Seen {
   readonly node: NodeId
   readonly hosted: HostedPartition
   readonly bytes: Buffer
-  /** Its disk has spoilt something of it: what it holds is not looked at, what it serves is. */
+  /** The replica has injected corruption. Its stored bytes are not checked, but the records that it serves are. */
   readonly isDamaged: boolean
 }
 
@@ -22,28 +22,28 @@ interface Exposed {
   readonly epoch: Epoch
 }
 
-/** Who has all that is committed, says the controller. */
+/** The replicas that the controller assumes to have all committed records. */
 interface Trusted {
-  /** In sync or eligible to lead. */
+  /** The ISR and the ELR. */
   readonly members: readonly NodeId[]
   readonly partitionEpoch: Epoch
 }
 
 /**
- * Looks into the memory and at the disks of live nodes:
- *  - REP-1, REP-2: what a leader holds for committed is on every member of the committed in-sync set, and on every eligible replica, byte for byte.
- *  - REP-4: a batch of one leader epoch at one offset is always and everywhere the same.
- *  - REP-5: leader epochs do not fall inside a log.
- *  - REP-6: a later leader has all that an earlier one has shown to readers.
- *  - REP-11: nobody is in sync and eligible at once, and nobody leads who was neither: no operator asks for that here.
- *  - S-4: what is in a log checks, but where the disk has spoilt it: nobody takes rot from another.
+ * Checks the memory and the disks of live nodes:
+ * - REP-1, REP-2: every member of the committed ISR and of the ELR has the bytes below a leader's high watermark.
+ * - REP-4: a leader epoch and an offset identify one batch, on all replicas and at all times.
+ * - REP-5: leader epochs never decrease within a log.
+ * - REP-6: a later leader has every record that an earlier leader exposed to consumers.
+ * - REP-11: the ISR and the ELR are disjoint, and no election is unclean. The simulated operator never requests one.
+ * - S-4: every batch has a valid CRC, except where corruption was injected. Corruption is never replicated.
  */
 export class ReplicaJudge {
   private readonly world: ClusterWorld
   private readonly exposed = new Map<string, Exposed>()
-  /** By partition, epoch and offset: the checksum of the batch. */
+  /** The CRC of each batch, by partition, epoch and offset. */
   private readonly written = new Map<string, number>()
-  /** By replica: what was looked at, the epoch at its end, and the offset after it. */
+  /** By replica: the bytes already checked, their last epoch and the next offset. */
   private readonly checked = new Map<string, { readonly bytes: Buffer; readonly epoch: Epoch; readonly next: Offset }>()
 
   private readonly damages: Damages
@@ -67,7 +67,7 @@ export class ReplicaJudge {
     }
   }
 
-  /** When all is quiet: all replicas are the same to their end, but for what each has compacted for itself. @throws Violation */
+  /** Call when the cluster is idle. All replicas must be identical, apart from differences in compaction. @throws Violation */
   lookAtEnd(): void {
     this.look()
     for (const [key, replicas] of this.replicas()) {
@@ -96,7 +96,7 @@ export class ReplicaJudge {
     return found
   }
 
-  /** Without what a long append has written ahead: the log does not count it. */
+  /** Excludes the bytes that an unfinished long append has written, because they are not part of the log yet. */
   private bytesOf(id: NodeId, hosted: HostedPartition): Buffer {
     const { disk } = this.world.node(id)
     const folder = folderOf(hosted)
@@ -105,7 +105,7 @@ export class ReplicaJudge {
     return Buffer.concat(segments.map((name) => disk.readSmall(`${folder}/${name}`))).subarray(0, hosted.log.sizeBytes)
   }
 
-  /** Only what has come since the last look, where what was there then is as it was. */
+  /** Checks only the bytes appended since the last check, unless the earlier bytes have changed. */
   private checkLog(key: string, { node, bytes, isDamaged }: Seen): void {
     const place = `${key} on node ${node}`
     if (isDamaged) return void this.checked.delete(place)
@@ -115,9 +115,9 @@ export class ReplicaJudge {
     let { epoch, next } = isGrown ? known : { epoch: -1, next: -1 }
     for (const { header, at: position } of batchHeaders(bytes, from)) {
       const at = `${place} at ${header.baseOffset}`
-      hold(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch does not check`)
-      hold(header.baseOffset >= next, 'REP-5', () => `${at} comes after ${next - 1}`)
-      hold(header.leaderEpoch >= epoch, 'REP-5', () => `${at} is of epoch ${header.leaderEpoch}, after ${epoch}`)
+      hold(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch has an invalid CRC`)
+      hold(header.baseOffset >= next, 'REP-5', () => `${at} follows offset ${next - 1}`)
+      hold(header.leaderEpoch >= epoch, 'REP-5', () => `${at} has epoch ${header.leaderEpoch}, after epoch ${epoch}`)
       epoch = header.leaderEpoch
       next = header.lastOffset + 1
       if (!wasCleaned(header)) this.checkBatch(`${key}/${epoch}/${header.baseOffset}`, header.crc, at)
@@ -128,10 +128,10 @@ export class ReplicaJudge {
   private checkBatch(name: string, crc: number, at: string): void {
     const known = this.written.get(name)
     if (known === undefined) this.written.set(name, crc)
-    else hold(known === crc, 'REP-4', () => `${at}: there are two batches of one epoch`)
+    else hold(known === crc, 'REP-4', () => `${at}: two different batches have this offset and epoch`)
   }
 
-  /** What the newest word on it is, of all that live nodes know. A leader knows of its own changes before metadata says so. */
+  /** The newest ISR and ELR that any live node knows. A leader learns of its own ISR changes before they appear in its metadata. */
   private trusted(replicas: readonly Seen[]): Trusted {
     let newest: Trusted = { members: [], partitionEpoch: -1 }
     for (const { hosted } of replicas) {
@@ -153,7 +153,7 @@ export class ReplicaJudge {
     name: string,
     { isr, eligibleLeaderReplicas: elr, leader, leaderEpoch, leaderRecoveryState }: PartitionImage,
   ): void {
-    hold(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: in sync are ${isr.join(', ')}, eligible ${elr.join(', ')}`)
+    hold(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
     hold(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
   }
 
@@ -162,7 +162,7 @@ export class ReplicaJudge {
     const whole = before(leader.bytes, end)
     for (const member of replicas) {
       if (member.isDamaged || member === leader || !trusted.members.includes(member.node)) continue
-      // Nearly always so, and far cheaper to see than batch by batch
+      // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
       const found =
         member.hosted.log.logEndOffset < end
@@ -172,7 +172,7 @@ export class ReplicaJudge {
         found === null,
         'REP-2',
         () =>
-          `${key}: node ${leader.node} leads in epoch ${leader.hosted.replica.leaderEpoch} with high watermark ${end}; node ${member.node}, trusted ` +
+          `${key}: node ${leader.node} leads in epoch ${leader.hosted.replica.leaderEpoch} with high watermark ${end}; node ${member.node}, in the ISR or ELR ` +
           `(${trusted.members.join(', ')} in partition epoch ${trusted.partitionEpoch}), ends at ${member.hosted.log.logEndOffset}, and differs at ${found}`,
       )
     }
@@ -186,8 +186,8 @@ export class ReplicaJudge {
         leaderEpoch < known.epoch || hosted.log.logEndOffset >= known.highWatermark,
         'REP-6',
         () =>
-          `${key}: node ${node} leads in epoch ${leaderEpoch} and ends at ${hosted.log.logEndOffset}; in epoch ${known.epoch} readers were shown ` +
-          `what is before ${known.highWatermark}`,
+          `${key}: node ${node} leads in epoch ${leaderEpoch} with log end offset ${hosted.log.logEndOffset}, but epoch ${known.epoch} had ` +
+          `high watermark ${known.highWatermark}`,
       )
     }
     if (known === undefined || highWatermark > known.highWatermark) this.exposed.set(key, { highWatermark, epoch: leaderEpoch })

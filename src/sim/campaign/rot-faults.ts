@@ -26,22 +26,23 @@ type DamageKind = (typeof damageKinds)[number]
 
 const segmentName = /\/[^/]+-\d+\/\d{20}\.log$/
 const metadataFolder = '/__cluster_metadata-'
-/** Of a replica besides its segments; and of a log directory, about all of them. */
+/** A replica's files other than segments. `directoryNames` lists the checkpoints of a log directory. */
 const otherNames = /\.(index|timeindex|snapshot)$|^leader-epoch-checkpoint$/
 const directoryNames = ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint']
 const runBytesMax = 64
 
 /**
- * A disk that changes bytes and says nothing:
+ * Disk faults that change data without returning an error:
  *
- *  - `rot`: a flipped bit, a run of bytes, a block of zeros, a lost end, a valid batch in the place of another. In segments while the node runs; in any file of a
- *    replica, and in the checkpoints of a log directory, while it is down after a clean stop or a loss of power.
- *  - `misdirected`: a write of a batch lands at another place of its file or in another file, or nowhere, though the disk has acknowledged it.
+ * - `corrupt`: a flipped bit, a run of random bytes, a zeroed sector, a truncated file, or a valid batch in place of another. A running
+ *   node gets these in its segments. A node that is down after a clean shutdown or a power loss also gets them in other replica files and
+ *   checkpoints.
+ * - `misdirected`: the disk acknowledges the write of a batch, but puts it at another position, in another file, or nowhere.
  *
- * What may be judged (`PowerPermission`): one node at a time counts as one that has lost what it had, so at any time at most one replica of a partition is
- * damaged beyond what the others hold. It counts until every byte of its segments checks again; the indexes are what the log says. Meanwhile it dies only
- * with its machine (a broker that knows its machine has run on takes bytes above its recovery point for whole or torn, and goes on as one that
- * has lost nothing). The topics of such seeds are not durable ones: there a loss of power alone is none.
+ * `DataLossPolicy` allows one such node at a time, so at most one replica of a partition is damaged. The node counts as damaged until all
+ * its segments verify again; indexes derive from the segments. Until then, every kill of the node is also a power loss: a broker whose
+ * machine did not reboot treats bytes above its recovery point as either intact or torn, and assumes that it lost nothing. These runs have
+ * no durable topics, because there a power loss alone does not count as data loss.
  */
 export class RotFaults {
   private readonly around: RotSurroundings
@@ -50,7 +51,7 @@ export class RotFaults {
     this.around = around
   }
 
-  /** Null: there is nothing to spoil, or nothing may be. */
+  /** Returns null if the node has no data to corrupt, or if corruption is not allowed now. */
   begin(planned: PlannedFault, id: NodeId): Begun | null {
     const { nodes, permission } = this.around
     const life = nodes.lifeOf(id)
@@ -63,26 +64,26 @@ export class RotFaults {
 
   private spoilRunning(id: NodeId): Begun | null {
     const text = this.spoil(id, segmentsOf(this.around.world.node(id)))
-    return text === null ? null : { text: `the disk of node ${id} spoils ${text}`, end: () => {} }
+    return text === null ? null : { text: `the disk of node ${id} corrupts ${text}`, end: () => {} }
   }
 
   private spoilStopped(id: NodeId): Begun {
     const { nodes, damages, story } = this.around
     const done = damages.expect(id)
     nodes.stop(id, () => {
-      if (damages.isExpected(id)) story.tell('fault', `the disk of node ${id}, which has stopped, spoils ${this.spoilSome(id)}`)
+      if (damages.isExpected(id)) story.tell('fault', `the disk of stopped node ${id} corrupts ${this.spoilSome(id)}`)
     })
     const end = (): void => {
       done()
       if (!nodes.isStopping(id)) nodes.start(id)
     }
-    return { text: `node ${id} is told to stop; then its disk spoils something`, end }
+    return { text: `node ${id} begins a controlled shutdown, after which its disk corrupts data`, end }
   }
 
   private spoilPowerless(id: NodeId): Begun {
     const { nodes } = this.around
     nodes.cutPower(id)
-    return { text: `node ${id} loses its power, and its disk spoils ${this.spoilSome(id)}`, end: () => nodes.start(id) }
+    return { text: `node ${id} loses power, and its disk corrupts ${this.spoilSome(id)}`, end: () => nodes.start(id) }
   }
 
   private spoilSome(id: NodeId): string {
@@ -96,7 +97,7 @@ export class RotFaults {
     return told.length === 0 ? 'nothing' : told.join(', ')
   }
 
-  /** One file of these; what was done to it, in words. */
+  /** Corrupts one of these files and returns a description. */
   private spoil(id: NodeId, paths: readonly string[]): string | null {
     const { world, prng, damages } = this.around
     const { disk } = world.node(id)
@@ -131,7 +132,7 @@ export class RotFaults {
       disk.misdirect = () => null
       done()
     }
-    return { text: `a write of node ${id} is to go astray`, end }
+    return { text: `the next segment write of node ${id} will be misdirected`, end }
   }
 
   private land(
@@ -146,7 +147,7 @@ export class RotFaults {
     const elsewhere = amount < 0.6 ? [path] : prng.chance(0.8) ? segmentsOf(node) : othersOf(node)
     const places = elsewhere.filter((it) => (node.disk.fileAt(it)?.size ?? 0) > 0)
     if (amount < 0.3 || places.length === 0) {
-      story.tell('fault', `the disk of node ${id} loses ${size}, and says that it has them`)
+      story.tell('fault', `the disk of node ${id} acknowledges but drops ${size}`)
       return 'nowhere'
     }
     const to = prng.pick(places)
@@ -204,7 +205,7 @@ function spoilt(content: Buffer, kind: DamageKind, prng: Prng): Buffer {
   }
 }
 
-/** One batch over another of its size. */
+/** Copies one batch over another of the same size. */
 function misplaced(content: Buffer, prng: Prng): Buffer {
   const batches = batchesIn(content)
   if (batches.length === 0) return content
@@ -219,7 +220,7 @@ function batchesIn(content: Buffer): readonly { readonly at: number; readonly si
   try {
     for (const { at, header } of batchHeaders(content)) found.push({ at, size: header.sizeBytes })
   } catch (error) {
-    // What is spoilt already, or is no segment, ends the list
+    // The list ends at earlier corruption, or at once if the file is not a segment.
     if (!(error instanceof MalformedError)) throw error
   }
   return found.filter(({ at, size }) => at + size <= content.length)
@@ -230,7 +231,7 @@ function firstDifference(before: Buffer, after: Buffer): number | null {
   return after.length < before.length ? after.length : null
 }
 
-/** The end of what differs. */
+/** The position after the last byte that differs. */
 function lastDifference(before: Buffer, after: Buffer): number {
   let at = after.length
   while (at > 0 && before[at - 1] === after[at - 1]) at -= 1

@@ -7,33 +7,33 @@ import { Violation } from './violation.ts'
 
 export interface SeedFailure {
   readonly seed: number
-  /** The invariant that was broken. */
+  /** The violated invariant. */
   readonly rule: string
   readonly message: string
   readonly options: string
-  /** A short one. */
+  /** The last major events. */
   readonly story: string
-  /** Everything that happened. */
+  /** All events. */
   readonly timeline: string
 }
 
 export interface SeedResult {
-  /** Null when it failed. */
+  /** Null if the run failed. */
   readonly report: RunReport | null
   readonly failure: SeedFailure | null
   readonly options: string
-  /** The cluster, for who has never seen one. */
+  /** A description of the run for a new reader. */
   readonly explained: string
   readonly timeline: string
 }
 
 export interface SeedOptions {
   readonly overrides?: OptionOverrides
-  /** Instead of the one the seed draws. */
+  /** Replaces the plan that the seed would draw. */
   readonly plan?: readonly PlannedFault[]
 }
 
-/** Runs one seed to its end. What its programs throw where nobody catches it fails the seed. */
+/** Runs one seed to completion. An unhandled rejection in the simulated code fails the seed. */
 export async function runSeed(seed: number, { overrides = {}, plan }: SeedOptions = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const run = new CampaignRun(options, plan ?? drawPlan(options))
@@ -54,7 +54,7 @@ export async function runSeed(seed: number, { overrides = {}, plan }: SeedOption
   }
 }
 
-/** A failure, for a person. */
+/** Formats a failure report. */
 export function describeFailure({ seed, rule, message, options, story }: SeedFailure): string {
-  return `seed ${seed} breaks ${rule}\n${message}\n\nThe cluster: ${options}\n\nWhat happened:\n${story}\n`
+  return `seed ${seed} violates ${rule}\n${message}\n\nOptions: ${options}\n\nEvents:\n${story}\n`
 }

@@ -1,7 +1,7 @@
 import type { Offset } from '../../base/units.ts'
 import { type BatchHeader, batchHeaders } from '../../protocol/records/batch-header.ts'
 
-/** A cleaning has taken records out of it, or has dated its tombstones: each replica cleans for itself, and when it likes. */
+/** Compaction has removed records from the batch or set its delete horizon. Each replica compacts on its own schedule. */
 export function wasCleaned({ baseOffset, lastOffset, recordCount, hasDeleteHorizon }: BatchHeader): boolean {
   return hasDeleteHorizon || recordCount < lastOffset - baseOffset + 1
 }
@@ -17,8 +17,8 @@ export function before(bytes: Buffer, end: Offset): Buffer {
 }
 
 /**
- * Where two logs differ, in words; null where they do not. Of logs that are compacted (`mayBeCleaned`) only such batches are compared as both have and no
- * cleaning has touched: the others may be in one and not in the other.
+ * Describes where two logs differ; null if they match. With `mayBeCleaned`, compares only batches that both logs have and that compaction
+ * has not changed.
  */
 export function difference(one: Buffer, other: Buffer, mayBeCleaned: boolean): string | null {
   if (one.equals(other)) return null
@@ -27,7 +27,7 @@ export function difference(one: Buffer, other: Buffer, mayBeCleaned: boolean): s
   for (const [offset, header] of ours) {
     const found = theirs.get(offset)
     if (found === undefined && mayBeCleaned) continue
-    if (found === undefined) return `offset ${offset}, where it has nothing`
+    if (found === undefined) return `offset ${offset}, which is missing`
     if (mayBeCleaned && (wasCleaned(header) || wasCleaned(found))) continue
     if (found.crc !== header.crc || found.leaderEpoch !== header.leaderEpoch) return `offset ${offset}`
   }

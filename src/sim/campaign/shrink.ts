@@ -5,9 +5,9 @@ import { runSeed, type SeedFailure } from './run-seed.ts'
 
 export interface Shrunk {
   readonly plan: readonly PlannedFault[]
-  /** What the smaller plan ends in. */
+  /** The failure that the smaller plan produces. */
   readonly failure: SeedFailure
-  /** Seeds' runs that it took. */
+  /** The number of runs that shrinking took. */
   readonly runs: number
 }
 
@@ -16,12 +16,12 @@ interface Attempt {
   readonly overrides: OptionOverrides
 }
 
-/** After the last fault the cluster is given so much before it is healed. */
+/** Time between the end of the last fault and the recovery phase. */
 const afterLastMs = 500
 
 /**
- * Looks for a smaller plan with which a seed breaks the same rule: without faults, first by halves, then by smaller parts (Zeller's ddmin), each tried by a
- * run from the beginning. Null when the seed does not fail.
+ * Searches for a smaller plan that violates the same rule. Removes halves of the plan, then smaller parts (Zeller's ddmin), and tests each
+ * candidate with a full run. Returns null if the seed does not fail.
  */
 export async function shrink(seed: number, overrides: OptionOverrides = {}, runsMax = 60): Promise<Shrunk | null> {
   const plan = drawPlan(drawOptions(seed, overrides))

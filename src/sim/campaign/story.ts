@@ -1,19 +1,19 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { LogLine } from '../cluster-world.ts'
 
-export type Actor = 'campaign' | 'fault' | 'cluster' | 'client' | 'judge' | 'node'
+export type Actor = 'campaign' | 'fault' | 'cluster' | 'client' | 'node'
 
 export interface StoryEntry {
   readonly at: Millis
   readonly actor: Actor
   readonly text: string
-  /** Who said it, where `actor` is a node. */
+  /** The nodes that logged the line, if `actor` is 'node'. */
   readonly nodes: readonly NodeId[]
-  /** Of interest to who wants to know all. */
+  /** Appears only in the full timeline. */
   readonly isDetail: boolean
 }
 
-/** Node events that tell what became of the cluster; the others are details. */
+/** Log events that mark a change in the cluster's state. The others are details. */
 const turningPoints: ReadonlySet<string> = new Set([
   'controller-elected',
   'became-leader',
@@ -23,10 +23,10 @@ const turningPoints: ReadonlySet<string> = new Set([
   'truncated',
 ])
 const entriesMax = 100_000
-/** What several nodes say within this is told once. */
+/** Identical lines from several nodes within this interval are merged. */
 const togetherMs: Millis = 250
 
-/** What happened in one seed, for a person. */
+/** The readable event log of one run. */
 export class Story {
   private readonly entries: StoryEntry[] = []
   private readonly now: () => Millis
@@ -48,14 +48,14 @@ export class Story {
     if (this.entries.length < entriesMax) this.entries.push(entry)
   }
 
-  /** Faults, leaders and what was found; the last `most` of them. */
+  /** The last `most` major events, such as faults, elections and errors. */
   brief(most = 60): string {
     const kept = merged(this.entries.filter((it) => !it.isDetail))
     const left = kept.length - most
-    return [...(left > 0 ? [`  … ${left} more before`] : []), ...kept.slice(-most).map(lineOf)].join('\n')
+    return [...(left > 0 ? [`  … ${left} earlier events`] : []), ...kept.slice(-most).map(lineOf)].join('\n')
   }
 
-  /** All of it, in time. What several nodes say at about the same time is one line. */
+  /** All events in time order. */
   timeline(): string {
     return merged(this.entries).map(lineOf).join('\n')
   }

@@ -1,4 +1,4 @@
-/** What must never be, was. `rule` is the number of the invariant, or a word. */
+/** An invariant was violated. `rule` is its id, such as REP-2, or the kind of anomaly. */
 export class Violation extends Error {
   override readonly name = 'Violation'
   readonly rule: string

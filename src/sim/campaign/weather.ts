@@ -1,13 +1,13 @@
 import type { MemoryNetwork } from '../memory-network.ts'
 import { type LinkState, type Place, plainLink } from '../network-links.ts'
 
-/** One way, and what is wrong with it. */
+/** A fault on one directed link. */
 export interface WayFault extends Partial<LinkState> {
   readonly from: Place
   readonly to: Place
 }
 
-/** What all faults that are under way make of the network together: a way is cut as long as one of them cuts it. */
+/** Combines the active network faults into link states. A link stays blocked while any fault blocks it. */
 export class Weather {
   private readonly network: MemoryNetwork
   private readonly plain: LinkState
@@ -19,12 +19,12 @@ export class Weather {
     network.links.plain = plain
   }
 
-  /** Some way is cut. */
+  /** At least one link is blocked. */
   get isCut(): boolean {
     return [...this.faults].some((ways) => ways.some((way) => way.cut === true))
   }
 
-  /** Returns what ends it; more than once does nothing more. */
+  /** Returns an idempotent function that ends the fault. */
   begin(ways: readonly WayFault[]): () => void {
     this.faults.add(ways)
     this.apply(ways)
@@ -51,7 +51,7 @@ export class Weather {
   }
 }
 
-/** Both ways between each of one side and each of the other. */
+/** The links in both directions between the two sides. */
 export function between(one: readonly Place[], other: readonly Place[], state: Partial<LinkState>): readonly WayFault[] {
   return [...oneWay(one, other, state), ...oneWay(other, one, state)]
 }

@@ -1,36 +1,36 @@
 import type { Millis, Offset } from '../../base/units.ts'
 import type { Balance, HistoryRecord, Key, Operation, Process, Value } from './operation.ts'
 
-/** A record that is in two places, or where another one is. */
+/** An anomaly in one partition. */
 interface AtKey {
   readonly key: Key
 }
 
-/** Two operations of one process, in their order, or one with itself. */
+/** Two consecutive records of one process, from two operations or from the same one. */
 interface Steps extends AtKey {
   readonly process: Process
   readonly operations: readonly Operation[]
-  /** The record before (null: a place that was sought), and the one that should not follow it. */
+  /** The previous record, or null after a seek. `to` is the record that should not follow it. */
   readonly from: HistoryRecord | null
   readonly to: HistoryRecord
 }
 
 interface Skip extends Steps {
-  /** What is known to lie between the two; the first few. */
+  /** The first few records known to lie between the two. */
   readonly skipped: readonly HistoryRecord[]
   readonly skippedCount: number
 }
 
-/** What must not be in a history. `kind` is Jepsen's word where it has one (jepsen.tests.kafka). */
+/** A violation in a history. `kind` uses the name from jepsen.tests.kafka where one exists. */
 export type Anomaly =
-  /** H-1: an offset holds two values or more. */
+  /** H-1: one offset holds several values. */
   | (AtKey & {
       readonly kind: 'inconsistent-offsets'
       readonly offset: Offset
       readonly values: readonly Value[]
       readonly operations: readonly Operation[]
     })
-  /** H-2: a value is at more offsets than operations that may have sent it. */
+  /** H-2: a value appears at more offsets than the number of operations that may have sent it. */
   | (AtKey & {
       readonly kind: 'duplicate'
       readonly value: Value
@@ -38,7 +38,7 @@ export type Anomaly =
       readonly sentTimes: number
       readonly writer: Operation
     })
-  /** H-3: a later record was read, and this one, which is in the log for sure, by nobody. */
+  /** H-3: no consumer read this committed record, although one read a later record. */
   | (AtKey & {
       readonly kind: 'lost-write'
       readonly value: Value
@@ -47,17 +47,17 @@ export type Anomaly =
       readonly boundOffset: Offset
       readonly boundReader: Operation
     })
-  /** H-4: acknowledged before the last drain, and not in it. */
+  /** H-4: a record was acknowledged before the final drain, but the drain did not read it. */
   | (AtKey & {
       readonly kind: 'unseen'
       readonly value: Value
       readonly offset: Offset | null
       readonly writer: Operation
       readonly drain: Operation
-      /** Then it was there once: it is lost, not only late. */
+      /** If so, the record is lost and not merely late. */
       readonly wasReadBefore: boolean
     })
-  /** H-5: read, though its transaction was aborted or its send failed for sure. */
+  /** H-5: a record was read although its transaction aborted or its send definitely failed. */
   | (AtKey & {
       readonly kind: 'aborted-read'
       readonly value: Value
@@ -65,24 +65,24 @@ export type Anomaly =
       readonly writer: Operation
       readonly reader: Operation
     })
-  /** Read, and sent by nobody: records of another topic, or bytes that are not what was sent. */
+  /** A record was read but never sent: it belongs to another topic, or its bytes are corrupt. */
   | (AtKey & { readonly kind: 'unwritten-read'; readonly value: Value; readonly offset: Offset; readonly reader: Operation })
-  /** H-6: a transaction has polled what it sends itself. */
+  /** H-6: a transaction polled one of its own writes. */
   | (AtKey & { readonly kind: 'precommitted-read'; readonly value: Value; readonly offset: Offset; readonly operation: Operation })
-  /** H-7, H-9: a poll leaves out what is in the log, inside of an operation or from one to the next. */
+  /** H-7, H-9: a poll skips records, within one operation or between two. */
   | (Skip & { readonly kind: 'int-poll-skip' | 'poll-skip' })
-  /** H-7, H-9: a poll goes back, or gives again. H-8, H-10: a record is not behind the one that was sent before it. */
+  /** H-7, H-9: a poll goes back or repeats a record. H-8, H-10: a record does not follow the one sent before it. */
   | (Steps & { readonly kind: 'int-nonmonotonic-poll' | 'nonmonotonic-poll' | 'int-nonmonotonic-send' | 'nonmonotonic-send' })
-  /** H-11: each transaction has read what the one before it sends, and the first what the last sends. */
+  /** H-11: a cycle of transactions, each of which read a write of the previous one. */
   | { readonly kind: 'G1c'; readonly steps: readonly CycleStep[] }
-  /** H-12: committed, and at the end only a part of it is there. */
+  /** H-12: only part of a committed transaction is present at the end. */
   | {
       readonly kind: 'torn-transaction'
       readonly operation: Operation
       readonly seen: readonly HistoryRecord[]
       readonly missing: readonly HistoryRecord[]
     }
-  /** H-13: a poll has not given what had been in the log for longer than it may. */
+  /** H-13: a poll did not return a record that had been in the log for longer than the limit. */
   | (AtKey & {
       readonly kind: 'realtime-lag'
       readonly process: Process
@@ -90,7 +90,7 @@ export type Anomaly =
       readonly lagMs: Millis
       readonly lagMsMax: Millis
     })
-  /** H-14: an input is in the output of an exactly-once copy more often than in the input, or less often; or an output has no input. */
+  /** H-14: a value appears a different number of times in the input and the output of an exactly-once copy. */
   | {
       readonly kind: 'consume-once'
       readonly copy: string
@@ -98,9 +98,9 @@ export type Anomaly =
       readonly inputs: readonly HistoryRecord[]
       readonly outputs: readonly HistoryRecord[]
     }
-  /** H-14: the output of one partition copied to one partition is in another order. */
+  /** H-14: a copy from one partition to another changed the order. */
   | { readonly kind: 'copy-order'; readonly copy: string; readonly from: HistoryRecord; readonly to: HistoryRecord }
-  /** H-15: the balances do not sum up. */
+  /** H-15: the balances do not add up to the total. */
   | {
       readonly kind: 'money'
       readonly operation: Operation
@@ -108,7 +108,7 @@ export type Anomaly =
       readonly sum: number
       readonly balances: readonly Balance[]
     }
-  /** H-16: the latest offset lies at or before one that the process knew of before it asked. */
+  /** H-16: ListOffsets returned a latest offset at or below a record that the process already knew. */
   | (AtKey & {
       readonly kind: 'list-offsets'
       readonly operation: Operation
@@ -116,16 +116,16 @@ export type Anomaly =
       readonly known: Operation
       readonly knownOffset: Offset
     })
-  /** G-1: two processes have commits of one generation acknowledged for one partition. */
+  /** G-1: two processes committed offsets for one partition in the same generation. */
   | (AtKey & {
       readonly kind: 'commit-owner'
       readonly group: string
       readonly generation: number
       readonly operations: readonly Operation[]
     })
-  /** G-2, G-3: no order of commits and fetches explains what was answered. */
+  /** G-2, G-3: the offset commits and fetches are not linearizable. */
   | (AtKey & { readonly kind: 'commit-register'; readonly group: string; readonly operation: Operation })
-  /** A group has committed past a record that none of its members was given. */
+  /** A group committed past a record that none of its members received. */
   | (AtKey & {
       readonly kind: 'group-skip'
       readonly group: string
@@ -142,7 +142,7 @@ export interface CycleStep extends AtKey {
   readonly reader: Operation
 }
 
-/** The rule that a kind breaks, by its number in the project's list of invariants. */
+/** The invariant that each kind of anomaly violates. */
 export const anomalyRules: Readonly<Record<AnomalyKind, string>> = {
   'inconsistent-offsets': 'H-1',
   duplicate: 'H-2',

@@ -1,6 +1,6 @@
 const firstCapacity = 32
 
-/** A list of numbers that costs eight bytes each, whatever they are. */
+/** A growable array of numbers that uses eight bytes per element. */
 export class NumberColumn {
   private array = new Float64Array(firstCapacity)
   private used = 0
@@ -16,7 +16,7 @@ export class NumberColumn {
     return this.used - 1
   }
 
-  /** NaN where nothing is. */
+  /** Returns NaN for an index beyond the end. */
   at(index: number): number {
     return index < this.used ? (this.array[index] ?? NaN) : NaN
   }
@@ -32,7 +32,7 @@ export class NumberColumn {
   }
 }
 
-/** Gives every distinct thing a number, from 0 in the order of their first appearance. */
+/** Numbers distinct values from 0, in order of first appearance. */
 export class Interned<T> {
   private readonly numbers = new Map<T, number>()
   private readonly things: T[] = []
@@ -50,14 +50,14 @@ export class Interned<T> {
     return number
   }
 
-  /** -1 for what was never added. */
+  /** Returns -1 for a value that was never added. */
   find(thing: T): number {
     return this.numbers.get(thing) ?? -1
   }
 
   at(number: number): T {
     const thing = this.things[number]
-    if (thing === undefined) throw new RangeError(`there is no number ${number} of ${this.things.length}`)
+    if (thing === undefined) throw new RangeError(`index ${number} is out of range for ${this.things.length} values`)
     return thing
   }
 }

@@ -1,6 +1,6 @@
 import type { Anomaly, AnomalyKind } from './anomaly.ts'
 
-/** What judges have found. Of each kind the first few are told in full, for one cause may show in every operation that follows; all are counted. */
+/** Collects anomalies. Counts all of them but keeps only the first few of each kind, because one cause can affect every later operation. */
 export class Findings {
   readonly errors: Anomaly[] = []
   readonly allowed: Anomaly[] = []
@@ -17,7 +17,7 @@ export class Findings {
     if (countUp(this.errorCounts, kind) <= this.toldMax) this.errors.push(tell())
   }
 
-  /** What `isError` makes an error would otherwise be worth knowing. */
+  /** Records an error if `isError`, and an allowed anomaly otherwise. */
   found(kind: AnomalyKind, isError: boolean, tell: () => Anomaly): void {
     if (isError) this.error(kind, tell)
     else if (countUp(this.allowedCounts, kind) <= this.toldMax) this.allowed.push(tell())

@@ -4,7 +4,7 @@ import type { Key, OperationId, Process } from './operation.ts'
 
 type Polled = { key: Key; value: number; offset: Offset }[]
 
-/** What a consumer that assigns its partitions keeps. */
+/** A consumer's position in each assigned partition. */
 export class Places {
   private readonly world: GoodWorld
   private readonly readsCommitted: boolean
@@ -32,7 +32,7 @@ export class Places {
   }
 }
 
-/** Sends outside of transactions; not knowing what has come of a record, it may send it again. */
+/** Sends records outside transactions, and may resend those that were not acknowledged. */
 export function* producer(world: GoodWorld, name: Process, isIdempotent: boolean): Life {
   const again: { key: Key; value: number }[] = []
   while (!world.isCalm) {
@@ -89,14 +89,14 @@ function sendIn(world: GoodWorld, id: OperationId, transaction: ModelTransaction
   })
 }
 
-/** A transaction whose fate nobody knows is decided by its coordinator all the same, at some time. */
+/** The coordinator eventually commits or aborts a transaction whose outcome the client does not know. */
 function settle(world: GoodWorld, transaction: ModelTransaction, fate: Fate): void {
   if (fate === 'late') world.later(() => world.decide(transaction, true))
   else if (fate === 'lost') world.later(() => world.decide(transaction, false))
   else world.decide(transaction, fate === 'ok' || fate === 'silent')
 }
 
-/** Reads what it has assigned, seeks, crashes and asks for the latest offsets. */
+/** A consumer with a manual assignment. It polls, seeks, crashes and lists the latest offsets. */
 export function* assigned(world: GoodWorld, name: Process, readsCommitted: boolean, startsAtEnd: boolean): Life {
   const end = (key: Key): Offset => (readsCommitted ? world.log(key).stableEnd : world.log(key).end)
   const places = new Places(world, readsCommitted)
@@ -151,7 +151,7 @@ function* poll(world: GoodWorld, name: Process, places: Places): Life {
   world.end(id, fate, { polls })
 }
 
-/** A group as its coordinator has it. */
+/** The coordinator's state for one group. */
 export class ModelGroup {
   generation = 0
   readonly members: Process[] = []
@@ -209,7 +209,7 @@ function* fetchCommitted(world: GoodWorld, group: ModelGroup, name: Process): Li
   world.end(id, 'ok', { positions })
 }
 
-/** Copies `in` to `out` exactly once: what was not committed is read again, from where the last commit was. */
+/** Copies `in` to `out` exactly once. After an abort, it resumes from the last committed position. */
 export function* copier(world: GoodWorld, name: Process): Life {
   const group = { next: 0 }
   while (!world.isCalm || group.next < world.log('in').stableEnd) {
@@ -252,7 +252,7 @@ export function* auditor(world: GoodWorld, name: Process): Life {
   }
 }
 
-/** The last look at everything, a few records at a time. */
+/** The final read of all records, a few at a time. */
 export function* drain(world: GoodWorld, name: Process, keys: readonly Key[]): Life {
   const id = world.invoke(name, { f: 'drain', keys })
   const ends = new Map(keys.map((key) => [key, world.log(key).stableEnd]))

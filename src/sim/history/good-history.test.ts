@@ -5,21 +5,21 @@ import { goodOptions, recordGoodHistory } from './good-history.ts'
 import { judge } from './judge.ts'
 import { HistoryRecorder } from './recorder.ts'
 
-test('ten thousand good histories have nothing wrong in them', () => {
+test('the checker accepts 10,000 short valid histories', () => {
   for (let seed = 1; seed <= 10_000; seed += 1) {
     const found = judge(recordGoodHistory(seed, 15, new HistoryRecorder()), goodOptions)
     assert.deepEqual(found.map(describeAnomaly), [], `seed ${seed}`)
   }
 })
 
-test('long good histories have nothing wrong in them', () => {
+test('the checker accepts long valid histories', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const found = judge(recordGoodHistory(seed, 1_500, new HistoryRecorder()), goodOptions)
     assert.deepEqual(found.map(describeAnomaly), [], `seed ${seed}`)
   }
 })
 
-test('the same seed is the same history', () => {
+test('the same seed generates the same history', () => {
   const record = (): string => {
     let text = ''
     recordGoodHistory(7, 300, new HistoryRecorder((line) => (text += line)))

@@ -4,15 +4,15 @@ import { GoodWorld, type Life } from './good-world.ts'
 import type { JudgeOptions } from './judge-options.ts'
 import type { HistoryRecorder } from './recorder.ts'
 
-/** What a history of the model is to be judged by. */
+/** The checker options for generated histories. */
 export const goodOptions: JudgeOptions = { copies: [{ name: 'in to out', inputs: ['in'], outputs: ['out'] }] }
 
-/** After faults have ended, everything that was put off happens in so many steps, or the model is stuck. */
+/** After the faults end, all deferred effects must complete within this many steps. */
 const calmStepsMax = 1_000_000
 
 /**
- * A history of clients of every kind with a cluster that does nothing wrong, but is slow, loses answers, lets requests happen later, and has its clients
- * killed. The same seed is the same history. At least so many operations, and as many more as it takes to end well.
+ * Generates a valid history with every kind of client. The model cluster is correct, but it is slow, loses responses and applies requests
+ * late, and clients crash. The history depends only on the seed. It has at least `operations` operations, plus those needed to finish.
  */
 export function recordGoodHistory(seed: number, operations: number, recorder: HistoryRecorder): History {
   const world = new GoodWorld(seed, recorder)
@@ -84,7 +84,7 @@ function step(world: GoodWorld, lives: Life[]): void {
 
 function finish(world: GoodWorld, lives: Life[]): void {
   for (let steps = 0; lives.length > 0 || !world.isSettled; steps += 1) {
-    if (steps > calmStepsMax) throw new RangeError('the model does not come to an end')
+    if (steps > calmStepsMax) throw new RangeError('the model does not terminate')
     if (lives.length === 0) world.happen()
     else step(world, lives)
   }

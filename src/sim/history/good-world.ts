@@ -3,22 +3,22 @@ import { Prng } from '../../base/prng.ts'
 import type { Key, OperationId, OperationRequest, OperationResult, Process, SentRecord } from './operation.ts'
 import type { HistoryRecorder } from './recorder.ts'
 
-/** A transaction as the model has it: decided once, and then at each key when its marker is there. */
+/** A model transaction. It is decided once, and completes in each partition when its marker is written there. */
 export interface ModelTransaction {
   isCommitted: boolean | null
   readonly keys: Set<Key>
 }
 
 interface Entry {
-  /** Null: a marker. */
+  /** Null for a transaction marker. */
   readonly value: number | null
   readonly transaction: ModelTransaction | null
 }
 
-/** A partition's log as it should be: what is appended stays where it is. */
+/** A correct partition log: appended records never move. */
 export class ModelLog {
   private readonly entries: Entry[] = []
-  /** Where transactions begin here whose marker is missing. */
+  /** The first offset of each transaction that has no marker in this log yet. */
   private readonly open = new Map<ModelTransaction, Offset>()
 
   get end(): Offset {
@@ -43,7 +43,7 @@ export class ModelLog {
     return this.open.has(transaction)
   }
 
-  /** Up to `countMax` records from an offset on, and the offset to go on from. */
+  /** Returns up to `countMax` records starting at `from`, and the next offset to fetch. */
   fetch(from: Offset, readsCommitted: boolean, countMax: number): { records: { value: number; offset: Offset }[]; next: Offset } {
     const records: { value: number; offset: Offset }[] = []
     const end = readsCommitted ? this.stableEnd : this.end
@@ -57,13 +57,13 @@ export class ModelLog {
   }
 }
 
-/** What a client does, with a pause (`yield`) wherever others may come between. */
+/** A client as a coroutine. Other clients can run at each `yield`. */
 export type Life = Generator<undefined, void>
 
-/** What comes of a request: `lost` and `late` are unknown to the client, as is `silent`, which has happened. */
+/** The true outcome of a request. The client cannot distinguish `silent` (applied), `late` (applied later) and `lost` (never applied). */
 export type Fate = 'ok' | 'fail' | 'silent' | 'late' | 'lost'
 
-/** A cluster without a fault, on a network with all of them, and the clock by which its clients record. */
+/** A correct cluster behind a faulty network, with the clock that its clients use for recording. */
 export class GoodWorld {
   readonly prng: Prng
   readonly keys: readonly Key[]
@@ -74,7 +74,7 @@ export class GoodWorld {
   private readonly undecided = new Set<ModelTransaction>()
   private nextValue = 0
   private now: Millis = 0
-  /** All is well from now on, and clients come to an end. */
+  /** Faults have ended, and the clients should finish. */
   isCalm = false
 
   constructor(seed: number, recorder: HistoryRecorder) {
@@ -87,7 +87,7 @@ export class GoodWorld {
 
   log(key: Key): ModelLog {
     const log = this.logs.get(key)
-    if (log === undefined) throw new RangeError(`there is no ${key}`)
+    if (log === undefined) throw new RangeError(`unknown key ${key}`)
     return log
   }
 
@@ -105,7 +105,7 @@ export class GoodWorld {
     return this.prng.pick(['fail', 'silent', 'late', 'lost'])
   }
 
-  // ── Recording
+  // --- Recording ---
 
   invoke(process: Process, request: OperationRequest): OperationId {
     return this.recorder.invoke(process, request, this.tick())
@@ -114,14 +114,14 @@ export class GoodWorld {
   end(id: OperationId, fate: Fate, result: OperationResult = {}): void {
     if (fate === 'ok') this.recorder.ok(id, this.tick(), result)
     else if (fate === 'fail') this.recorder.fail(id, this.tick(), 'refused', result)
-    else this.recorder.info(id, this.tick(), 'no answer', result)
+    else this.recorder.info(id, this.tick(), 'no response', result)
   }
 
   sending(id: OperationId, sends: readonly SentRecord[]): void {
     this.recorder.sending(id, sends)
   }
 
-  /** An answer may leave out the offset, as an idempotent retry's does. */
+  /** Omits some offsets, as the response to an idempotent retry may. */
   told(offsets: readonly Offset[]): (Offset | null)[] {
     return offsets.map((offset) => (this.prng.chance(0.15) ? null : offset))
   }
@@ -131,13 +131,13 @@ export class GoodWorld {
     return this.now
   }
 
-  // ── What happens when nobody waits for it
+  // --- Deferred effects ---
 
   later(effect: () => void): void {
     this.lateEffects.push(effect)
   }
 
-  /** One of the things that were put off. */
+  /** Runs one random deferred effect. */
   happen(): void {
     const at = this.prng.below(this.lateEffects.length)
     const [effect] = this.lateEffects.splice(at, 1)
@@ -154,12 +154,12 @@ export class GoodWorld {
     return transaction
   }
 
-  /** What nobody has decided, because its client is gone, is aborted. */
+  /** Aborts the transactions that crashed clients left undecided. */
   expireTransactions(): void {
     for (const transaction of this.undecided) this.decide(transaction, false)
   }
 
-  /** The transaction is decided; its markers come one by one. */
+  /** Commits or aborts the transaction. Its markers are written later, one at a time. */
   decide(transaction: ModelTransaction, isCommitted: boolean): void {
     if (transaction.isCommitted !== null) return
     transaction.isCommitted = isCommitted

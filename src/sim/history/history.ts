@@ -18,12 +18,12 @@ import {
   operationKinds,
 } from './operation.ts'
 
-/** What was recorded is no history: an operation that ends twice, or never began. A fault of who records. */
+/** The recording is malformed: for example, an operation completes twice or was never invoked. This is a bug in the recorder. */
 export class HistoryError extends Error {
   override readonly name = 'HistoryError'
 }
 
-/** No record. */
+/** Marks a missing record, operation or offset. */
 export const none = -1
 const open = -1
 const isSend = 0
@@ -33,8 +33,9 @@ const outcomeCodes: Readonly<Record<Outcome, number>> = { ok: 0, fail: 1, info: 
 const outcomeNames = ['ok', 'fail', 'info'] as const
 
 /**
- * Operations and their records in columns, a million of them in some hundred megabytes. An operation is a number from 0 in the order of invocation; its
- * records are a chain of numbers, sends and polls in the order in which they were told. Keys, processes and the values of each key have numbers as well.
+ * Stores operations and their records in columns, so that a million operations take a few hundred megabytes. Operations are numbered from 0
+ * in order of invocation. The sends and polls of an operation form a linked list of record numbers, in recording order. Keys, processes and
+ * the values of each key are numbered too.
  */
 export class History {
   private readonly processes = new Interned<Process>()
@@ -56,7 +57,7 @@ export class History {
   private readonly values: Value[] = []
   private readonly keyOfValues = new NumberColumn()
 
-  /** Operations. */
+  /** The number of operations. */
   get size(): number {
     return this.process.length
   }
@@ -69,7 +70,7 @@ export class History {
     return this.keys.size
   }
 
-  /** Distinct pairs of key and value. */
+  /** The number of distinct key-value pairs. */
   get valueCount(): number {
     return this.values.length
   }
@@ -78,7 +79,7 @@ export class History {
     return this.processes.size
   }
 
-  // ── How it is made
+  // --- Recording ---
 
   declare(process: Process, declaration: Partial<ClientDeclaration>): void {
     const number = this.processes.add(process)
@@ -99,7 +100,7 @@ export class History {
     return id
   }
 
-  /** Sends that are decided on the way; told before they go out, they are known even if the operation never ends. */
+  /** Adds sends to an open operation. Recording them before they are sent keeps them known even if the operation never completes. */
   addSends(id: OperationId, sends: readonly SentRecord[]): void {
     this.mustBeOpen(id)
     for (const { key, value } of sends) this.addRecord(id, isSend, key, value, none)
@@ -110,7 +111,7 @@ export class History {
     if (result.offsets !== undefined) this.setOffsets(id, result.offsets)
     for (const { key, value, offset } of result.polls ?? []) {
       if (!(Number.isSafeInteger(offset) && offset >= 0))
-        throw new HistoryError(`operation ${id} has polled ${value} of ${key} at offset ${offset}`)
+        throw new HistoryError(`operation ${id} polled ${value} of ${key} at offset ${offset}`)
       this.addRecord(id, isPoll, key, value, offset)
     }
     const { positions, balances, rebalanced } = result
@@ -123,8 +124,8 @@ export class History {
   }
 
   private mustBeOpen(id: OperationId): void {
-    if (!(id >= 0 && id < this.size)) throw new HistoryError(`operation ${id} never began`)
-    if (this.outcome.at(id) !== open) throw new HistoryError(`operation ${id} is over`)
+    if (!(id >= 0 && id < this.size)) throw new HistoryError(`operation ${id} was never invoked`)
+    if (this.outcome.at(id) !== open) throw new HistoryError(`operation ${id} has already completed`)
   }
 
   private note(id: OperationId, details: OperationDetails): void {
@@ -160,14 +161,14 @@ export class History {
     for (let record = this.firstRecord(id); record !== none; record = this.nextRecord(record)) {
       if (this.isPolled(record)) continue
       const offset = offsets[at] ?? none
-      if (!Number.isSafeInteger(offset)) throw new HistoryError(`operation ${id} has sent to offset ${offset}`)
+      if (!Number.isSafeInteger(offset)) throw new HistoryError(`operation ${id} sent to offset ${offset}`)
       this.recordOffset.set(record, Math.max(none, offset))
       at += 1
     }
     if (at < offsets.length) throw new HistoryError(`operation ${id} has ${at} sends and ${offsets.length} offsets`)
   }
 
-  // ── How it is read
+  // --- Queries ---
 
   processOf(op: OperationId): number {
     return this.process.at(op)
@@ -183,11 +184,11 @@ export class History {
 
   kindOf(op: OperationId): OperationKind {
     const kind = operationKinds[this.kind.at(op)]
-    if (kind === undefined) throw new HistoryError(`operation ${op} is of no kind`)
+    if (kind === undefined) throw new HistoryError(`operation ${op} has an unknown kind`)
     return kind
   }
 
-  /** What never ended is `info`. */
+  /** Returns `info` for an operation that never completed. */
   outcomeOf(op: OperationId): Outcome {
     return outcomeNames[this.outcome.at(op)] ?? 'info'
   }
@@ -200,7 +201,7 @@ export class History {
     return this.invoked.at(op)
   }
 
-  /** Infinity for what never ended. */
+  /** Returns Infinity for an operation that never completed. */
   completedAt(op: OperationId): Millis {
     return this.isOpen(op) ? Infinity : this.completed.at(op)
   }
@@ -221,12 +222,12 @@ export class History {
     return this.recordSort.at(record) === isPoll
   }
 
-  /** The number of the record's pair of key and value. */
+  /** The number of the record's key-value pair. */
   valueOf(record: number): number {
     return this.recordValue.at(record)
   }
 
-  /** -1: not known. */
+  /** Returns -1 if the offset is unknown. */
   offsetOf(record: number): Offset {
     return this.recordOffset.at(record)
   }
@@ -238,7 +239,7 @@ export class History {
 
   valueName(value: number): Value {
     const name = this.values[value]
-    if (name === undefined) throw new RangeError(`there is no value ${value} of ${this.values.length}`)
+    if (name === undefined) throw new RangeError(`index ${value} is out of range for ${this.values.length} values`)
     return name
   }
 

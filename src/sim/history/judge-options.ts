@@ -2,24 +2,24 @@ import type { Millis } from '../../base/units.ts'
 import type { Key, Process } from './operation.ts'
 
 export interface JudgeOptions {
-  /** Keys that lose old records by retention, deletion or compaction: of them nothing is said to be skipped, lost or unseen. Default: none. */
+  /** Keys whose old records may be removed by retention, deletion or compaction. They are exempt from the skip, loss and unseen checks. */
   readonly expiring?: readonly Key[]
-  /** H-13 is an error above this. Default: it is only measured. */
+  /** H-13: a longer lag is an error. By default the lag is only measured. */
   readonly realtimeLagMsMax?: Millis
-  /** H-13 counts from here on, for a bound that holds after faults have ended. Default: from the beginning. */
+  /** H-13: lag is measured from this time, for a limit that applies after the faults end. Default: the start of the history. */
   readonly realtimeLagFrom?: Millis
   /** Exactly-once copies, for H-14. */
   readonly copies?: readonly Copy[]
-  /** So many of a kind are told in full. Default: 8. */
+  /** The number of anomalies of each kind to report in full. Default: 8. */
   readonly toldMax?: number
 }
 
-/** Records of the inputs are read, and sent with the same value to the outputs, in one transaction with the offsets of the inputs. */
+/** Reads the inputs and sends the same values to the outputs, committing the input offsets in the same transaction. */
 export interface Copy {
   readonly name: string
   readonly inputs: readonly Key[]
   readonly outputs: readonly Key[]
-  /** The copy was at the end of its inputs before the outputs were drained: nothing may be missing. Default: true. */
+  /** The copy reached the end of its inputs before the outputs were drained, so no value may be missing. Default: true. */
   readonly isComplete?: boolean
 }
 

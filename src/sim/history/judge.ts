@@ -16,26 +16,26 @@ import { Reading } from './reading.ts'
 const toldMaxDefault = 8
 
 export interface Verdict {
-  /** What must not be. */
+  /** The anomalies that violate a guarantee. */
   readonly errors: readonly Anomaly[]
-  /** What a weaker promise of the client allows for, and a stronger one would not. */
+  /** The anomalies that the clients' settings allow, and that stricter settings would forbid. */
   readonly allowed: readonly Anomaly[]
-  /** All of each kind, also those that are not told. */
+  /** Counts by kind, including the anomalies that are not reported in full. */
   readonly errorCounts: ReadonlyMap<AnomalyKind, number>
   readonly allowedCounts: ReadonlyMap<AnomalyKind, number>
-  /** Rules of which nothing could be said, and why. */
+  /** The rules that could not be checked, with the reason. */
   readonly unjudged: readonly string[]
   readonly worstRealtimeLag: RealtimeLag | null
   readonly operations: number
   readonly records: number
 }
 
-/** What must not be in the history; empty for a good one. */
+/** Returns the errors in a history; empty if it is valid. */
 export function judge(history: History, options: JudgeOptions = {}): readonly Anomaly[] {
   return examine(history, options).errors
 }
 
-/** All that can be said of a history. */
+/** Runs all checks on a history. */
 export function examine(history: History, options: JudgeOptions = {}): Verdict {
   const reading = new Reading(history, options.expiring ?? [])
   const findings = new Findings(options.toldMax ?? toldMaxDefault)
@@ -55,10 +55,10 @@ export function examine(history: History, options: JudgeOptions = {}): Verdict {
   return { errors, allowed, errorCounts, allowedCounts, unjudged, worstRealtimeLag: lag.worst, operations, records }
 }
 
-/** What takes a last look at everything. */
+/** Runs the checks for missing records, most of which need the final drain. */
 function judgeEnd(reading: Reading, options: JudgeOptions, findings: Findings): void {
   const last = new LastDrain(reading)
-  if (last.isEmpty) findings.unjudged.push('H-4 and H-12: nothing was drained at the end')
+  if (last.isEmpty) findings.unjudged.push('H-4 and H-12: the history has no final drain')
   const lost = judgeLostWrites(reading, findings)
   const torn = judgeTornTransactions(reading, last, findings)
   judgeUnseen(reading, last, [lost, torn], findings)

@@ -2,22 +2,22 @@ import type { Offset } from '../../base/units.ts'
 import { none } from './history.ts'
 
 /**
- * What is known of one partition's log: the offsets that hold something, in order (a position is an index into them: Jepsen's dense index), and what they
- * hold. A good log holds one value at each.
+ * The known contents of one partition's log: the observed offsets in order, and their values. A position is an index into these offsets
+ * (Jepsen's dense index). A correct log has one value at each position.
  *
- *   position   0   1   2   3
- *   offset     0   1   4   5      2 and 3 were never seen: markers, or aborted
- *   sure       x   x       x      4 was only seen by those who read uncommitted
+ *   position    0   1   2   3
+ *   offset      0   1   4   5      2 and 3 were never observed: markers or aborted records
+ *   committed   x   x       x      only read_uncommitted consumers observed 4
  */
 export class KeyLog {
   readonly offsets: Float64Array
   private readonly values: Int32Array
-  /** Further values at a position. */
+  /** Additional values observed at a position. */
   readonly conflicts = new Map<number, number[]>()
   private sureBefore = new Int32Array(1)
   private hint = 0
 
-  /** `offsets`: as they were seen, in any order and as often as they were. */
+  /** `offsets` may be unsorted and contain duplicates. */
   constructor(offsets: Float64Array) {
     this.offsets = distinct(offsets.sort())
     this.values = new Int32Array(this.offsets.length).fill(none)
@@ -31,7 +31,7 @@ export class KeyLog {
     return this.offsets[position] ?? none
   }
 
-  /** The first value that was seen there. */
+  /** The first value observed at the position. */
   valueAt(position: number): number {
     return this.values[position] ?? none
   }
@@ -55,7 +55,7 @@ export class KeyLog {
     return low
   }
 
-  /** Puts a value at an offset that the log has; false if it is there already. */
+  /** Adds a value at a position. Returns false if the position already has that value. */
   put(position: number, value: number): boolean {
     const there = this.valueAt(position)
     if (there === value) return false
@@ -70,7 +70,7 @@ export class KeyLog {
     return true
   }
 
-  /** Decides once and for all which positions hold something that is committed. */
+  /** Computes which positions hold a committed value. Call once, after all values are added. */
   settle(isSure: (value: number) => boolean): void {
     this.sureBefore = new Int32Array(this.length + 1)
     let count = 0
@@ -84,7 +84,7 @@ export class KeyLog {
     return this.sureBefore[position + 1] !== this.sureBefore[position]
   }
 
-  /** How many positions with committed values lie between two offsets. */
+  /** The number of committed positions strictly between two offsets. */
   sureBetween(from: Offset, to: Offset): number {
     if (to <= from + 1) return 0
     return (this.sureBefore[this.lowerBound(to)] ?? 0) - (this.sureBefore[this.lowerBound(from + 1)] ?? 0)

@@ -6,7 +6,7 @@ import type { JudgeOptions } from './judge-options.ts'
 import { examine } from './judge.ts'
 import { HistoryScript } from './script.ts'
 
-/** A history that has one thing wrong with it: exactly this kind must be found, so many times. */
+/** A history with one defect. The checker must report exactly this kind of anomaly, `times` times. */
 interface KnownBad {
   readonly name: string
   readonly kind: AnomalyKind
@@ -25,17 +25,17 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.send('p', ['x:a@0']).send('q', ['x:b@0']).poll('c', ['x:a@0']).poll('d', ['x:b@0']),
   },
   {
-    name: 'two sends are acknowledged at one offset, and nobody has read anything',
+    name: 'two sends are acknowledged at one offset, and neither is read',
     kind: 'inconsistent-offsets',
     write: (h) => h.send('p', ['x:a@537']).send('q', ['x:b@537']),
   },
   {
-    name: 'two consumers are given different records at one offset',
+    name: 'two consumers receive different records at one offset',
     kind: 'inconsistent-offsets',
     write: (h) => h.send('p', ['x:a', 'x:b'], 'info').poll('c', ['x:a@4']).poll('d', ['x:b@4']),
   },
   {
-    name: 'a transaction of unknown outcome, of which one record was read, has another where somebody else has one',
+    name: 'a partly read transaction of unknown outcome shares an offset with another send',
     kind: 'inconsistent-offsets',
     write: (h) => h.txn('p', ['x:a@0', 'y:a'], [], 'info').send('q', ['x:b@0']).poll('c', ['y:a@5']),
   },
@@ -51,45 +51,45 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.send('p', ['x:a'], 'info').poll('c', ['x:a@0', 'x:a@1']),
   },
   {
-    name: 'two operations have sent a record, and it is there three times',
+    name: 'a record that was sent twice appears three times',
     kind: 'duplicate',
     write: (h) => h.send('p', ['x:a'], 'info').send('p', ['x:a']).poll('c', ['x:a@0', 'x:a@1', 'x:a@2']),
   },
   {
-    name: 'an aborted transaction has polled a record again, at another offset',
+    name: 'an aborted transaction polls a record again at another offset',
     kind: 'duplicate',
     write: (h) => h.send('p', ['x:a@1']).poll('c', ['x:a@1']).txn('d', [], ['x:a@11'], 'fail'),
   },
   // H-3
   {
-    name: 'an acknowledged record is left out by all readers',
+    name: 'all consumers skip an acknowledged record',
     kind: 'lost-write',
     write: (h) => h.send('p', ['x:a@0']).send('p', ['x:b@1']).poll('c', ['x:b@1']),
   },
   {
-    name: 'two records before one of unknown outcome that was read were read by nobody',
+    name: 'two records are never read, although a later record of unknown outcome is',
     kind: 'lost-write',
     times: 2,
     write: (h) => h.send('p', ['x:a@0']).send('p', ['x:b@1', 'x:d@3']).send('q', ['x:c'], 'info').poll('c', ['x:c@2']),
   },
   {
-    name: 'of a transaction of unknown outcome one record was read, so that the other is lost',
+    name: 'one record of a transaction of unknown outcome is read, and the other is lost',
     kind: 'lost-write',
     write: (h) => h.txn('p', ['x:a', 'y:b@0'], [], 'info').send('q', ['y:c'], 'info').poll('c', ['x:a@0']).poll('d', ['y:c@1']),
   },
   // H-4
   {
-    name: 'an acknowledged record is not there at the end, and no later one is',
+    name: 'the last acknowledged record is missing at the end',
     kind: 'unseen',
     write: (h) => h.send('p', ['x:a@0']).send('p', ['x:b@1']).drain('d', ['x'], ['x:a@0']),
   },
   {
-    name: 'a record that was read before is gone at the end',
+    name: 'a record that was read earlier is missing at the end',
     kind: 'unseen',
     write: (h) => h.send('p', ['x:a@0', 'x:b@1']).poll('c', ['x:a@0', 'x:b@1']).drain('d', ['x'], ['x:a@0']),
   },
   {
-    name: 'an acknowledged record of which no offset was told is not there at the end',
+    name: 'a record that was acknowledged without an offset is missing at the end',
     kind: 'unseen',
     write: (h) => h.send('p', ['x:a']).send('p', ['x:b@1']).drain('d', ['x'], ['x:b@1']),
   },
@@ -100,40 +100,40 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.send('p', ['x:a', 'y:b'], 'fail').poll('c', ['x:a@0']),
   },
   {
-    name: 'a record of an aborted transaction is read by who reads committed',
+    name: 'a read_committed consumer reads a record of an aborted transaction',
     kind: 'aborted-read',
     write: (h) => h.txn('p', ['x:a@0'], [], 'fail').send('q', ['x:b@2']).poll('c', ['x:a@0', 'x:b@2']),
   },
   {
-    name: 'who reads uncommitted is given a record whose send has failed',
+    name: 'a read_uncommitted consumer reads a record whose send failed',
     kind: 'aborted-read',
     write: (h) => h.client('c', { isolation: 'read_uncommitted' }).send('p', ['x:a'], 'fail').poll('c', ['x:a@0']),
   },
   {
-    name: 'a record is read that nobody has sent',
+    name: 'a record is read that was never sent',
     kind: 'unwritten-read',
     write: (h) => h.send('p', ['x:a@0']).poll('c', ['x:a@0', 'x:z@1']),
   },
   {
-    name: 'a record is read of another key than it was sent to',
+    name: 'a record is read from the wrong partition',
     kind: 'unwritten-read',
     write: (h) => h.send('p', ['x:a@0']).poll('c', ['x:a@0']).poll('d', ['y:a@0']),
   },
   // H-6
-  { name: 'a transaction has polled what it sends', kind: 'precommitted-read', write: (h) => h.txn('p', ['x:a@0'], ['x:a@0']) },
+  { name: 'a transaction polls its own write', kind: 'precommitted-read', write: (h) => h.txn('p', ['x:a@0'], ['x:a@0']) },
   {
-    name: 'an aborted transaction has polled what it sends, after others',
+    name: 'a transaction of unknown outcome polls its own write after other records',
     kind: 'precommitted-read',
     write: (h) => h.client('q', { isolation: 'read_uncommitted' }).send('o', ['x:z@0']).txn('p', ['x:a@1'], ['x:z@0', 'x:a@1'], 'info'),
   },
   // H-7
   {
-    name: 'one poll leaves out a record that another reader was given',
+    name: 'one poll skips a record that another consumer received',
     kind: 'int-poll-skip',
     write: (h) => h.send('p', ['x:a', 'x:b', 'x:d'], 'info').poll('c', ['x:a@1', 'x:d@4']).poll('d', ['x:b@2']),
   },
   {
-    name: 'a transaction leaves out a record between two of its polls, under a subscription as well',
+    name: 'a subscribed consumer skips a record within one transaction',
     kind: 'int-poll-skip',
     write: (h) =>
       h
@@ -148,24 +148,24 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.send('p', ['x:a', 'x:c'], 'info').poll('c', ['x:c@3', 'x:a@1']),
   },
   {
-    name: 'a transaction is given a record twice',
+    name: 'a transaction receives a record twice',
     kind: 'int-nonmonotonic-poll',
     write: (h) => h.send('p', ['x:b@2', 'x:c@3']).txn('c', [], ['x:b@2', 'x:c@3', 'x:c@3'], 'fail'),
   },
   // H-8
   {
-    name: 'one operation sends two records that lie in the other order',
+    name: 'two records of one send are stored in reverse order',
     kind: 'int-nonmonotonic-send',
     write: (h) => h.send('p', ['x:c@3', 'x:a@1']),
   },
   {
-    name: 'a transaction of unknown outcome has two records that are read in the other order',
+    name: 'two records of a transaction of unknown outcome are read in reverse order',
     kind: 'int-nonmonotonic-send',
     write: (h) => h.txn('p', ['y:d', 'y:b'], [], 'info').send('q', ['y:c'], 'info').poll('c', ['y:b@2', 'y:c@3', 'y:d@4']),
   },
   // H-9
   {
-    name: 'between two polls of one process a record is left out',
+    name: 'a process skips a record between two polls',
     kind: 'poll-skip',
     times: 2,
     write: (h) =>
@@ -180,7 +180,7 @@ const knownBad: readonly KnownBad[] = [
         .poll('e', ['x:f@6']),
   },
   {
-    name: 'after a transaction that was aborted a process does not go back',
+    name: 'a process does not rewind after an aborted transaction',
     kind: 'poll-skip',
     times: 2,
     write: (h) =>
@@ -192,7 +192,7 @@ const knownBad: readonly KnownBad[] = [
         .txn('c', [], ['x:5@5']),
   },
   {
-    name: 'a process that has sought an offset is given what comes later',
+    name: 'a poll after a seek starts beyond the requested offset',
     kind: 'poll-skip',
     write: (h) =>
       h
@@ -202,12 +202,12 @@ const knownBad: readonly KnownBad[] = [
         .poll('c', ['x:c@2']),
   },
   {
-    name: 'a process is given again what it had',
+    name: 'a process receives the same records again',
     kind: 'nonmonotonic-poll',
     write: (h) => h.send('p', ['x:a', 'x:b', 'x:c', 'x:d']).poll('c', ['x:a@1', 'x:b@2', 'x:c@3']).poll('c', ['x:b@2', 'x:c@3', 'x:d@4']),
   },
   {
-    name: 'a process that tells of its rebalances is given again what it had, though it has kept the partition',
+    name: 'a process that reports rebalances receives a record again, although it kept the partition',
     kind: 'nonmonotonic-poll',
     write: (h) =>
       h
@@ -221,7 +221,7 @@ const knownBad: readonly KnownBad[] = [
   },
   // H-10
   {
-    name: 'a later send lies before an earlier one',
+    name: 'a later send is stored before an earlier one',
     kind: 'nonmonotonic-send',
     write: (h) => h.send('p', ['x:c@3', 'x:d@4']).send('p', ['x:a@1', 'x:b@2']),
   },
@@ -232,30 +232,30 @@ const knownBad: readonly KnownBad[] = [
   },
   // H-11
   {
-    name: 'two transactions have each read what the other sends',
+    name: "two transactions read each other's writes",
     kind: 'G1c',
     write: (h) => h.txn('p', ['x:a@0'], ['y:b@0']).txn('q', ['y:b@0'], ['x:a@0']),
   },
   {
-    name: 'three transactions have read what the next one sends, one of unknown outcome',
+    name: "three transactions, one of unknown outcome, read each other's writes in a cycle",
     kind: 'G1c',
     write: (h) => h.txn('p', ['x:a@0'], ['y:b@0']).txn('q', ['y:b@0'], ['z:c@0'], 'info').txn('r', ['z:c@0'], ['x:a@0']),
   },
   // H-12
   {
-    name: 'a committed transaction is there in part',
+    name: 'only part of a committed transaction is present',
     kind: 'torn-transaction',
     write: (h) => h.txn('p', ['x:a@0', 'y:b@0']).drain('d', ['x', 'y'], ['x:a@0']),
   },
   {
-    name: 'a transaction of unknown outcome is there in part',
+    name: 'only part of a transaction of unknown outcome is present',
     kind: 'torn-transaction',
     write: (h) =>
       h.txn('p', ['x:a', 'y:b', 'z:c'], [], 'info').send('q', ['y:e@0']).drain('d', ['x', 'y', 'z'], ['x:a@0', 'y:e@0', 'z:c@0']),
   },
   // H-13
   {
-    name: 'a consumer is given nothing for a long time',
+    name: 'a consumer receives nothing for too long',
     kind: 'realtime-lag',
     times: 2,
     options: { realtimeLagMsMax: 5 },
@@ -266,7 +266,7 @@ const knownBad: readonly KnownBad[] = [
     },
   },
   {
-    name: 'a consumer stays behind what another was given',
+    name: 'a consumer lags behind another consumer for too long',
     kind: 'realtime-lag',
     options: { realtimeLagMsMax: 4, realtimeLagFrom: 6 },
     write: (h) => {
@@ -277,7 +277,7 @@ const knownBad: readonly KnownBad[] = [
   },
   // H-14
   {
-    name: 'a copy has an input twice',
+    name: 'a copy writes an input twice',
     kind: 'consume-once',
     options: { copies },
     write: (h) =>
@@ -289,7 +289,7 @@ const knownBad: readonly KnownBad[] = [
         .poll('d', ['out:a@0', 'out:a@2']),
   },
   {
-    name: 'a copy leaves out an input',
+    name: 'a copy omits an input',
     kind: 'consume-once',
     options: { copies },
     write: (h) =>
@@ -299,19 +299,19 @@ const knownBad: readonly KnownBad[] = [
         .drain('d', ['in', 'out'], ['in:a@0', 'in:b@1', 'out:b@0']),
   },
   {
-    name: 'a copy has what was never in its input',
+    name: 'a copy writes a value that is not in its input',
     kind: 'consume-once',
     options: { copies },
     write: (h) => h.send('p', ['in:a@0']).txn('c', ['out:a@0', 'out:z@1'], ['in:a@0']),
   },
   {
-    name: 'a copy of one partition has turned two records round',
+    name: 'a copy of one partition swaps two records',
     kind: 'copy-order',
     options: { copies },
     write: (h) => h.send('p', ['in:a@0', 'in:b@1']).txn('c', ['out:b@0'], ['in:a@0', 'in:b@1']).txn('e', ['out:a@2'], []),
   },
   {
-    name: 'a copy of one partition has turned round what was sent in two transactions',
+    name: 'a copy of one partition reorders records across two transactions',
     kind: 'copy-order',
     options: { copies },
     write: (h) =>
@@ -323,12 +323,12 @@ const knownBad: readonly KnownBad[] = [
   },
   // H-15
   {
-    name: 'an audit finds too little',
+    name: "an audit's sum is too low",
     kind: 'money',
     write: (h) => h.op('a', { f: 'audit', total: 100 }, { balances: [{ key: 'x', amount: 60 }, { key: 'y', amount: 30 }] }), // prettier-ignore
   },
   {
-    name: 'an audit finds too much, and another one what it should',
+    name: "one audit's sum is too high, and another's is correct",
     kind: 'money',
     write: (h) =>
       h
@@ -337,16 +337,16 @@ const knownBad: readonly KnownBad[] = [
   },
   // H-16
   {
-    name: 'the latest offset lies before what was polled',
+    name: 'the latest offset is below a polled record',
     kind: 'list-offsets',
     write: (h) => h.send('p', ['x:a@0', 'x:b@1']).poll('c', ['x:a@0', 'x:b@1']).list('c', 'x', 1),
   },
   {
-    name: 'the latest offset lies before what was acknowledged, for who reads uncommitted',
+    name: 'the latest offset is below an acknowledged record, under read_uncommitted',
     kind: 'list-offsets',
     write: (h) => h.client('p', { isolation: 'read_uncommitted' }).send('p', ['x:a@7']).list('p', 'x', 7),
   },
-  { name: 'the latest offset goes back', kind: 'list-offsets', write: (h) => h.send('p', ['x:a@0']).list('c', 'x', 9).list('c', 'x', 8) },
+  { name: 'the latest offset decreases', kind: 'list-offsets', write: (h) => h.send('p', ['x:a@0']).list('c', 'x', 9).list('c', 'x', 8) },
   // Groups
   {
     name: 'two members commit for a partition in one generation',
@@ -354,23 +354,23 @@ const knownBad: readonly KnownBad[] = [
     write: (h) => h.commit('c', 'x', 1, 4).commit('d', 'x', 2, 4),
   },
   {
-    name: 'two members commit for a partition in one generation, one of them with a transaction between',
+    name: 'two members commit for a partition in one generation, after a commit in an earlier generation',
     kind: 'commit-owner',
     write: (h) => h.commit('c', 'x', 1, 1).commit('d', 'x', 2, 2).commit('c', 'x', 3, 2),
   },
-  { name: 'a committed offset is forgotten', kind: 'commit-register', write: (h) => h.commit('c', 'x', 5).committed('d', 'x', -1) },
+  { name: 'a committed offset is lost', kind: 'commit-register', write: (h) => h.commit('c', 'x', 5).committed('d', 'x', -1) },
   {
-    name: 'an older offset comes back',
+    name: 'an older committed offset reappears',
     kind: 'commit-register',
     write: (h) => h.commit('c', 'x', 5).commit('c', 'x', 9).committed('d', 'x', 9).committed('d', 'x', 5),
   },
   {
-    name: 'an offset is read that nobody has committed',
+    name: 'an offset is fetched whose commit failed',
     kind: 'commit-register',
     write: (h) => h.commit('c', 'x', 5, 1, 'fail').committed('d', 'x', 5),
   },
   {
-    name: 'a group has committed past a record that only others were given',
+    name: 'a group commits past a record that only non-members received',
     kind: 'group-skip',
     write: (h) =>
       h
@@ -382,7 +382,7 @@ const knownBad: readonly KnownBad[] = [
         .commit('c', 'x', 2),
   },
   {
-    name: 'the second member of a group begins behind where the first has stopped',
+    name: 'the second member of a group starts beyond the position where the first stopped',
     kind: 'group-skip',
     write: (h) =>
       h
@@ -407,6 +407,6 @@ for (const { name, kind, times = 1, options = {}, write } of knownBad) {
   })
 }
 
-test('every kind of anomaly has two histories at least', () => {
+test('every kind of anomaly has at least two test histories', () => {
   for (const kind of Object.keys(anomalyRules)) assert.ok(knownBad.filter((bad) => bad.kind === kind).length >= 2, kind)
 })

@@ -6,7 +6,7 @@ import type { JudgeOptions } from './judge-options.ts'
 import { examine } from './judge.ts'
 import { HistoryScript } from './script.ts'
 
-/** A history with nothing wrong in it, however it looks. `allowed`: what a stronger promise would have made an error. */
+/** A valid history that looks suspicious. `allowed` lists the anomalies that stricter client settings would make errors. */
 interface KnownGood {
   readonly name: string
   readonly allowed?: readonly AnomalyKind[]
@@ -15,17 +15,17 @@ interface KnownGood {
 }
 
 const knownGood: readonly KnownGood[] = [
-  { name: 'nothing has happened', write: (h) => h.op('c', { f: 'assign', keys: ['x'] }) },
+  { name: 'a history without records is valid', write: (h) => h.op('c', { f: 'assign', keys: ['x'] }) },
   {
-    name: 'a send of unknown outcome has no place in the log, even if it says so, as long as nobody has read it',
+    name: 'an unread send of unknown outcome does not occupy its reported offset',
     write: (h) => h.send('p', ['x:a@0', 'y:a'], 'info').send('q', ['x:b@0']),
   },
   {
-    name: 'of records without a transaction one may have been sent and the next not',
+    name: 'a non-transactional send may be applied in part',
     write: (h) => h.send('p', ['x:a@0', 'y:a'], 'info').send('q', ['x:b@0']).poll('c', ['y:a@5']),
   },
   {
-    name: 'a transaction of unknown outcome that only a reader of uncommitted records was given may have been aborted',
+    name: 'a transaction of unknown outcome that only a read_uncommitted consumer read may have aborted',
     write: (h) =>
       h
         .client('c', { isolation: 'read_uncommitted' })
@@ -34,7 +34,7 @@ const knownGood: readonly KnownGood[] = [
         .drain('d', ['x', 'y'], []),
   },
   {
-    name: 'who reads uncommitted is given records of aborted transactions, and others leave them out',
+    name: 'read_uncommitted consumers receive aborted records, and read_committed consumers skip them',
     allowed: ['aborted-read'],
     write: (h) =>
       h
@@ -46,7 +46,7 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:a@0', 'x:c@3']),
   },
   {
-    name: 'what an aborted transaction has sent is nowhere, and what it has polled is told again',
+    name: 'the writes of an aborted transaction are absent, and its polled records are delivered again',
     write: (h) =>
       h
         .send('p', ['x:0@0', 'x:1@1', 'x:2@2'])
@@ -57,41 +57,41 @@ const knownGood: readonly KnownGood[] = [
         .drain('d', ['x', 'y'], ['x:0@0', 'x:1@1', 'x:2@2']),
   },
   {
-    name: 'a producer that is not idempotent has sent a record twice',
+    name: 'a non-idempotent producer may duplicate a record',
     allowed: ['duplicate'],
     write: (h) => h.client('p', { isIdempotent: false, inFlightMax: 1 }).send('p', ['x:a@1']).poll('c', ['x:a@0', 'x:a@1']),
   },
   {
-    name: 'an application that has sent a record again, not knowing whether it is there, finds it twice',
+    name: 'an application that resends a record of unknown outcome may find it twice',
     write: (h) => h.send('p', ['x:a'], 'info').send('p', ['x:a@4']).poll('c', ['x:a@3', 'x:a@4']),
   },
   {
-    name: 'a producer that is not idempotent with requests in flight has its records in another order',
+    name: 'a non-idempotent producer with several requests in flight may reorder records',
     allowed: ['nonmonotonic-send', 'int-nonmonotonic-send'],
     write: (h) => h.client('p', { isIdempotent: false }).send('p', ['x:a@1']).send('p', ['x:d@0', 'x:c@3', 'x:b@2']),
   },
   {
-    name: 'a send of unknown outcome happens after the ones that follow it',
+    name: 'a send of unknown outcome may be applied after later sends',
     write: (h) => h.send('p', ['x:a@0']).send('p', ['x:b'], 'info').send('p', ['x:c@1']).poll('c', ['x:a@0', 'x:c@1', 'x:b@2']),
   },
   {
-    name: 'transactions of two producers lie between each other',
+    name: 'transactions of two producers may interleave',
     write: (h) => h.txn('p', ['x:a@0', 'x:b@2']).txn('q', ['x:c@1', 'x:d@3']),
   },
   {
-    name: 'two transactions have written to two keys in opposite orders',
+    name: 'two transactions may write to two keys in opposite orders',
     write: (h) => h.txn('p', ['x:a@0', 'y:a@1']).txn('q', ['x:b@1', 'y:b@0']),
   },
   {
-    name: 'a transaction has read what another sends, and has its own record before the other one',
+    name: "a transaction may read another's write and still precede it in another partition",
     write: (h) => h.txn('p', ['x:a@0', 'y:c@2']).txn('q', ['y:b@1'], ['x:a@0']),
   },
   {
-    name: 'who reads uncommitted has read what is not committed yet, and the other way round',
+    name: "two transactions may read each other's writes if one uses read_uncommitted",
     write: (h) => h.client('p', { isolation: 'read_uncommitted' }).txn('p', ['x:a@0'], ['y:b@0']).txn('q', ['y:b@0'], ['x:a@0']),
   },
   {
-    name: 'under a subscription a process leaves out what another one was given, and is given again what it had',
+    name: 'a subscribed consumer may skip records that another received, and may receive records again',
     allowed: ['poll-skip', 'nonmonotonic-poll'],
     write: (h) =>
       h
@@ -103,7 +103,7 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:a@0']),
   },
   {
-    name: 'a partition that was given away comes back at another place',
+    name: 'a revoked partition may be reassigned at another position',
     write: (h) =>
       h
         .client('c', { reportsRebalances: true })
@@ -116,7 +116,7 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:a@0', 'x:c@2'], 'ok', ['x']),
   },
   {
-    name: 'an assignment without a key forgets its place, one with it keeps it',
+    name: 'an assignment resets the position of a dropped key and keeps the others',
     write: (h) =>
       h
         .send('p', ['x:a@0', 'x:b@1'])
@@ -127,20 +127,20 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:a@0', 'x:b@1']),
   },
   {
-    name: 'a client that has crashed begins anew under its name',
+    name: 'a crashed client restarts from the beginning under the same name',
     write: (h) => h.send('p', ['x:a@0']).poll('c', ['x:a@0']).op('c', { f: 'crash' }, {}, 'info').poll('c', ['x:a@0']),
   },
   {
-    name: 'a key that loses old records is read from its new beginning',
+    name: 'an expiring key may be read from its new log start offset',
     options: { expiring: ['x'] },
     write: (h) => h.send('p', ['x:a@0', 'x:b@1', 'x:c@2']).poll('c', ['x:a@0']).poll('c', ['x:c@2']).drain('d', ['x'], ['x:c@2']),
   },
   {
-    name: 'who begins at the end has no part in what came before',
+    name: 'a consumer that starts at the latest offset may skip earlier records',
     write: (h) => h.client('c', { startsAt: 'latest' }).send('p', ['x:a@0', 'x:b@1']).poll('c', ['x:b@1']),
   },
   {
-    name: 'who has sought another place has no part in what came before',
+    name: 'a consumer that seeks may skip earlier records',
     write: (h) =>
       h
         .send('p', ['x:a@0', 'x:b@1'])
@@ -148,11 +148,11 @@ const knownGood: readonly KnownGood[] = [
         .poll('c', ['x:b@1']),
   },
   {
-    name: 'what is acknowledged by the leader alone may be lost',
+    name: 'a record acknowledged with acks=1 may be lost',
     write: (h) => h.client('p', { acks: '1' }).send('p', ['x:a@0']).send('q', ['x:b@0']).drain('d', ['x'], ['x:b@0']),
   },
   {
-    name: 'what is acknowledged after the drain has begun need not be in it, nor what fails or is never known of',
+    name: 'a drain may miss failed sends, sends of unknown outcome, and records acknowledged after it began',
     write: (h) => {
       const drain = h.begin('d', { f: 'drain', keys: ['x'] })
       h.send('p', ['x:a@0']).send('p', ['x:b'], 'fail').send('p', ['x:c'], 'info').poll('d', [])
@@ -160,7 +160,7 @@ const knownGood: readonly KnownGood[] = [
     },
   },
   {
-    name: 'a drain that was given up says nothing, and one of another key neither',
+    name: 'an incomplete drain, or a drain of another key, proves no loss',
     write: (h) => {
       h.send('p', ['x:a@0'])
       h.end(h.begin('d', { f: 'drain', keys: ['x'] }), 'info')
@@ -168,7 +168,7 @@ const knownGood: readonly KnownGood[] = [
     },
   },
   {
-    name: 'a consumer that has just begun does not lag',
+    name: 'a consumer that has just started does not lag',
     options: { realtimeLagMsMax: 3 },
     write: (h) => {
       h.send('p', ['x:a@0', 'x:b@1']).send('p', ['y:a@0']).send('p', ['y:b@1']).send('p', ['y:c@2'])
@@ -181,7 +181,7 @@ const knownGood: readonly KnownGood[] = [
     },
   },
   {
-    name: 'a copy that was tried again has everything once',
+    name: 'a retried copy writes each value once',
     options: { copies: [{ name: 'copy', inputs: ['in'], outputs: ['out'] }] },
     write: (h) =>
       h
@@ -193,11 +193,11 @@ const knownGood: readonly KnownGood[] = [
         .drain('d', ['in', 'out'], ['in:a@0', 'in:b@1', 'out:a@5', 'out:b@6']),
   },
   {
-    name: 'the latest stable offset lies before what others keep open',
+    name: 'an open transaction may hold the last stable offset below an acknowledged record',
     write: (h) => h.send('p', ['x:a@7']).list('p', 'x', 3).list('p', 'x', 8),
   },
   {
-    name: 'an offset that is asked for while records are on their way may leave them out',
+    name: 'ListOffsets may exclude records that are in flight',
     write: (h) => {
       h.client('p', { isolation: 'read_uncommitted' })
       const sent = h.begin('p', { f: 'send', sends: [{ key: 'x', value: 'a' }] })
@@ -206,16 +206,16 @@ const knownGood: readonly KnownGood[] = [
     },
   },
   {
-    name: 'a commit of unknown outcome may be read, or not',
+    name: 'a commit of unknown outcome may or may not be visible',
     write: (h) =>
       h.commit('c', 'x', 5, 1, 'info').committed('d', 'x', -1).committed('d', 'x', 5).commit('c', 'x', 9, 1, 'info').committed('d', 'x', 5),
   },
   {
-    name: 'a generation has one owner for each partition, and the next one others',
+    name: 'a partition has one owner per generation, and may change owner in the next',
     write: (h) => h.commit('c', 'x', 1, 1).commit('d', 'y', 1, 1).commit('d', 'x', 2, 2).commit('c', 'x', 2, 1, 'fail'),
   },
   {
-    name: 'a group has committed what one of its members was given that is gone',
+    name: 'a group may commit past a record that a crashed member received',
     write: (h) =>
       h
         .client('c', { group: 'g' })
@@ -239,23 +239,23 @@ for (const { name, allowed = [], options = {}, write } of knownGood) {
   })
 }
 
-test('how long a poll has lagged is measured from when there was more, and its process there to be given it', () => {
+test('lag is measured from the time when the record existed and the consumer was assigned', () => {
   const h = new HistoryScript()
   h.op('c', { f: 'assign', keys: ['x'] }).send('p', ['x:a@0']) // known at 4 ms
-  h.poll('c', []) // asked for at 5 ms
+  h.poll('c', []) // polled at 5 ms
   assert.deepEqual(examine(h.history).worstRealtimeLag, { lagMs: 1, process: 'c', key: 'x', at: 5 })
-  h.send('p', ['x:c@2', 'x:d@3']) // known at 8 ms, as is that there was something between
-  h.poll('c', ['x:a@0']) // asked for at 9 ms
-  h.poll('c', ['x:b@1']).poll('c', []) // asked for at 13 ms
+  h.send('p', ['x:c@2', 'x:d@3']) // known at 8 ms, which also proves that offset 1 exists
+  h.poll('c', ['x:a@0']) // polled at 9 ms
+  h.poll('c', ['x:b@1']).poll('c', []) // polled at 13 ms
   assert.deepEqual(examine(h.history).worstRealtimeLag, { lagMs: 5, process: 'c', key: 'x', at: 13 })
 })
 
-test('what cannot be judged is said', () => {
+test('skipped checks are reported', () => {
   const h = new HistoryScript().send('p', ['x:a@0'])
-  assert.deepEqual(examine(h.history).unjudged, ['H-4 and H-12: nothing was drained at the end'])
+  assert.deepEqual(examine(h.history).unjudged, ['H-4 and H-12: the history has no final drain'])
 })
 
-test('of each kind the first are told, and all are counted', () => {
+test('all anomalies are counted, but only the first few of each kind are kept', () => {
   const h = new HistoryScript()
   for (let offset = 0; offset < 100; offset += 1) h.poll('c', [`x:${offset}@${offset}`])
   const verdict = examine(h.history, { toldMax: 3 })

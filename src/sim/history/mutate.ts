@@ -5,16 +5,16 @@ import { HistoryRecorder } from './recorder.ts'
 import type { History } from './history.ts'
 
 /**
- * What goes wrong with a good history:
+ * Defects that can be injected into a valid history:
  *
- *  - `drop`: from some offset of a key on nobody is given the records that it had, nor the one of that offset any more: an acknowledged record is lost.
- *  - `vanish`: an acknowledged record that was given to readers is missing at the end.
- *  - `skip`: one poll in the middle of an assignment leaves out one record that it has.
- *  - `duplicate`: the last drain finds a record at one more offset.
- *  - `reorder`: in one poll two records that follow each other have changed their offsets.
- *  - `rewind`: a process is given a poll again.
- *  - `expose`: a record that has failed is there at the end.
- *  - `rewrite`: one poll has another value at an offset.
+ * - `drop`: an acknowledged record is removed from every poll.
+ * - `vanish`: an acknowledged record is missing from the final drain.
+ * - `skip`: one poll of an assigned consumer omits a record.
+ * - `duplicate`: the final drain finds a record at a second offset.
+ * - `reorder`: two consecutive records of one poll swap offsets.
+ * - `rewind`: a process receives the result of a poll twice.
+ * - `expose`: a record whose send failed appears in the final drain.
+ * - `rewrite`: one poll returns a different value at an offset.
  */
 export const mutations = ['drop', 'vanish', 'skip', 'duplicate', 'reorder', 'rewind', 'expose', 'rewrite'] as const
 export type Mutation = (typeof mutations)[number]
@@ -22,7 +22,7 @@ export type Mutation = (typeof mutations)[number]
 type Polled = SentRecord & { readonly offset: number }
 type Completion = Extract<HistoryEvent, { readonly result: OperationResult }>
 
-/** A place where the mutation applies: its event, and the index of a polled record. */
+/** A polled record: the index of its event, and its index in that event's polls. */
 interface Spot {
   readonly at: number
   readonly index: number
@@ -41,7 +41,7 @@ export function historyOf(events: readonly HistoryEvent[]): History {
   return recorder.history
 }
 
-/** The history with one thing wrong in it; null where it has no place for that. */
+/** Returns the history with one defect, or null if the mutation applies nowhere. */
 export function mutate(events: readonly HistoryEvent[], mutation: Mutation, seed: number): HistoryEvent[] | null {
   return new Mutator(events, seed).mutate(mutation)
 }
@@ -49,7 +49,7 @@ export function mutate(events: readonly HistoryEvent[], mutation: Mutation, seed
 class Mutator {
   private readonly events: HistoryEvent[]
   private readonly prng: Prng
-  /** Of each event with an end, who did it, and what it was. */
+  /** The invocation of each operation, by id. */
   private readonly invoked = new Map<number | string, Extract<HistoryEvent, { readonly type: 'invoke' }>>()
   private readonly acknowledged = new Set<string>()
   private readonly failed: SentRecord[] = []
@@ -72,7 +72,7 @@ class Mutator {
     if (event.request.f === 'assign') this.assigned.add(event.process)
   }
 
-  /** What was sent once, and acknowledged or refused. */
+  /** Collects the records that were sent exactly once and were either acknowledged or rejected. */
   private noteSends(): void {
     const sends = new Map<number | string, SentRecord[]>()
     const times = new Map<string, number>()
@@ -162,7 +162,7 @@ class Mutator {
     return this.change(spot, (polls) => polls.with(spot.index, { ...this.polled(spot), value: 'torn' }))
   }
 
-  // ── Where things are
+  // --- Locating records ---
 
   private spots(isWanted: (event: Completion) => boolean): Spot[] {
     return this.events.flatMap((event, at) => {
@@ -182,7 +182,7 @@ class Mutator {
 
   private polled({ at, index }: Spot): Polled {
     const record = this.pollsAt(at)[index]
-    if (record === undefined) throw new RangeError('nothing was polled there')
+    if (record === undefined) throw new RangeError('no record was polled at this index')
     return record
   }
 
@@ -210,7 +210,7 @@ class Mutator {
     return process !== undefined && this.assigned.has(process)
   }
 
-  /** Nothing was ever seen there. */
+  /** An offset beyond all polled records of the key. */
   private endOf(key: Key): number {
     const offsets = this.events.flatMap((_, at) => this.pollsAt(at).filter((record) => record.key === key))
     return offsets.reduce((end, { offset }) => Math.max(end, offset + 1), 0) + 1_000

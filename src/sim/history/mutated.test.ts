@@ -6,11 +6,11 @@ import { type Mutation, historyOf, mutate, mutations } from './mutate.ts'
 import type { HistoryEvent } from './ndjson.ts'
 import { HistoryRecorder } from './recorder.ts'
 
-/** Of a hundred histories in which something was made wrong, in how many it is found at least. */
+/** The minimum number of detections in 100 mutated histories. */
 const foundMin: Readonly<Record<Mutation, number>> = {
   drop: 100,
   vanish: 100,
-  /** A record of which no offset is told and that one process alone is given, and then is not, leaves no trace. */
+  /** A skipped record leaves no trace if its offset was never reported and no other process polled it. */
   skip: 98,
   duplicate: 100,
   reorder: 95,
@@ -20,7 +20,7 @@ const foundMin: Readonly<Record<Mutation, number>> = {
 }
 
 for (const mutation of mutations) {
-  test(`what goes wrong with a good history is found: ${mutation}`, () => {
+  test(`the checker detects an injected defect: ${mutation}`, () => {
     let tried = 0
     let found = 0
     const missed: number[] = []

@@ -13,7 +13,7 @@ function readAll(lines: readonly string[]): HistoryReader {
   return reader
 }
 
-/** One of everything. */
+/** Records one operation of every kind. */
 function writeAll(h: HistoryScript): void {
   h.client('p', { isIdempotent: false, inFlightMax: 3, acks: '1' })
   h.client(7, { isolation: 'read_uncommitted', startsAt: 'latest', group: 'g', reportsRebalances: true })
@@ -29,10 +29,10 @@ function writeAll(h: HistoryScript): void {
   const txn = h.begin('t', { f: 'txn', group: 'g' })
   h.recorder.sending(txn, [{ key: 'z', value: 12 }])
   h.end(txn, 'ok', { offsets: [null], positions: [{ key: 'x', offset: 2 }] })
-  h.begin('t', { f: 'txn', sends: [{ key: 'z', value: 'never over' }] })
+  h.begin('t', { f: 'txn', sends: [{ key: 'z', value: 'never completed' }] })
 }
 
-test('what is written as lines is read as it was', () => {
+test('a history survives a round trip through NDJSON', () => {
   let text = ''
   const h = new HistoryScript(new HistoryRecorder((line) => (text += line)))
   writeAll(h)
@@ -45,16 +45,16 @@ test('what is written as lines is read as it was', () => {
   assert.deepEqual(describeVerdict(examine(history)), describeVerdict(examine(h.history)))
 })
 
-test('an operation that is never over has an unknown outcome, and what it was to send is known', () => {
+test('an operation that never completes has an unknown outcome and keeps its sends', () => {
   const h = new HistoryScript()
   writeAll(h)
   const last = h.history.operation(h.history.size - 1)
   assert.equal(last.outcome, 'info')
   assert.equal(last.completedAt, null)
-  assert.deepEqual(last.sends, [{ key: 'z', value: 'never over', offset: null }])
+  assert.deepEqual(last.sends, [{ key: 'z', value: 'never completed', offset: null }])
 })
 
-test('several files have identifiers of their own', () => {
+test('operation ids are local to each file', () => {
   const reader = new HistoryReader()
   const lines = ['{"type":"invoke","id":0,"process":"P","t":1,"f":"poll"}', '{"type":"ok","id":0,"t":2}']
   for (const process of ['a', 'b']) {
@@ -67,22 +67,26 @@ test('several files have identifiers of their own', () => {
 
 const invoked = '{"type":"invoke","id":1,"process":"c","t":1,"f":"send","sends":[["x","a"]]}'
 const refused: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ['no JSON', ['{"type":'], /^line 1: /],
-  ['no object', ['[]'], /^line 1: an event is an object/],
-  ['an event that there is not', ['', '{"type":"end","id":0,"t":1}'], /^line 2: there is no event "end"/],
-  ['an operation that there is not', ['{"type":"invoke","id":0,"process":1,"t":1,"f":"pray"}'], /there is no operation "pray"/],
-  ['an end without a beginning', ['{"type":"ok","id":0,"t":1}'], /operation 0 has not begun/],
-  ['a second end', [invoked, '{"type":"ok","id":1,"t":2}', '{"type":"ok","id":1,"t":2}'], /^line 3: operation 1 has not begun, or is over/],
-  ['a second beginning', [invoked, invoked], /^line 2: operation 1 has begun already/],
+  ['invalid JSON', ['{"type":'], /^line 1: /],
+  ['not an object', ['[]'], /^line 1: an event must be an object/],
+  ['an unknown event type', ['', '{"type":"end","id":0,"t":1}'], /^line 2: unknown event type "end"/],
+  ['an unknown operation', ['{"type":"invoke","id":0,"process":1,"t":1,"f":"pray"}'], /unknown operation "pray"/],
+  ['a completion without an invocation', ['{"type":"ok","id":0,"t":1}'], /operation 0 was never invoked/],
+  [
+    'a second completion',
+    [invoked, '{"type":"ok","id":1,"t":2}', '{"type":"ok","id":1,"t":2}'],
+    /^line 3: operation 1 was never invoked or has already completed/,
+  ],
+  ['a second invocation', [invoked, invoked], /^line 2: operation 1 was already invoked/],
   ['more offsets than sends', [invoked, '{"type":"ok","id":1,"t":2,"offsets":[1,2]}'], /1 sends and 2 offsets/],
-  ['an offset that is none', [invoked, '{"type":"ok","id":1,"t":2,"offsets":[1.5]}'], /sent to offset 1.5/],
-  ['a poll without an offset', [invoked, '{"type":"ok","id":1,"t":2,"polls":[["x","a",-1]]}'], /polled a of x at offset -1/],
-  ['a poll with none at all', [invoked, '{"type":"ok","id":1,"t":2,"polls":[["x","a"]]}'], /an offset is a number/],
-  ['a declaration that there is not', ['{"type":"client","process":1,"mood":"good"}'], /a client declares no mood/],
-  ['a declaration out of its range', ['{"type":"client","process":1,"acks":"2"}'], /acks is one of all, 1, 0/],
+  ['a fractional offset', [invoked, '{"type":"ok","id":1,"t":2,"offsets":[1.5]}'], /sent to offset 1.5/],
+  ['a poll with a negative offset', [invoked, '{"type":"ok","id":1,"t":2,"polls":[["x","a",-1]]}'], /polled a of x at offset -1/],
+  ['a poll without an offset', [invoked, '{"type":"ok","id":1,"t":2,"polls":[["x","a"]]}'], /an offset must be a number/],
+  ['an unknown client setting', ['{"type":"client","process":1,"mood":"good"}'], /unknown client setting mood/],
+  ['an invalid value for a client setting', ['{"type":"client","process":1,"acks":"2"}'], /acks must be one of all, 1, 0/],
 ]
 for (const [name, lines, message] of refused) {
-  test(`a line is refused with its number: ${name}`, () => {
+  test(`an invalid line is rejected with its line number: ${name}`, () => {
     assert.throws(
       () => readAll(lines),
       (error) => error instanceof HistoryError && message.test(error.message),
@@ -90,7 +94,7 @@ for (const [name, lines, message] of refused) {
   })
 }
 
-test('a last line that breaks off is forgiven, a whole one is read', () => {
+test('an incomplete last line is ignored, and a complete one is read', () => {
   const reader = new HistoryReader()
   assert.equal(reader.readLast(invoked.slice(0, 30)), false)
   assert.equal(reader.readLast(invoked), true)

@@ -1,15 +1,16 @@
-// A history as lines of JSON, one for each event, for recorders in any language:
+// The file format of a history: one JSON object per line, so that clients in any language can record one.
 //
-//   {"type":"client","process":"c1","isolation":"read_committed","isIdempotent":true}    what ClientDeclaration has; what is left out is the default
-//   {"type":"invoke","id":0,"process":"c1","t":1.5,"f":"send","sends":[["orders-0",17]]}   t in milliseconds of one monotonic clock
-//   {"type":"sends","id":0,"sends":[["orders-0",18]]}                                    more of them, before they go out
-//   {"type":"ok","id":0,"t":2.5,"offsets":[5,6]}                                         ok, fail or info; null for an offset nobody told
+//   {"type":"client","process":"c1","isolation":"read_committed","isIdempotent":true}      fields of ClientDeclaration; all optional
+//   {"type":"invoke","id":0,"process":"c1","t":1.5,"f":"send","sends":[["orders-0",17]]}   t is in milliseconds of one monotonic clock
+//   {"type":"sends","id":0,"sends":[["orders-0",18]]}                                      more records, before they are sent
+//   {"type":"ok","id":0,"t":2.5,"offsets":[5,6]}                                           ok, fail or info; null for an unknown offset
 //   {"type":"invoke","id":1,"process":"c2","t":3,"f":"poll"}
-//   {"type":"ok","id":1,"t":4,"polls":[["orders-0",17,5]]}                               key, value, offset
+//   {"type":"ok","id":1,"t":4,"polls":[["orders-0",17,5]]}                                 key, value, offset
 //
-// By kind an invocation has "keys" (assign, subscribe, rebalance, drain, list, committed), "positions" as [key, offset] (seek, commit), "group" (commit,
-// committed, and a txn that commits positions), "generation" (commit, if known), "total" (audit). A completion may have "positions" (txn with a group,
-// committed, list, drain), "balances" as [key, amount] (audit), "rebalanced" (keys) and "error" (text).
+// Depending on its kind, an invocation has "keys" (assign, subscribe, rebalance, drain, list, committed), "positions" as [key, offset]
+// (seek, commit), "group" (commit, committed, and a txn that commits positions), "generation" (commit, if known) and "total" (audit). A
+// completion may have "positions" (txn with a group, committed, list, drain), "balances" as [key, amount] (audit), "rebalanced" (keys) and
+// "error" (text).
 import type { Millis } from '../../base/units.ts'
 import { History, HistoryError } from './history.ts'
 import {
@@ -30,14 +31,14 @@ import {
 
 export type EventId = number | string
 
-/** What is written down of a history. Identifiers are unique within a file; whoever writes one need not count from 0. */
+/** One line of a history file. Operation ids must be unique within a file, but need not start at 0. */
 export type HistoryEvent =
   | { readonly type: 'client'; readonly process: Process; readonly declaration: Partial<ClientDeclaration> }
   | { readonly type: 'invoke'; readonly id: EventId; readonly process: Process; readonly t: Millis; readonly request: OperationRequest }
   | { readonly type: 'sends'; readonly id: EventId; readonly sends: readonly SentRecord[] }
   | { readonly type: Outcome; readonly id: EventId; readonly t: Millis; readonly result: OperationResult; readonly error?: string }
 
-/** The event as JSON, without the end of its line. */
+/** The event as JSON, without a newline. */
 export function historyLine(event: HistoryEvent): string {
   switch (event.type) {
     case 'client':
@@ -76,20 +77,20 @@ function flatResult({ polls, positions, balances, ...rest }: OperationResult): o
 }
 
 /**
- * Reads lines, in files of which each has identifiers of its own. Throws HistoryError, with the number of the line, for one that is not as above. A last
- * line that breaks off is what a process leaves that was killed while it wrote: `readLast` forgives it.
+ * Parses history files; operation ids are local to each file. Throws HistoryError with the line number for an invalid line. `readLast`
+ * tolerates an incomplete last line, which a killed process can leave.
  */
 export class HistoryReader {
   readonly history: History
   private readonly ids = new Map<EventId, number>()
   private lineNumber = 0
 
-  /** `history`: one that others are writing, too. */
+  /** `history` may be shared with other writers. */
   constructor(history: History = new History()) {
     this.history = history
   }
 
-  /** Before the lines of another file. */
+  /** Call before reading the lines of another file. */
   nextFile(): void {
     this.ids.clear()
     this.lineNumber = 0
@@ -106,7 +107,7 @@ export class HistoryReader {
     }
   }
 
-  /** What comes after the last end of a line; false if it was no whole one. */
+  /** Reads the text after the last newline. Returns false if it is an incomplete line. */
   readLast(rest: string): boolean {
     try {
       JSON.parse(rest)
@@ -128,20 +129,20 @@ export class HistoryReader {
 
   private begin(event: Fields): void {
     const id = event.name('id')
-    if (this.ids.has(id)) throw new HistoryError(`operation ${id} has begun already`)
+    if (this.ids.has(id)) throw new HistoryError(`operation ${id} was already invoked`)
     this.ids.set(id, this.history.begin(event.name('process'), requestOf(event), event.number('t')))
   }
 
   private end(event: Fields, type: string): void {
     const outcome = outcomes.find((one) => one === type)
-    if (outcome === undefined) throw new HistoryError(`there is no event ${JSON.stringify(type)}`)
+    if (outcome === undefined) throw new HistoryError(`unknown event type ${JSON.stringify(type)}`)
     this.history.end(this.operation(event), outcome, event.number('t'), resultOf(event), event.optionalText('error'))
     this.ids.delete(event.name('id'))
   }
 
   private operation(event: Fields): number {
     const id = this.ids.get(event.name('id'))
-    if (id === undefined) throw new HistoryError(`operation ${event.name('id')} has not begun, or is over`)
+    if (id === undefined) throw new HistoryError(`operation ${event.name('id')} was never invoked or has already completed`)
     return id
   }
 }
@@ -157,7 +158,7 @@ function declarationOf(event: Fields): Partial<ClientDeclaration> {
   if (event.has('inFlightMax')) declared.inFlightMax = event.number('inFlightMax')
   if (event.has('group')) declared.group = event.text('group')
   for (const name of event.names()) {
-    if (name !== 'type' && name !== 'process' && !(name in defaultDeclaration)) throw new HistoryError(`a client declares no ${name}`)
+    if (name !== 'type' && name !== 'process' && !(name in defaultDeclaration)) throw new HistoryError(`unknown client setting ${name}`)
   }
   return declared as Partial<ClientDeclaration>
 }
@@ -190,7 +191,7 @@ function requestOf(event: Fields): OperationRequest {
     case 'audit':
       return { f, total: event.number('total') }
     case undefined:
-      throw new HistoryError(`there is no operation ${JSON.stringify(name)}`)
+      throw new HistoryError(`unknown operation ${JSON.stringify(name)}`)
   }
 }
 
@@ -215,12 +216,12 @@ function resultOf(event: Fields): OperationResult {
   }
 }
 
-/** An object of a line, of which nothing is believed. */
+/** Validating accessors for the JSON object of one line. */
 class Fields {
   private readonly fields: ReadonlyMap<string, unknown>
 
   constructor(json: unknown) {
-    if (typeof json !== 'object' || json === null || Array.isArray(json)) throw new HistoryError('an event is an object')
+    if (typeof json !== 'object' || json === null || Array.isArray(json)) throw new HistoryError('an event must be an object')
     this.fields = new Map(Object.entries(json))
   }
 
@@ -250,7 +251,7 @@ class Fields {
 
   oneOf<T>(name: string, allowed: readonly T[]): T {
     const value = allowed.find((one) => one === this.fields.get(name))
-    if (value === undefined) throw new HistoryError(`${name} is one of ${allowed.join(', ')}`)
+    if (value === undefined) throw new HistoryError(`${name} must be one of ${allowed.join(', ')}`)
     return value
   }
 
@@ -283,21 +284,21 @@ class Fields {
 }
 
 function asText(json: unknown, what: string): string {
-  if (typeof json !== 'string') throw new HistoryError(`${what} is a text`)
+  if (typeof json !== 'string') throw new HistoryError(`${what} must be a string`)
   return json
 }
 
 function asNumber(json: unknown, what: string): number {
-  if (typeof json !== 'number') throw new HistoryError(`${what} is a number`)
+  if (typeof json !== 'number') throw new HistoryError(`${what} must be a number`)
   return json
 }
 
 function asName(json: unknown, what: string): number | string {
-  if (typeof json !== 'number' && typeof json !== 'string') throw new HistoryError(`${what} is a number or a text`)
+  if (typeof json !== 'number' && typeof json !== 'string') throw new HistoryError(`${what} must be a number or a string`)
   return json
 }
 
 function asList(json: unknown, what: string): readonly unknown[] {
-  if (!Array.isArray(json)) throw new HistoryError(`${what} is a list`)
+  if (!Array.isArray(json)) throw new HistoryError(`${what} must be an array`)
   return json
 }

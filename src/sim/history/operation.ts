@@ -1,19 +1,20 @@
 import type { Millis, Offset } from '../../base/units.ts'
 
-/** A partition's name, as `partitionName` gives it. */
+/** A partition's name, as returned by `partitionName`. Jepsen calls a partition a key. */
 export type Key = string
-/** What a record holds, for the history: sent once to a key, or every further time by an operation that may have to do so (a retry, a copy). */
+/** A record's value. It is unique within a key, unless a separate operation sends it again (a retry or a copy). */
 export type Value = number | string
-/** A client of the cluster, for as long as it does one thing after the other. Its operations are in the order in which they were invoked. */
+/** A logical client that runs sequentially. Its operations are ordered by invocation. */
 export type Process = number | string
-/** Where the operation is in its history, from 0. */
+/** The operation's index in its history, from 0. */
 export type OperationId = number
 
 /**
- *  - `ok`: it has happened. Of a transaction: it is committed.
- *  - `fail`: it has not happened and never will. Of a transaction: it is aborted. Kafka's answers that allow for both (a timeout, a lost connection,
- *    NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_SERVER_ERROR) are no failures.
- *  - `info`: nobody knows. So is every operation that was never completed.
+ * The outcome of an operation:
+ * - `ok`: it took effect. A transaction committed.
+ * - `fail`: it did not take effect and never will. A transaction aborted. Ambiguous results (a timeout, a lost connection,
+ *   NOT_ENOUGH_REPLICAS_AFTER_APPEND, UNKNOWN_SERVER_ERROR) are not failures.
+ * - `info`: the outcome is unknown. This includes every operation that never completed.
  */
 export const outcomes = ['ok', 'fail', 'info'] as const
 export type Outcome = (typeof outcomes)[number]
@@ -41,14 +42,14 @@ export interface SentRecord {
 }
 
 export interface HistoryRecord extends SentRecord {
-  /** Null: not known. What is polled always has one. */
+  /** Null if unknown. A polled record always has an offset. */
   readonly offset: Offset | null
 }
 
-/** A position in a partition, as commits and seeks have it: the offset that is to be read next. */
+/** A commit or seek position: the next offset to read in a partition. */
 export interface Position {
   readonly key: Key
-  /** -1: none (what is committed), or not known (where to seek). */
+  /** -1 means no committed offset, or an unknown seek target. */
   readonly offset: Offset
 }
 
@@ -57,66 +58,70 @@ export interface Balance {
   readonly amount: number
 }
 
-/** What is asked for, with all that is known of it before it begins. */
+/** The arguments of an operation, as known at its invocation. */
 export type OperationRequest =
-  /** Records outside of transactions. */
+  /** Sends records outside a transaction. */
   | { readonly f: 'send'; readonly sends: readonly SentRecord[] }
   | { readonly f: 'poll' }
   /**
-   * A whole transaction, polls included. Sends that are only decided on its way are told to the recorder before they go out. With `group`, the
-   * positions of its result are committed with it. After one that was not `ok` the consumer goes back to where the last `ok` one has left it.
+   * A whole transaction, including its polls. Sends that are chosen later must be recorded before they are sent. With `group`, the
+   * transaction also commits the positions in its result. After a transaction that was not `ok`, the consumer rewinds to the end of the
+   * last `ok` one.
    */
   | { readonly f: 'txn'; readonly sends?: readonly SentRecord[]; readonly group?: string }
-  /** From now on these partitions are read: places in those of them that were read before are kept, all others forgotten. */
+  /** Replaces the assignment. Positions are kept in partitions that stay assigned, and reset in the others. */
   | { readonly f: 'assign'; readonly keys: readonly Key[] }
-  /** From now on those of these partitions are read that the group gives to this process. */
+  /** Subscribes to these partitions. The process reads those that the group assigns to it. */
   | { readonly f: 'subscribe'; readonly keys: readonly Key[] }
   | { readonly f: 'seek'; readonly positions: readonly Position[] }
-  /** Partitions that a member was given or has lost. */
+  /** Partitions that were assigned to the member or revoked from it. */
   | { readonly f: 'rebalance'; readonly keys: readonly Key[] }
-  /** The client is gone, with all it knew; another one goes on under its name. */
+  /** The client loses all its state. A new client continues under the same name. */
   | { readonly f: 'crash' }
-  /** OffsetCommit. `generation`: the generation or member epoch it was made with. */
+  /** OffsetCommit. `generation` is the generation or member epoch in the request. */
   | { readonly f: 'commit'; readonly group: string; readonly generation?: number; readonly positions: readonly Position[] }
-  /** OffsetFetch with stable offsets: its result has a position for every key. */
+  /** OffsetFetch with stable offsets. The result has a position for every key. */
   | { readonly f: 'committed'; readonly group: string; readonly keys: readonly Key[] }
-  /** ListOffsets for the latest offset: its result has a position for every key. */
+  /** ListOffsets for the latest offset. The result has a position for every key. */
   | { readonly f: 'list'; readonly keys: readonly Key[] }
   /**
-   * Brackets the last polls of a process, when all is quiet: it is new, has these partitions assigned, begins at their beginning and polls until their
-   * end. Its result has the end of each. Completed `ok`, all that was acknowledged before must have been polled in it.
+   * Encloses the final polls, after all other activity has stopped. A new process reads these partitions from the beginning to the end, and
+   * the result has each end offset. An `ok` drain must have polled every record that was acknowledged before it.
    */
   | { readonly f: 'drain'; readonly keys: readonly Key[] }
-  /** The balances of all accounts at one point between transactions; `total` is what they sum up to for ever. */
+  /** Reads all account balances at one point between transactions. They must always add up to `total`. */
   | { readonly f: 'audit'; readonly total: number }
 
-/** What is known when it is over; of what is left out nothing is known. */
+/** The result of an operation. An omitted field is unknown. */
 export interface OperationResult {
-  /** Offsets of what was sent, in the order in which it was told: null or negative where there is none. */
+  /** The offsets of the sent records, in recording order; null or negative if unknown. */
   readonly offsets?: readonly (Offset | null)[]
-  /** What was polled, in the order in which it was handed out, whatever came of the operation. */
+  /** The polled records in delivery order, whatever the outcome of the operation. */
   readonly polls?: readonly (SentRecord & { readonly offset: Offset })[]
   readonly positions?: readonly Position[]
   readonly balances?: readonly Balance[]
-  /** Partitions that were given or lost on the way. */
+  /** Partitions that were assigned or revoked during the operation. */
   readonly rebalanced?: readonly Key[]
 }
 
-/** What is promised of a process, and so may be held against the cluster. */
+/** The client settings of a process. They determine which guarantees the checker enforces for it. */
 export interface ClientDeclaration {
   /** `isolation.level`. Default: read_committed. */
   readonly isolation: 'read_committed' | 'read_uncommitted'
-  /** `enable.idempotence`. Default: true. Without it duplicates are legal, and so is disorder unless `inFlightMax` is 1. */
+  /** `enable.idempotence`. Default: true. Without it, duplicates are legal, and so is reordering unless `inFlightMax` is 1. */
   readonly isIdempotent: boolean
   /** `max.in.flight.requests.per.connection`. Default: 5. */
   readonly inFlightMax: number
-  /** `acks`. Default: all. With anything less, what is acknowledged may be lost. */
+  /** `acks`. Default: all. With any other value, acknowledged records may be lost. */
   readonly acks: 'all' | '1' | '0'
-  /** `auto.offset.reset`, for keys of which nothing else is known. Default: earliest. What a process has read that starts at the end says nothing of what comes before. */
+  /** `auto.offset.reset`. Default: earliest. With `latest`, the reads of the process prove nothing about earlier records. */
   readonly startsAt: 'earliest' | 'latest'
-  /** The group of its subscriptions, for `group-skip`. Default: null. */
+  /** The consumer group of the process, for `group-skip`. Default: null. */
   readonly group: string | null
-  /** Every partition that is given or lost is told of (`rebalance`, `rebalanced`), so that the order of polls is judged under subscriptions as well. Default: false. */
+  /**
+   * The process records every assignment and revocation (`rebalance`, `rebalanced`), so poll order is also checked while it is subscribed.
+   * Default: false.
+   */
   readonly reportsRebalances: boolean
 }
 
@@ -130,18 +135,18 @@ export const defaultDeclaration: ClientDeclaration = {
   reportsRebalances: false,
 }
 
-/** An operation as a person wants to see it. */
+/** An operation in object form, for reports. */
 export interface Operation {
   readonly id: OperationId
   readonly process: Process
   readonly f: OperationKind
   readonly outcome: Outcome
   readonly invokedAt: Millis
-  /** Null: it never was. */
+  /** Null if the operation never completed. */
   readonly completedAt: Millis | null
   readonly sends: readonly HistoryRecord[]
   readonly polls: readonly HistoryRecord[]
-  /** Keys, positions and the rest, for kinds that have them. */
+  /** Fields that only some kinds of operation have. */
   readonly details: OperationDetails
 }
 
@@ -149,11 +154,11 @@ export interface OperationDetails {
   readonly keys?: readonly Key[]
   readonly group?: string
   readonly generation?: number
-  /** Those of the request, or for `committed`, `list`, `drain` and `txn` those of the result. */
+  /** From the request, or from the result for `committed`, `list`, `drain` and `txn`. */
   readonly positions?: readonly Position[]
   readonly rebalanced?: readonly Key[]
   readonly total?: number
   readonly balances?: readonly Balance[]
-  /** What the client said, for people. */
+  /** The client's error message, for reports. */
   readonly error?: string
 }

@@ -4,30 +4,30 @@ import { KeyLog } from './key-log.ts'
 import type { Key, OperationId, Outcome } from './operation.ts'
 
 /**
- * What follows from a history before anything is judged (after jepsen.tests.kafka):
+ * Indexes derived from a history for the rules to use, modelled on jepsen.tests.kafka:
  *
- *  - Who sent each value, and who was the first to be given it.
- *  - Which operations have happened for sure: those acknowledged (with acks=all), and those of unknown outcome of which somebody was given a record. For
- *    a transaction it takes a reader of committed records.
- *  - The log of each key: from all polls, whatever came of their operation (what is handed out is safe, always), and from sends that have happened.
+ * - The writer and the first reader of each value.
+ * - The operations that definitely took effect: those acknowledged with acks=all, and those of unknown outcome from which a record was
+ *   read. For a transaction, the reader must use read_committed.
+ * - The log of each key, built from sends that took effect and from all polls. A delivered record counts even if its operation failed.
  */
 export class Reading {
   readonly history: History
   readonly logs: readonly KeyLog[]
-  /** By value: operations that sent it and did not fail, all operations that sent it. */
+  /** By value: the number of operations that sent it and did not fail. `writes` also counts those that failed. */
   private readonly mayWrite: Int32Array
   private readonly writes: Int32Array
-  /** By value: the first operation that sent it; one that did not fail, if there is any. */
+  /** By value: the first operation that sent it, preferring one that did not fail. */
   private readonly writers: Int32Array
   private readonly readers: Int32Array
-  /** Who reads committed, and has not sent it: where somebody is given what may have been sent, it is there. */
+  /** By value: the first read_committed reader other than its writer. Such a read proves that the value is committed. */
   private readonly committedReaders: Int32Array
   private readonly sureValues: Uint8Array
   private readonly happened: Uint8Array
   private readonly firstPositions: Int32Array
   private readonly lastPositions: Int32Array
   private readonly appearances: Int32Array
-  /** Operations by process, in their order: those of process p from starts[p] on. */
+  /** Operations sorted by process, then by invocation. Those of process p begin at starts[p]. */
   private readonly byProcess: Int32Array
   private readonly starts: Int32Array
   private readonly isCommittedReader: readonly boolean[]
@@ -57,16 +57,16 @@ export class Reading {
     for (const log of this.logs) log.settle((value) => this.isSure(value))
   }
 
-  // ── Of operations
+  // --- Operations ---
 
-  /** An acknowledgement that does not wait for all replicas says nothing of what stays. */
+  /** A send acknowledged without acks=all counts as `info`, because its records may be lost. */
   outcomeOf(op: OperationId): Outcome {
     const outcome = this.history.outcomeOf(op)
     if (outcome !== 'ok' || this.history.kindOf(op) !== 'send') return outcome
     return this.history.declarationOf(this.history.processOf(op)).acks === 'all' ? 'ok' : 'info'
   }
 
-  /** It was acknowledged, or what it sent was read. */
+  /** The operation was acknowledged, or one of its records was read. */
   hasHappened(op: OperationId): boolean {
     return this.happened[op] === 1
   }
@@ -83,14 +83,14 @@ export class Reading {
     return this.expiring.has(key)
   }
 
-  // ── Of values
+  // --- Values ---
 
-  /** Operations that sent it and may have happened. */
+  /** The number of operations that sent the value and did not fail. */
   mayBeWrittenBy(value: number): number {
     return this.mayWrite[value] ?? 0
   }
 
-  /** Sent, and every send has failed. */
+  /** The value was sent, and every send failed. */
   isAborted(value: number): boolean {
     return this.mayWrite[value] === 0 && (this.writes[value] ?? 0) > 0
   }
@@ -99,27 +99,27 @@ export class Reading {
     return this.writes[value] === 0
   }
 
-  /** -1: nobody sent it. */
+  /** Returns -1 if the value was never sent. */
   writerOf(value: number): OperationId {
     return this.writers[value] ?? none
   }
 
-  /** Its only writer that may have happened; -1 where there are none or several. */
+  /** The only writer that did not fail; -1 if there are none or several. */
   onlyWriterOf(value: number): OperationId {
     return this.mayWrite[value] === 1 ? this.writerOf(value) : none
   }
 
-  /** The first operation that polled it; -1: nobody has. */
+  /** The first operation that polled the value; -1 if none did. */
   readerOf(value: number): OperationId {
     return this.readers[value] ?? none
   }
 
-  /** It is in the log to stay. */
+  /** The value is definitely in the log and must stay there. */
   isSure(value: number): boolean {
     return this.sureValues[value] === 1
   }
 
-  /** Positions in its key's log; -1: none is known. */
+  /** The value's first position in its key's log; -1 if unknown. */
   firstPosition(value: number): number {
     return this.firstPositions[value] ?? none
   }
@@ -128,7 +128,7 @@ export class Reading {
     return this.lastPositions[value] ?? none
   }
 
-  /** At how many offsets it is. */
+  /** The number of offsets that hold the value. */
   appearancesOf(value: number): number {
     return this.appearances[value] ?? 0
   }
@@ -139,11 +139,11 @@ export class Reading {
 
   log(key: number): KeyLog {
     const log = this.logs[key]
-    if (log === undefined) throw new RangeError(`there is no key ${key}`)
+    if (log === undefined) throw new RangeError(`unknown key ${key}`)
     return log
   }
 
-  /** Where a record that was sent is: what its answer said, or else where it was read if it is one record; -1: not known. */
+  /** The offset of a sent record: from its acknowledgement, or else from a poll if the value is unique; -1 if unknown. */
   sentOffset(record: number): Offset {
     const told = this.history.offsetOf(record)
     const value = this.history.valueOf(record)
@@ -151,7 +151,7 @@ export class Reading {
     return this.logOf(value).offsetAt(this.firstPosition(value))
   }
 
-  // ── How it is found
+  // --- Building the indexes ---
 
   private sortByProcess(): Int32Array {
     const { history, starts } = this
@@ -223,7 +223,7 @@ export class Reading {
     return false
   }
 
-  /** All that a transaction has sent, once it has happened. Of records without one, each is for itself: one may be there and the next not. */
+  /** Marks the values of an operation that took effect as committed. A non-transactional send of unknown outcome may be applied in part. */
   private makeSure(op: OperationId): void {
     const { history } = this
     const isWhole = this.outcomeOf(op) === 'ok' || history.kindOf(op) === 'txn'
@@ -255,7 +255,7 @@ export class Reading {
     return logs
   }
 
-  /** Records that are known to be at an offset. */
+  /** Visits the records whose offset is known. */
   private eachPlaced(visit: (key: number, offset: Offset, value: number) => void): void {
     const { history } = this
     for (let op = 0; op < history.size; op += 1) {

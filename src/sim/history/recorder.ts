@@ -4,8 +4,8 @@ import { type HistoryEvent, historyLine } from './ndjson.ts'
 import type { ClientDeclaration, OperationId, OperationRequest, OperationResult, Outcome, Process, SentRecord } from './operation.ts'
 
 /**
- * Takes down what clients do, as they do it. With `write` every event goes out at once as a line of JSON (with its end of line), so that nothing is lost with
- * the process that records. Times are any one clock's; monotonic, if the history is to be trusted.
+ * Records client operations as they happen. With `write`, each event is emitted at once as a JSON line with a newline, so a crash of the
+ * recording process loses nothing. All times must come from one monotonic clock.
  */
 export class HistoryRecorder {
   readonly history = new History()
@@ -17,7 +17,7 @@ export class HistoryRecorder {
     this.observe = observe
   }
 
-  /** What is promised of a process, where it is not the default. Before its first operation. */
+  /** Declares the non-default settings of a process. Call before its first operation. */
   client(process: Process, declaration: Partial<ClientDeclaration>): void {
     this.history.declare(process, declaration)
     this.tell({ type: 'client', process, declaration })
@@ -29,7 +29,7 @@ export class HistoryRecorder {
     return id
   }
 
-  /** What a transaction is about to send, where its invocation did not say so. */
+  /** Records sends that a transaction did not list in its invocation. Call before sending them. */
   sending(id: OperationId, sends: readonly SentRecord[]): void {
     this.history.addSends(id, sends)
     this.tell({ type: 'sends', id, sends })
@@ -39,12 +39,12 @@ export class HistoryRecorder {
     this.end(id, 'ok', t, result)
   }
 
-  /** It has not happened, and never will. */
+  /** The operation did not take effect and never will. */
   fail(id: OperationId, t: Millis, error: string, result: OperationResult = {}): void {
     this.end(id, 'fail', t, result, error)
   }
 
-  /** Nobody knows. */
+  /** The outcome is unknown. */
   info(id: OperationId, t: Millis, error: string, result: OperationResult = {}): void {
     this.end(id, 'info', t, result, error)
   }

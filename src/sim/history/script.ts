@@ -2,10 +2,10 @@ import type { History } from './history.ts'
 import type { ClientDeclaration, OperationId, OperationRequest, OperationResult, Outcome, Process, Value } from './operation.ts'
 import { HistoryRecorder } from './recorder.ts'
 
-/** `x:a@5` is value a of key x at offset 5; `x:a` where nobody knows. */
+/** `x:a@5` is value a of key x at offset 5. `x:a` has an unknown offset. */
 export type Spot = string
 
-/** Histories written by hand, for tests: one operation after the other, a millisecond each. */
+/** Builds histories for tests. Each invocation and completion advances the clock by one millisecond. */
 export class HistoryScript {
   readonly recorder: HistoryRecorder
   private now = 0
@@ -31,7 +31,7 @@ export class HistoryScript {
   end(id: OperationId, outcome: Outcome = 'ok', result: OperationResult = {}): this {
     this.now += 1
     if (outcome === 'ok') this.recorder.ok(id, this.now, result)
-    else this.recorder[outcome](id, this.now, 'as the script has it', result)
+    else this.recorder[outcome](id, this.now, 'scripted outcome', result)
     return this
   }
 
@@ -47,7 +47,6 @@ export class HistoryScript {
     return this.op(process, { f: 'poll' }, { polls: spots.map(placed), rebalanced }, outcome)
   }
 
-  /** `positions` are committed with it for group g. */
   txn(process: Process, sends: readonly Spot[], polls: readonly Spot[] = [], outcome: Outcome = 'ok'): this {
     const result = { offsets: sends.map((spot) => parse(spot).offset), polls: polls.map(placed) }
     return this.op(process, { f: 'txn', sends: sends.map(parse) }, result, outcome)

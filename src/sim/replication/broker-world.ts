@@ -13,12 +13,12 @@ export interface BrokerOptions {
   readonly minIsr: number
 }
 
-/** What a broker may ask of the world it lives in, and what it tells its judge. */
+/** The simulation as a broker sees it: timers, the network and hooks for the checker. */
 export interface BrokerWorld {
   readonly now: Millis
   readonly prng: Prng
   readonly options: BrokerOptions
-  /** Calls back unless the broker is another incarnation by then. */
+  /** Calls `run` after the delay, unless the broker has crashed since. */
   after(broker: SimulatedBroker, delay: Millis, run: () => void): void
   sendFetch(from: SimulatedBroker, to: NodeId, request: FetchRequest, answered: (answer: FetchResponse | null) => void): void
   sendProposal(from: SimulatedBroker, proposal: Proposal): void

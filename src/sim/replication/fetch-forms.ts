@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
 import type { FetchAnswer, PartitionData } from '../../replication/fetch-sessions.ts'
 
-/** What is answered of the one partition. */
+/** The fetch response data for the single partition. */
 export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buffer): PartitionData {
   return {
     partitionIndex: 0,
@@ -18,7 +18,7 @@ export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buf
 
 const noEndOffset = { epoch: -1, endOffset: -1 }
 
-/** An answer as it is when it has been encoded and decoded. */
+/** Fills in the defaults that a response would get from encoding and decoding. */
 export function toResponse(answer: FetchAnswer): FetchResponse {
   const responses = (answer.responses ?? []).map(({ topicId: id, partitions }) => ({
     topic: '',
@@ -40,7 +40,7 @@ export function toResponse(answer: FetchAnswer): FetchResponse {
   return { throttleTimeMs: 0, errorCode: answer.errorCode ?? 0, sessionId: answer.sessionId ?? 0, responses, nodeEndpoints: [] }
 }
 
-/** A request as it is when it has been encoded and decoded. */
+/** Fills in the defaults that a request would get from encoding and decoding. */
 export function toRequest(draft: FetchRequestDraft): FetchRequest {
   const topics = draft.topics.map(({ topic, topicId: id, partitions }) => ({
     topic: topic ?? '',

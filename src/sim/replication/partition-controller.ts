@@ -6,7 +6,7 @@ export interface Registration {
   readonly fenced: boolean
 }
 
-/** All that metadata says at one moment. */
+/** The metadata at one point in time. */
 export interface Image {
   readonly leader: NodeId
   readonly leaderEpoch: Epoch
@@ -18,17 +18,20 @@ export interface Image {
 
 export type Proposal = Extract<PartitionEffect, { readonly type: 'proposeIsr' }>
 
-/** What the simulation asks of a controller of one partition. Every change is an image in `history`; brokers learn them in order, each at its own pace. */
+/**
+ * The controller of the simulated partition. Each change adds an image to `history`; brokers apply images in order, with independent
+ * delays.
+ */
 export interface PartitionController {
   readonly history: readonly Image[]
   readonly image: Image
   readonly replicas: readonly NodeId[]
-  /** A new incarnation of a broker; it has lost something, or not. Returns its epoch. */
+  /** Registers a new incarnation of a broker and returns its epoch. `lossy` means that the broker lost records. */
   register(id: NodeId, lossy: boolean): number
   fence(id: NodeId): void
-  /** No effect in another broker epoch. */
+  /** Has no effect if the broker epoch is stale. */
   unfence(id: NodeId, brokerEpoch: number): void
-  /** Makes another member of the ISR the leader, for no reason. */
+  /** Moves leadership to another ISR member. */
   move(to: NodeId): void
   alterPartition(from: NodeId, brokerEpoch: number, proposal: Proposal): IsrAnswer
 }

@@ -18,12 +18,12 @@ import type { Image, PartitionController, Proposal, Registration } from './parti
 
 const clusterId = 'simulated-cluster'
 const topic = 'simulated'
-/** Sessions do not end by themselves here: the simulation fences. */
+/** Sessions never expire; the simulation fences brokers explicitly. */
 const sessionMs = 1e9
-/** Between two requests: enough for a fence not to be one too many. */
+/** Time between two commands, long enough that the controller does not limit consecutive fences. */
 const stepMs = 10_000
 
-/** The controller that is shipped, with a log that is committed at once. Registrations, fences and proposals reach it as the requests of brokers do. */
+/** The production controller over a log that commits at once. Registrations, heartbeats and ISR changes reach it as broker requests. */
 export class ShippedController implements PartitionController {
   readonly history: Image[] = []
   readonly replicas: readonly NodeId[]
@@ -49,11 +49,11 @@ export class ShippedController implements PartitionController {
 
   get image(): Image {
     const last = this.history.at(-1)
-    assert(last !== undefined, 'there is an image from the beginning')
+    assert(last !== undefined, 'the history starts with an image')
     return last
   }
 
-  /** A new incarnation, on the same disk; if that has lost something, it does not know what it had. */
+  /** Registers a new incarnation on the same disk. A broker that lost records sends no previous broker epoch. */
   register(id: NodeId, lossy: boolean): number {
     const before = this.ledger.image.brokers.byId(id)
     if (before !== undefined) this.submit({ api: 'brokerConnectionLost', brokerId: id, brokerEpoch: before.epoch })
@@ -67,14 +67,14 @@ export class ShippedController implements PartitionController {
       logDirs: [directoryOf(id)],
       previousBrokerEpoch: lossy ? -1 : (before?.epoch ?? -1),
     })
-    assert(errorCode === ErrorCode.NONE && brokerEpoch !== undefined, `broker ${id} is registered, not refused with ${errorCode}`)
+    assert(errorCode === ErrorCode.NONE && brokerEpoch !== undefined, `the registration of broker ${id} failed with error ${errorCode}`)
     return brokerEpoch
   }
 
   fence(id: NodeId): void {
     const broker = this.ledger.image.brokers.byId(id)
     if (broker !== undefined && !broker.fenced)
-      this.submit({ api: 'fence', brokerId: id, brokerEpoch: broker.epoch, why: 'of the simulation' })
+      this.submit({ api: 'fence', brokerId: id, brokerEpoch: broker.epoch, why: 'the simulation requested it' })
   }
 
   unfence(id: NodeId, brokerEpoch: number): void {
@@ -87,7 +87,7 @@ export class ShippedController implements PartitionController {
     })
   }
 
-  /** It becomes the first of the replicas, and those in sync elect the first. */
+  /** Makes `to` the preferred replica, then runs a preferred leader election. */
   move(to: NodeId): void {
     const { isr, leader } = this.partition
     if (leader === to || !isr.includes(to)) return
@@ -107,17 +107,17 @@ export class ShippedController implements PartitionController {
     if (answer !== undefined && error === ErrorCode.NONE)
       return { error, isr: answer.isr ?? [], leaderEpoch: answer.leaderEpoch ?? -1, partitionEpoch: answer.partitionEpoch ?? -1 }
     const refusal = Object.values(ErrorCode).find((code) => code === error)
-    assert(refusal !== undefined && refusal !== ErrorCode.NONE, `an error has a code: ${error}`)
+    assert(refusal !== undefined && refusal !== ErrorCode.NONE, `unknown error code ${error}`)
     return { error: refusal }
   }
 
   private get partition(): PartitionImage {
     const found = this.ledger.image.topics.byName(topic)?.partitions[0]
-    assert(found !== undefined, 'the topic has been made')
+    assert(found !== undefined, 'the topic exists')
     return found
   }
 
-  /** By way of bytes, which fill in what is not said. */
+  /** Encodes and decodes the request, which fills in the defaults. */
   private call<K extends ControllerApi>(api: K, request: Draft<(typeof apis)[K]['request']>): Message<(typeof apis)[K]['response']> {
     const schema: Schema = apis[api].request
     const version: number = apis[api].versionMax
@@ -135,7 +135,7 @@ export class ShippedController implements PartitionController {
     this.nextOffset += records.length
     if (records.length > 0 && this.history.length > 0) this.look()
     const [answer] = answers
-    assert(answer !== undefined, 'a command is answered')
+    assert(answer !== undefined, 'every command gets a response')
     return answer.reply
   }
 

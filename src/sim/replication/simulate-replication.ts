@@ -14,10 +14,10 @@ import { Judge } from './simulated-judge.ts'
 const faultsUntil = 3_000
 const quietFrom = 4_500
 const end = 5_500
-/** Of an AlterPartition, until its sender gives up on the answer. */
+/** The request timeout of AlterPartition. */
 const proposalTimeout = 200
 
-/** What a seed draws. */
+/** The options that a seed draws. */
 export interface ReplicationOptions extends BrokerOptions {
   readonly brokers: number
   readonly delayMax: Millis
@@ -33,7 +33,7 @@ export interface ReplicationOptions extends BrokerOptions {
   readonly produceEveryMs: Millis
 }
 
-/** Each family of faults is off in a third of the worlds: faults that are always there hide others. */
+/** Each fault family is off in a third of the seeds, because a fault that is always on can hide the effects of others. */
 function drawOptions(prng: Prng): ReplicationOptions {
   const maybe = (value: number): number => (prng.chance(1 / 3) ? 0 : value)
   const brokers = prng.pick([2, 3, 3, 3, 4])
@@ -104,7 +104,7 @@ class Simulation implements BrokerWorld {
     }
     this.judge.verdict(this.values)
     for (const [value, { broker, incarnation }] of this.produces)
-      assert(broker.incarnation !== incarnation, `P-4: the produce of ${value} to broker ${broker.id} was never answered`)
+      assert(broker.incarnation !== incarnation, `P-4: the produce of ${value} to broker ${broker.id} never got a response`)
   }
 
   after(broker: SimulatedBroker, delay: Millis, run: () => void): void {
@@ -149,7 +149,7 @@ class Simulation implements BrokerWorld {
     this.judge.onEffect(broker, effect)
     if (effect.type !== 'produceDone') return
     const produce = this.produces.get(effect.ticket)
-    assert(produce?.broker === broker, 'P-4: a produce is answered twice, or was not sent')
+    assert(produce?.broker === broker, 'P-4: a produce got two responses, or was never sent')
     this.produces.delete(effect.ticket)
     if (effect.error === ErrorCode.NONE) this.judge.acknowledged(broker, produce.offset, effect.ticket)
   }
@@ -194,7 +194,7 @@ class Simulation implements BrokerWorld {
     return this.isHealed ? this.prng.fraction() * 2 : this.prng.fraction() * this.options.delayMax
   }
 
-  /** A request may lie in a buffer until long after its sender has given up and sent it again, but not for as long as the lag that is tolerated. */
+  /** A request may arrive long after its sender has timed out and retried, but always within `replica.lag.time.max.ms`. */
   private proposalDelay(): Millis {
     const isLate = !this.isHealed && this.prng.chance(this.options.duplicates)
     return isLate ? this.prng.fraction() * 0.9 * this.options.replicaLagTimeMaxMs : this.delay()
@@ -206,13 +206,13 @@ class Simulation implements BrokerWorld {
     deliver()
   }
 
-  /** Fetches and their answers may also come twice. */
+  /** Fetch requests and responses may also be duplicated. */
   private transmit(from: NodeId, to: NodeId, deliver: () => void): void {
     this.deliver(from, to, deliver)
     if (!this.isHealed && this.prng.chance(this.options.duplicates)) this.at(this.now + this.prng.fraction() * 1500, deliver)
   }
 
-  /** Each change of metadata reaches each broker some time, and a later one may overtake it. */
+  /** Each metadata change reaches each broker after a random delay, so a later change may overtake it. */
   private publish(): void {
     const index = this.controller.history.length - 1
     if (index === this.published) return
@@ -250,7 +250,7 @@ class Simulation implements BrokerWorld {
     broker.input({ type: 'produce', ticket: value, lastOffset: offset, deadline: this.now + 500 })
   }
 
-  /** What brokers and controller do without being asked: heartbeats, sessions that end, flushes. */
+  /** Background tasks of the brokers and the controller: heartbeats, session expiry and flushes. */
   private upkeepSometimes(): void {
     this.at(this.now + 20 + this.prng.fraction() * 80, () => this.upkeepSometimes())
     for (const broker of this.brokers) {
@@ -316,7 +316,7 @@ class Simulation implements BrokerWorld {
   }
 }
 
-/** One seed. Returns the digest of all that happened. @throws Error with the story of what was broken. */
+/** Runs one seed and returns the digest of its events. @throws Error with the trace if an invariant is violated */
 export function simulateReplication(seed: number, overrides: Partial<ReplicationOptions> = {}): number {
   const simulation = new Simulation(seed, overrides)
   try {

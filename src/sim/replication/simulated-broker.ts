@@ -28,7 +28,7 @@ interface Parked {
   readonly answer: (answer: FetchResponse) => void
 }
 
-/** A broker that hosts one partition: the machines of this folder, a log in memory, and as little as possible in between. */
+/** A broker with one partition: the state machines of src/replication, an in-memory log and minimal glue code. */
 export class SimulatedBroker {
   readonly id: NodeId
   readonly log = new SimulatedLog()
@@ -64,12 +64,12 @@ export class SimulatedBroker {
     return this.isUp && this.machine.role === 'leader'
   }
 
-  /** Whether it has learnt from metadata that it is registered: only then its heartbeats ask to be unfenced. */
+  /** The broker has seen its registration in the metadata. Only then do its heartbeats ask to be unfenced. */
   get isRegistered(): boolean {
     return this.image.brokers.get(this.id)?.brokerEpoch === this.brokerEpoch
   }
 
-  /** Memory is gone; of the log, `keep` entries are left. */
+  /** Loses all memory, and keeps only the first `keep` log entries. */
   crash(keep: Offset): void {
     this.isUp = false
     this.incarnation += 1
@@ -83,7 +83,7 @@ export class SimulatedBroker {
     this.awaiting = []
   }
 
-  /** Metadata older than its own registration means nothing to a new incarnation. */
+  /** Applies an image. A new incarnation ignores metadata from before its registration. */
   learn(image: Image, index: number): void {
     if (index <= this.imageIndex && this.imageIndex > 0) return
     this.image = image
@@ -160,7 +160,7 @@ export class SimulatedBroker {
     return registration !== undefined && !registration.fenced && (brokerEpoch === -1 || brokerEpoch === registration.brokerEpoch)
   }
 
-  /** Answers if there is anything to say. */
+  /** Responds if there are records, an error or a diverging epoch, or if `atOnce` is set. */
   private maybeAnswer(parked: Parked, atOnce: boolean): boolean {
     const results = this.read(parked)
     const isNews = results.some(({ data }) => data.errorCode !== 0 || (data.divergingEpoch?.epoch ?? -1) >= 0 || data.records?.length !== 0)
@@ -278,7 +278,7 @@ export class SimulatedBroker {
     })
   }
 
-  /** As over one connection: answers count only in the order of the requests; anything else breaks the connection. */
+  /** Models one connection: responses must arrive in request order, and anything else fails the connection. */
   private send(fetcher: ReplicaFetcher, draft: FetchRequestDraft): void {
     this.requests += 1
     const number = this.requests
@@ -303,7 +303,7 @@ export class SimulatedBroker {
     switch (action.type) {
       case 'append':
         for (const entry of entriesOf(viewBytes(action.records))) {
-          assert.equal(entry.offset, this.log.end, 'a follower appends at its end')
+          assert.equal(entry.offset, this.log.end, 'a follower appends at its log end offset')
           if (entry.epoch > action.leaderEpoch) break
           this.log.append(entry.epoch, entry.value)
           this.world.onAppend(this, false)

@@ -9,13 +9,13 @@ type Line = readonly [at: Millis, what: string, broker: NodeId, a: number, b: nu
 
 const storyLines = 80
 
-/** Sees all memories and disks at once, and knows what was promised. Names of promises as in the design (REP-1 …). */
+/** Checks the replication invariants (REP-1 and so on) with a global view of all brokers and logs. */
 export class Judge {
   digest = 0
   private readonly brokers: readonly SimulatedBroker[]
   private readonly controller: PartitionController
   private readonly effectiveMinIsr: number
-  /** What any leader has ever held below its high watermark: the chain of the log that ends at each offset. */
+  /** For each offset that any leader's high watermark has reached: the chain hash of the log up to that offset. */
   private readonly committed: number[] = [0]
   private readonly acked = new Map<Offset, number>()
   private readonly writers = new Map<number, string>()
@@ -55,7 +55,7 @@ export class Judge {
     return [...lines, ...state, truth, `committed to ${this.committedEnd}`].join('\n')
   }
 
-  /** After every event. */
+  /** Runs after every event. */
   check(now: Millis): void {
     this.now = now
     const { isr, elr } = this.controller.image
@@ -64,7 +64,7 @@ export class Judge {
       const known = machine.highWatermark
       assert(
         known <= this.committedEnd && log.chainAt(known) === this.committed[known],
-        `REP-14: broker ${id} would show what is not committed`,
+        `REP-14: broker ${id} would expose uncommitted records`,
       )
       if (broker.isDamaged || !(isr.includes(id) || elr.includes(id))) continue
       const holds = log.end >= this.committedEnd && log.chainAt(this.committedEnd) === this.committed[this.committedEnd]
@@ -84,9 +84,9 @@ export class Judge {
     const last = log.entries.at(-1)
     assert(last !== undefined)
     const before = log.entries.at(-2)
-    assert(before === undefined || before.epoch <= last.epoch, 'REP-5: epochs fall within a log')
+    assert(before === undefined || before.epoch <= last.epoch, 'REP-5: leader epochs decrease within a log')
     const key = `${log.end}@${last.epoch}`
-    assert.equal(this.chains.get(key) ?? last.chain, last.chain, 'REP-3: one offset and epoch, two histories')
+    assert.equal(this.chains.get(key) ?? last.chain, last.chain, 'REP-3: two logs share an offset and epoch but have different prefixes')
     this.chains.set(key, last.chain)
     this.note('append', id, log.end, last.epoch)
     if (!asLeader) return
@@ -98,7 +98,7 @@ export class Judge {
 
   onTruncate(broker: SimulatedBroker, before: Offset, highWatermark: Offset): void {
     this.note('truncate', broker.id, before, broker.log.end)
-    assert(broker.log.end >= highWatermark, `REP-9: broker ${broker.id} cuts its log below its high watermark ${highWatermark}`)
+    assert(broker.log.end >= highWatermark, `REP-9: broker ${broker.id} truncates its log below its high watermark ${highWatermark}`)
   }
 
   acknowledged(broker: SimulatedBroker, offset: Offset, value: number): void {
@@ -112,45 +112,48 @@ export class Judge {
     assert(machine.isr.length >= this.effectiveMinIsr, 'REP-10: appended for acks=all with fewer than min.insync.replicas')
   }
 
-  /** A proposal of `leader` was just accepted. */
+  /** Called when the controller has accepted an ISR change from `leader`. */
   isrChanged(leader: SimulatedBroker, proposal: Proposal): void {
     const before = this.controller.history.at(-2)?.isr ?? []
     for (const { brokerId, brokerEpoch } of proposal.isr) {
       const registration = this.controller.image.brokers.get(brokerId)
       const isKnown = brokerEpoch === -1 || brokerEpoch === registration?.brokerEpoch
-      assert(before.includes(brokerId) || registration?.fenced === false, `REP-8: broker ${brokerId} joins and is fenced (KIP-841)`)
-      assert(before.includes(brokerId) || isKnown, `REP-8: another incarnation of broker ${brokerId} joins (KIP-903)`)
+      assert(before.includes(brokerId) || registration?.fenced === false, `REP-8: fenced broker ${brokerId} joins the ISR (KIP-841)`)
+      assert(before.includes(brokerId) || isKnown, `REP-8: broker ${brokerId} joins the ISR with a stale broker epoch (KIP-903)`)
     }
     if (leader.machine.leaderEpoch !== proposal.leaderEpoch || !leader.isLeader) return
     const start = leader.machine.epochStartOffset
     for (const { brokerId } of proposal.isr) {
       const member = this.brokers[brokerId - 1]
       if (member === undefined || member.isDamaged || leader.machine.isr.includes(brokerId)) continue
-      assert(member.log.chainAt(start) === leader.log.chainAt(start), `REP-8: broker ${brokerId} joins without all from before the epoch`)
+      assert(
+        member.log.chainAt(start) === leader.log.chainAt(start),
+        `REP-8: broker ${brokerId} joins the ISR without all records of earlier epochs`,
+      )
     }
   }
 
-  /** At the end, after a time of peace. */
+  /** Runs at the end, after a period without faults. */
   verdict(values: number): void {
     const { image } = this.controller
     const leader = this.brokers[image.leader - 1]
-    assert(leader !== undefined && leader.isLeader, 'REP-15: nobody leads')
+    assert(leader !== undefined && leader.isLeader, 'REP-15: the partition has no leader')
     assert.equal(image.isr.length, this.brokers.length, 'REP-15: the ISR is not complete')
     for (const { id, log, machine } of this.brokers) {
       assert.equal(log.end, leader.log.end, `REP-15: broker ${id} has not caught up`)
-      assert.equal(log.chainAt(log.end), leader.log.chainAt(log.end), `REP-15: broker ${id} has another log`)
-      assert.equal(machine.highWatermark, leader.log.end, `REP-15: broker ${id} does not know what is committed`)
+      assert.equal(log.chainAt(log.end), leader.log.chainAt(log.end), `REP-15: the log of broker ${id} differs from the leader's`)
+      assert.equal(machine.highWatermark, leader.log.end, `REP-15: the high watermark of broker ${id} lags`)
       assert.equal(machine.role === 'leader', id === image.leader, 'REP-15: two leaders')
-      assert.equal(machine.wakeAt(), Infinity, `broker ${id} is idle and still wants to be woken`)
+      assert.equal(machine.wakeAt(), Infinity, `broker ${id} is idle but still has a deadline`)
     }
     for (const [offset, value] of this.acked)
       assert.equal(leader.log.entries[offset]?.value, value, `H-3: ${value} was acknowledged and is lost`)
-    assert(values === 0 || this.acked.size > 0, 'nothing was acknowledged in a time of peace')
+    assert(values === 0 || this.acked.size > 0, 'no record was acknowledged, even without faults')
   }
 
   /**
-   * Whether a crash may cost this broker records. What is promised then (KIP-966): fewer than min.insync.replicas brokers lose records before
-   * the controller hears of it, and some candidate for leadership has lost nothing and is not being removed by a proposal under way.
+   * Whether a crash may lose records on this broker. KIP-966 guarantees safety only if fewer than min.insync.replicas brokers lose records
+   * before the controller learns of it. Some leader candidate must also be intact, with no pending ISR change that removes it.
    */
   mayLose(broker: SimulatedBroker): boolean {
     const { isr, elr, partitionEpoch } = this.controller.image
@@ -172,14 +175,14 @@ export class Judge {
     const key = `${broker.id}.${broker.incarnation}.${machine.leaderEpoch}`
     assert(offset >= (this.highWatermarks.get(key) ?? 0), 'REP-6: the high watermark fell')
     this.highWatermarks.set(key, offset)
-    assert(machine.isr.length >= this.effectiveMinIsr, 'REP-6: the high watermark rose below min.insync.replicas')
+    assert(machine.isr.length >= this.effectiveMinIsr, 'REP-6: the high watermark advanced while the ISR was below min.insync.replicas')
     for (const id of machine.maximalIsr) this.holdsUpTo(broker, id, offset)
     const known = Math.min(offset, this.committedEnd)
-    assert.equal(log.chainAt(known), this.committed[known], 'H-1: two histories were committed')
+    assert.equal(log.chainAt(known), this.committed[known], 'H-1: two conflicting logs were committed')
     for (let next = this.committedEnd + 1; next <= offset; next++) this.committed.push(log.chainAt(next))
   }
 
-  /** Unless it is another incarnation than the one the leader knows: that one's loss is the controller's to notice. */
+  /** Skips a member that has restarted without the leader's knowledge, because the controller must detect that member's loss. */
   private holdsUpTo(leader: SimulatedBroker, id: NodeId, offset: Offset): void {
     const member = this.brokers[id - 1]
     if (member === undefined || member.isDamaged || leader.image.brokers.get(id)?.brokerEpoch !== member.brokerEpoch) return

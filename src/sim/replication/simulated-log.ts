@@ -1,7 +1,7 @@
 import type { Epoch, Offset } from '../../base/units.ts'
 import type { EpochEndOffset } from '../../replication/truncation.ts'
 
-/** One record of a simulated log. `chain` stands for it and all before it, so that logs are compared up to an offset by one number. */
+/** One record of a simulated log. `chain` hashes it and all earlier records, so one number compares two logs up to an offset. */
 export interface Entry {
   readonly epoch: Epoch
   readonly value: number
@@ -10,10 +10,10 @@ export interface Entry {
 
 const entryBytes = 12
 
-/** A log in memory, with the epoch history of a real one. */
+/** An in-memory log with a leader epoch cache. */
 export class SimulatedLog {
   entries: Entry[] = []
-  /** What a loss of power would leave. */
+  /** The end offset that would survive a power loss. */
   syncedEnd = 0
   private epochs: { readonly epoch: Epoch; readonly start: Offset }[] = []
 
@@ -36,7 +36,7 @@ export class SimulatedLog {
     return entry
   }
 
-  /** Conflicting later entries of the history go, as in LeaderEpochFileCache.assign. */
+  /** Removes conflicting later entries, as LeaderEpochFileCache.assign does. */
   assignEpoch(epoch: Epoch): void {
     if (this.lastEpoch >= epoch) return
     while ((this.epochs.at(-1)?.start ?? -1) >= this.end) this.epochs.pop()
@@ -49,7 +49,7 @@ export class SimulatedLog {
     while ((this.epochs.at(-1)?.start ?? -1) >= this.end) this.epochs.pop()
   }
 
-  /** An epoch that has written nothing lives in the checkpoint only, which a crash may leave behind. */
+  /** An epoch without records exists only in the checkpoint, so a crash may lose it. */
   crash(keep: Offset): void {
     this.truncate(keep)
     this.syncedEnd = this.end

@@ -4,10 +4,10 @@ import { simulateReplication } from './simulate-replication.ts'
 
 const seeds = 200
 
-test(`${seeds} worlds of brokers that replicate one partition keep every promise, and converge once they are left in peace`, () => {
+test(`replication of one partition keeps its invariants under faults and then converges, for ${seeds} seeds`, () => {
   for (let seed = 1; seed <= seeds; seed++) simulateReplication(seed)
 })
 
-test('the same seed tells the same story', () => {
+test('the same seed produces the same digest', () => {
   for (const seed of [1, 7, 42]) assert.equal(simulateReplication(seed), simulateReplication(seed))
 })

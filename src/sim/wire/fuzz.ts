@@ -23,18 +23,19 @@ import { randomBatch } from './random-batch.ts'
 import { randomMessage } from './random-message.ts'
 
 /**
- * Structure-aware fuzzing of all that reads what a peer sent: requests and responses of every API and version, and record batches. What it demands:
+ * Structure-aware fuzzing of all decoders of network input: requests and responses of every API version, and record batches. It checks
+ * that:
  *
- * 1. Reading gives a value or throws MalformedError (for batches: a refusal); nothing else is ever thrown.
- * 2. What was read can be written, and reads the same again.
- * 3. Bytes after the frame do not matter: nothing is read past its end.
- * 4. No input takes longer than `stepMsMax`, however it is bent.
+ * 1. Decoding returns a value or throws MalformedError, and never throws anything else. Batch validation may also return an error code.
+ * 2. A decoded value survives a round trip through the encoder.
+ * 3. The decoder never reads outside the frame.
+ * 4. No input takes longer than `stepMsMax`.
  */
 export interface FuzzOptions {
   readonly seed: number
-  /** One of the two bounds must be there. */
+  /** At least one of `iterations` and `untilMs` is required. */
   readonly iterations?: number
-  /** As `performance.now()`. */
+  /** A deadline in `performance.now()` time. */
   readonly untilMs?: number
 }
 
@@ -42,11 +43,11 @@ export interface FuzzReport {
   readonly iterations: number
   readonly malformed: number
   readonly read: number
-  /** The longest that one input took. */
+  /** The duration of the slowest input. */
   readonly slowestMs: number
 }
 
-/** Generous: a machine under load stalls any process for a while. What runs away takes minutes. */
+/** The limit is generous, because a loaded machine can stall any process. A runaway decoder takes minutes. */
 const stepMsMax = 5_000
 const decompressedMax = 4_194_304
 
@@ -66,10 +67,10 @@ const rules: ProduceRules = {
   compressionType: 'producer',
 }
 
-/** Throws with the seed, the iteration and the bytes when a demand is not met. */
+/** Throws with the seed, the iteration and the input if a check fails. */
 export function runFuzz(options: FuzzOptions): FuzzReport {
   const { seed, iterations = Infinity, untilMs = Infinity } = options
-  assert(iterations < Infinity || untilMs < Infinity, 'a run needs an end')
+  assert(iterations < Infinity || untilMs < Infinity, 'a run needs an iteration limit or a deadline')
   const counts = { malformed: 0, read: 0 }
   let slowestMs = 0
   let done = 0
@@ -92,9 +93,9 @@ export function runFuzz(options: FuzzOptions): FuzzReport {
 
 interface Target {
   readonly name: string
-  /** The bytes to be read, bent. */
+  /** Generates a mutated input. */
   make(prng: Prng): readonly Buffer[]
-  /** Whether they could be read. */
+  /** Returns whether the input was accepted. */
   read(prng: Prng, bytes: Buffer): boolean
 }
 
@@ -118,10 +119,10 @@ function surrounded(bytes: Buffer, garbage: number): Buffer {
 function checkStable(schema: Schema, version: number, message: unknown): void {
   const bytes = encode(schema, version, message as Record<string, never>)
   const again = encode(schema, version, decode(schema, version, bytes) as Record<string, never>)
-  assert(again.equals(bytes), `${schema.name} version ${version} does not read as it was written`)
+  assert(again.equals(bytes), `${schema.name} version ${version} does not survive a round trip`)
 }
 
-/** The frame behind a size, bent; half of them behind a whole header, so that the body is reached. */
+/** A mutated frame without its size prefix. Most frames keep an intact header, so that the body gets decoded. */
 function bentFrame(prng: Prng, parts: readonly Buffer[], headerBytes: number): Buffer {
   const whole = Buffer.concat(parts).subarray(frameSizeBytes)
   const donor = randomBatch(prng)
@@ -140,7 +141,7 @@ const fuzzRequest: Target = {
   },
   read(_prng, bytes) {
     const outcomes = [0x00, 0xff].map((garbage) => orMalformed(() => readRequest(surrounded(bytes, garbage))))
-    assert(outcomes[0] === outcomes[1], 'what lies around a frame changes how it is read')
+    assert(outcomes[0] === outcomes[1], 'bytes outside the frame change how it is decoded')
     return outcomes[0] === true
   },
 }
@@ -149,7 +150,7 @@ function readRequest(frame: Buffer): void {
   const { header, body } = readRequestHeader(frame, (key) => apiByKey.get(key))
   const api = apiByKey.get(header.requestApiKey)
   if (api === undefined || header.requestApiVersion < api.versionMin || header.requestApiVersion > api.versionMax)
-    throw new MalformedError('not served')
+    throw new MalformedError('unsupported API or version')
   const message = codec(api.request, header.requestApiVersion).read(body)
   body.expectEnd(api.request.name)
   checkStable(api.request, header.requestApiVersion, message)
@@ -167,7 +168,7 @@ const fuzzResponse: Target = {
   },
   read(_prng, bytes) {
     const api = apiByKey.get(bytes.readInt16BE(0))
-    assert(api !== undefined, 'the API is one of the table')
+    assert(api !== undefined, 'the API key is known')
     const version = bytes.readInt16BE(2)
     return orMalformed(() => checkStable(api.response, version, readResponse(api, version, bytes.subarray(4)).body))
   },
@@ -189,7 +190,7 @@ const fuzzBatch: Target = {
       compressionType: prng.pick(['producer', 'producer', 'uncompressed', 'gzip', 'lz4', 'zstd']),
     })
     if ('error' in outcome) return false
-    assert(batchCrcIsValid(outcome.records, 0, outcome.records.length), 'an accepted batch has a sound checksum')
+    assert(batchCrcIsValid(outcome.records, 0, outcome.records.length), 'an accepted batch has a valid CRC')
     assert(
       decodeRecords(outcome.records).every((record, i) => record.offset === i),
       'an accepted batch can be read',
@@ -206,7 +207,7 @@ function orMalformedOrLarge(read: () => void): void {
   }
 }
 
-/** Length and checksum that fit, and sometimes another codec: so that what lies behind these checks is reached. */
+/** Repairs the length and CRC, and sometimes changes the codec, so that the input gets past those checks. */
 function madePlausible(prng: Prng, bytes: Buffer): Buffer {
   if (bytes.length < batchHeaderBytes) return bytes
   const batch = Buffer.from(bytes)

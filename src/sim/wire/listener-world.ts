@@ -15,7 +15,7 @@ interface Line {
   readonly message: string
 }
 
-/** A listener and its clients on a network in memory, for the tests of `server`. */
+/** A listener and its clients on an in-memory network, for the tests of `server`. */
 export class World {
   readonly clock = new ManualClock()
   readonly network: MemoryNetwork

@@ -1,7 +1,7 @@
 import type { Prng } from '../../base/prng.ts'
 import { randomBytes } from './random-message.ts'
 
-/** Numbers that lengths and counts break at. */
+/** Boundary values for lengths and counts. */
 const INT32_EDGES = [0, 1, -1, -2, 0x7fff_ffff, -0x8000_0000, 0x7fff, 0x8000, 0xffff, 0x10_0000]
 const INT16_EDGES = [0, 1, -1, -2, 0x7fff, -0x8000, 0xff]
 const BYTE_EDGES = [0x00, 0x01, 0x02, 0x7f, 0x80, 0xff]
@@ -49,7 +49,7 @@ const CHANGES: readonly Change[] = [
   },
 ]
 
-/** Bends bytes in a few of the ways in which peers get them wrong, or mean to. `donor` lends pieces of something else. */
+/** Applies a few random mutations that model buggy or malicious peers. Some splice in bytes from `donor`. */
 export function mutate(prng: Prng, bytes: Buffer, donor: Buffer): Buffer {
   let bent = bytes
   for (let left = prng.pick([1, 1, 1, 2, 3, 8]); left > 0; left -= 1) bent = prng.pick(CHANGES)(prng, bent, donor)

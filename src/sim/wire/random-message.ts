@@ -3,7 +3,7 @@ import { NO_UUID } from '../../base/units.ts'
 import type { Prng } from '../../base/prng.ts'
 import { type Field, type Fields, type Primitive, type Schema, type Shape, versions, within } from '../../protocol/schema.ts'
 
-/** A message as encoding takes it, with any fields. */
+/** A message with arbitrary fields, as the encoder accepts it. */
 export type AnyMessage = Readonly<Record<string, unknown>>
 
 const stringBytesMax = 32_767
@@ -23,8 +23,8 @@ const TEXTS = [
 ]
 
 /**
- * A message that this version can say, with what hurts: extremes, empty and null where they may be, tagged fields there and not there,
- * and tags that nobody knows. Fields that the version lacks are left out.
+ * A random valid message for this version, biased towards edge cases: extreme, empty and null values, present and absent tagged fields, and
+ * unknown tags. Fields that the version lacks are omitted.
  */
 export function randomMessage(prng: Prng, schema: Schema, version: number): AnyMessage {
   return randomStruct(prng, schema.fields, version, within(schema.flexibleVersions, version))
@@ -41,7 +41,7 @@ function randomStruct(prng: Prng, fields: Fields, version: number, flexible: boo
   return out
 }
 
-/** Whether the field travels as a tagged one. */
+/** Whether the field is encoded as a tagged field. */
 export function isTagged(field: Field<unknown>, version: number, flexible: boolean): boolean {
   return flexible && field.options.tag !== undefined && within(versions(field.options.tagged ?? field.versions), version)
 }
@@ -108,7 +108,7 @@ function randomInteger(prng: Prng, least: number, most: number): number {
   return prng.chance(0.4) ? prng.pick([least, most, 0, 1, most - 1]) : prng.between(least, most)
 }
 
-/** Safe integers and the two ends of the range, which both travel unharmed. */
+/** Safe integers and the two ends of the int64 range, all of which survive a round trip. */
 function randomInt64(prng: Prng): number {
   const spread = prng.uint32() * 2 ** prng.below(21)
   return prng.pick([0, -1, 1, 2 ** 31, -(2 ** 31), 2 ** 32, 2 ** 53 - 1, -(2 ** 53) + 1, 2 ** 63, -(2 ** 63), spread, -spread])

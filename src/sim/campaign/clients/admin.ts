@@ -13,7 +13,7 @@ const partitionsMax = 4
 const topicConfig = 2
 const setOperation = 0
 
-/** An operator: makes and deletes topics, adds partitions, changes configurations, moves partitions of the topic that all use to other nodes. */
+/** An operator: creates and deletes topics, adds partitions, alters configurations and reassigns partitions of the shared topic. */
 export class Admin implements CampaignClient {
   readonly name = 'admin'
   readonly place = 'admin'
@@ -80,7 +80,7 @@ export class Admin implements CampaignClient {
     const count = Math.min(partitionsMax, (this.topics.get(name) ?? 1) + 1)
     this.topics.set(name, count)
     const body = { topics: [{ name, count, assignments: null }], timeoutMs: patienceMs, validateOnly: false }
-    await this.ask(`${name} is to have ${count} partitions`, apis.createPartitions, body, (it) => it.results[0]?.errorCode)
+    await this.ask(`grow ${name} to ${count} partitions`, apis.createPartitions, body, (it) => it.results[0]?.errorCode)
   }
 
   private async changeConfig(): Promise<void> {
@@ -90,7 +90,7 @@ export class Admin implements CampaignClient {
     }
     const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: setOperation, value }))
     const body = { resources: [{ resourceType: topicConfig, resourceName: this.of.topic, configs }], validateOnly: false }
-    await this.ask('change a configuration', apis.incrementalAlterConfigs, body, (it) => it.responses[0]?.errorCode)
+    await this.ask('alter the topic configuration', apis.incrementalAlterConfigs, body, (it) => it.responses[0]?.errorCode)
   }
 
   private async reassign(): Promise<void> {
@@ -100,7 +100,7 @@ export class Admin implements CampaignClient {
     const replicas = Array.from({ length: this.replicas }, (_unused, at) => ids[(first + at) % ids.length] ?? 1)
     const topics = [{ name: this.of.topic, partitions: [{ partitionIndex: partition, replicas }] }]
     const body = { timeoutMs: patienceMs, topics }
-    const what = `partition ${partition} is to be on ${replicas.join(', ')}`
+    const what = `reassign partition ${partition} to ${replicas.join(', ')}`
     await this.ask(what, apis.alterPartitionReassignments, body, (it) => it.responses[0]?.partitions[0]?.errorCode ?? it.errorCode)
   }
 

@@ -9,13 +9,13 @@ import type { Membership, MembershipHost, Signature } from './group-member.ts'
 const sessionTimeoutMs: Millis = 2_000
 const rebalanceTimeoutMs: Millis = 3_000
 const requestMs: Millis = 1_500
-/** A join is answered when the rebalance ends. */
+/** Added to the rebalance timeout, because JoinGroup returns only when the rebalance ends. */
 const joinPatienceMs: Millis = 1_500
 const protocolName = 'range'
 const joinVersion = 9
 const syncVersion = 5
 
-/** A member of the classic protocol with eager rebalances: it gives up all it owns before it joins, and the leader assigns by ranges. */
+/** A classic-protocol member with eager rebalancing: it revokes all partitions before it joins, and the group leader assigns ranges. */
 export class ClassicMembership implements Membership {
   isStable = false
   private readonly host: MembershipHost
@@ -44,7 +44,7 @@ export class ClassicMembership implements Membership {
     const errorCode = answer?.errorCode ?? ErrorCode.NONE
     if (errorCode === ErrorCode.NONE) return
     if (isOfCoordinator(errorCode)) return host.link.forget()
-    // While others join, what was read can still be committed
+    // Offsets can still be committed while the group prepares to rebalance.
     await this.giveUp(errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
     this.forgetAfter(errorCode)
   }
@@ -109,7 +109,7 @@ export class ClassicMembership implements Membership {
     this.isStable = true
   }
 
-  /** Null: nobody says how many partitions there are. */
+  /** Returns null if the partition count is unavailable. */
   private async assign(members: readonly string[]) {
     const count = await this.host.partitionCount()
     if (count === null) return null

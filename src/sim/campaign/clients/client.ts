@@ -5,25 +5,25 @@ import type { HistoryRecorder } from '../../history/recorder.ts'
 import type { Place } from '../../network-links.ts'
 import type { Story } from '../story.ts'
 
-/** What clients share. */
+/** The context that all clients share. */
 export interface ClientWorld {
   readonly world: ClusterWorld
   readonly recorder: HistoryRecorder
   readonly story: Story
   readonly seed: number
-  /** The topic that all produce to and read, and its partitions when it was made. */
+  /** The topic that all clients produce to and consume from. `partitions` is its initial partition count. */
   readonly topic: string
   readonly partitions: number
   topicId: Uuid | null
 }
 
-/** Somebody who does one thing after the other until told to stop. */
+/** A client that performs operations in a loop until it is stopped. */
 export interface CampaignClient {
   readonly name: string
   readonly place: Place
-  /** Resolves when it has stopped. */
+  /** Resolves when the client has stopped. */
   run(): Promise<void>
-  /** It ends what it does, and nothing follows. */
+  /** Lets the current operation finish, and starts no other. */
   stop(): void
 }
 
@@ -31,7 +31,7 @@ export function pauseOf(world: ClusterWorld, ms: Millis): Promise<void> {
   return new Promise((resolve) => void world.clock.after(ms, resolve))
 }
 
-/** Chance of one client's own: what others do does not change it. */
+/** A generator for one client, so that the other clients do not affect its random choices. */
 export function prngOf(seed: number, name: string): Prng {
   let hash = seed
   for (const char of name) hash = (Math.imul(hash, 31) + char.charCodeAt(0)) >>> 0

@@ -9,15 +9,15 @@ const heartbeatTimeoutMs: Millis = 1_500
 const rebalanceTimeoutMs: Millis = 5_000
 const leaveEpoch = -1
 
-/** A member of the consumer protocol (KIP-848): everything is a heartbeat. It gives up what it is not assigned before it says so, and takes the rest then. */
+/** A consumer-protocol member (KIP-848). It revokes partitions before it acknowledges an assignment, then starts on the new ones. */
 export class ConsumerMembership implements Membership {
   isStable = false
   private readonly host: MembershipHost
   private readonly memberId: string
   private epoch = 0
-  /** What it was told to own. */
+  /** The last assignment from the coordinator. */
   private target: ReadonlySet<number> | null = null
-  /** What it owns is to be said in the next heartbeat. */
+  /** The next heartbeat must report the owned partitions. */
   private mustTell = true
 
   constructor(host: MembershipHost) {
@@ -35,7 +35,7 @@ export class ConsumerMembership implements Membership {
     const answer = await host.link.call(apis.consumerGroupHeartbeat, this.request(isJoining), { timeoutMs: heartbeatTimeoutMs })
     if (answer === null) {
       this.isStable = false
-      // The coordinator may not have heard what is owned
+      // The coordinator may not have received the owned partitions.
       this.mustTell = true
       return host.retryPause()
     }
@@ -65,7 +65,7 @@ export class ConsumerMembership implements Membership {
     if (this.target === null) return void (this.epoch = memberEpoch)
     const kept = new Set([...host.owned].filter((it) => this.target?.has(it)))
     if (kept.size < host.owned.size) {
-      // Committed with the epoch in which it was read
+      // Commit before taking the new epoch, because the records were read in the old one.
       await host.own(kept, true)
       this.mustTell = true
     }
@@ -104,6 +104,6 @@ export class ConsumerMembership implements Membership {
   }
 
   describe(): string {
-    return `${this.memberId} in epoch ${this.epoch}${this.isStable ? '' : ', unsettled'}, is to own [${[...(this.target ?? [])].join(' ')}]`
+    return `${this.memberId} in epoch ${this.epoch}${this.isStable ? '' : ', reconciling'}, assigned [${[...(this.target ?? [])].join(' ')}]`
   }
 }

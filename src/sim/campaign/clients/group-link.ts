@@ -8,7 +8,9 @@ import type { Place } from '../../network-links.ts'
 
 const findTimeoutMs: Millis = 1_000
 
-/** How a member reaches the coordinator of its group: it asks one node after the other who that is, believes it, and asks again when that proves wrong. */
+/**
+ * A member's connection to its coordinator. Sends FindCoordinator to the nodes in rotation, and caches the result until a request fails.
+ */
 export class GroupLink {
   private readonly world: ClusterWorld
   private readonly groupId: string
@@ -30,7 +32,7 @@ export class GroupLink {
     this.coordinator = null
   }
 
-  /** Null: nobody knows what came of it. */
+  /** Returns null if the outcome is unknown. */
   async call<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     body: Draft<Req>,

@@ -11,10 +11,10 @@ const fetchPatienceMs: Millis = 700
 const fetchWaitMs: Millis = 30
 const requestMs: Millis = 1_500
 const retryMsMax: Millis = 120
-/** A member's process dies now and then, in this many polls once. */
+/** On average, a member's process exits once in this many polls. */
 const pollsOfALife = 400
 
-/** After these a commit has certainly not happened. */
+/** Errors that guarantee that a commit was not applied. */
 const certainFailures: ReadonlySet<number> = new Set([
   ErrorCode.ILLEGAL_GENERATION,
   ErrorCode.UNKNOWN_MEMBER_ID,
@@ -24,43 +24,43 @@ const certainFailures: ReadonlySet<number> = new Set([
   ErrorCode.GROUP_ID_NOT_FOUND,
 ])
 
-/** What a commit or a fetch is signed with. */
+/** The member identity in an OffsetCommit or OffsetFetch request. */
 export interface Signature {
   readonly memberId: string
   /** The generation or the member epoch. */
   readonly epoch: number
 }
 
-/** One of the two protocols, as a member speaks it. */
+/** The client side of the classic or the consumer group protocol. */
 export interface Membership {
   readonly signature: Signature
-  /** Joins, or says that it lives; resolves when the answer is there. Tells the member what it owns (`own`) and what it has lost (`own` without it). */
+  /** Sends one join or heartbeat and waits for the response. Reports assignment changes through `MembershipHost.own`. */
   step(): Promise<void>
-  /** Leaves the group, if it can. */
+  /** Leaves the group, on a best-effort basis. */
   leave(): Promise<void>
-  /** It is in the group, and nothing goes on. */
+  /** The member is in the group and no rebalance is in progress. */
   readonly isStable: boolean
   describe(): string
 }
 
-/** What a membership needs of its member. */
+/** The services that a `Membership` needs from its member. */
 export interface MembershipHost {
   readonly link: GroupLink
   readonly groupId: string
   readonly topic: string
   readonly prng: Prng
-  /** How many partitions the topic has, as far as the member can find out. */
+  /** The topic's partition count, or null if the metadata request fails. */
   partitionCount(): Promise<number | null>
   topicId(): string | null
   readonly owned: ReadonlySet<number>
-  /** From now on it reads exactly these. What it had read of those it loses is committed first, if there is time. */
+  /** Replaces the owned partitions. With `commitsFirst`, commits the positions of revoked partitions first. */
   own(partitions: ReadonlySet<number>, commitsFirst: boolean): Promise<void>
   retryPause(): Promise<void>
 }
 
 export type MembershipMaker = (host: MembershipHost) => Membership
 
-/** One life of a process in a group: reads what the group gives it, commits where it is, and may die at any time. */
+/** One incarnation of a member's process. It consumes its assigned partitions, commits its positions and may crash at any time. */
 class Life implements MembershipHost {
   readonly link: GroupLink
   readonly groupId: string
@@ -132,7 +132,7 @@ class Life implements MembershipHost {
     this.committed.delete(partition)
   }
 
-  /** One poll of one of its partitions, which needs a position first. */
+  /** Polls one owned partition, or fetches its committed offset if it has no position yet. */
   async poll(): Promise<void> {
     const all = [...this.owned]
     if (all.length === 0) return
@@ -144,7 +144,7 @@ class Life implements MembershipHost {
     try {
       const at = { topic: this.topic, partition }
       const { records } = await this.client.fetch(at, position, { timeoutMs: fetchPatienceMs, maxWaitMs: fetchWaitMs })
-      // What was lost meanwhile is not handed out, as a consumer does not
+      // Like a real consumer, discard records of a partition that was revoked during the fetch.
       const isHeld = this.owned.has(partition) && this.positions.get(partition) === position
       const key = this.key(partition)
       const polls = isHeld ? records.map((it) => ({ key, value: it.value?.toString() ?? '', offset: it.offset })) : []
@@ -167,7 +167,7 @@ class Life implements MembershipHost {
     const answer = await this.link.call(apis.offsetFetch, body, { timeoutMs: requestMs, version: 9 })
     const found = answer?.groups[0]
     const of = found?.topics[0]?.partitions[0]
-    const error = found === undefined ? 'no answer' : String(found.errorCode === ErrorCode.NONE ? of?.errorCode : found.errorCode)
+    const error = found === undefined ? 'no response' : String(found.errorCode === ErrorCode.NONE ? of?.errorCode : found.errorCode)
     if (of === undefined || found?.errorCode !== ErrorCode.NONE || of.errorCode !== ErrorCode.NONE) {
       recorder.info(id, world.clock.mono(), error)
       this.link.forget()
@@ -204,7 +204,7 @@ class Life implements MembershipHost {
       for (const { partitionIndex, committedOffset } of told)
         if (this.owned.has(partitionIndex)) this.committed.set(partitionIndex, committedOffset)
     } else if (codes?.every((it) => certainFailures.has(it)) === true) recorder.fail(id, now, codes.join(' '))
-    else recorder.info(id, now, codes?.join(' ') ?? 'no answer')
+    else recorder.info(id, now, codes?.join(' ') ?? 'no response')
     if (codes?.some((it) => isOfCoordinator(it)) === true) this.link.forget()
   }
 
@@ -214,7 +214,7 @@ class Life implements MembershipHost {
   }
 }
 
-/** A member of a group, through all lives of its process. */
+/** A group member across all incarnations of its process. */
 export class GroupMember implements CampaignClient {
   readonly name: string
   readonly place: string
@@ -234,14 +234,14 @@ export class GroupMember implements CampaignClient {
     this.make = make
   }
 
-  /** What it owns; null while it is not in the group, or something goes on. */
+  /** The owned partitions; null while the member is outside the group or rebalancing. */
   get stable(): ReadonlySet<number> | null {
     return this.life?.membership.isStable === true ? this.life.owned : null
   }
 
   describe(): string {
     const { life } = this
-    return life === null ? `${this.name} is not there` : `${this.name} ${life.membership.describe()}, owns [${[...life.owned].join(' ')}]`
+    return life === null ? `${this.name} is down` : `${this.name} ${life.membership.describe()}, owns [${[...life.owned].join(' ')}]`
   }
 
   async run(): Promise<void> {
@@ -251,7 +251,7 @@ export class GroupMember implements CampaignClient {
       this.life = life
       await this.live(life, prng)
       if (this.isStopped || prng.chance(0.5)) await this.depart(life)
-      else this.of.story.tell('client', `${life.process} dies`, true)
+      else this.of.story.tell('client', `${life.process} crashes`, true)
       this.life = null
       life.close()
       await pauseOf(this.of.world, prng.between(1, 300))
@@ -278,7 +278,7 @@ export class GroupMember implements CampaignClient {
     await life.membership.leave()
   }
 
-  /** Nobody dies any more. */
+  /** When set, the member's process stops exiting at random. */
   isSettled = false
 
   stop(): void {

@@ -11,7 +11,7 @@ import { Reader } from './reader.ts'
 const classicHeartbeatMs: Millis = 300
 const consumerHeartbeatMs: Millis = 400
 
-/** All clients of a seed. */
+/** All clients of one run. */
 export class Population {
   readonly all: readonly CampaignClient[]
   private readonly producers: readonly Producer[]
@@ -40,13 +40,13 @@ export class Population {
     this.running = Promise.all(this.all.map((it) => it.run()))
   }
 
-  /** Nothing is changed by an operator any more, and no member of a group dies. */
+  /** Stops admin changes and member crashes. */
   settle(): void {
     for (const client of this.all) if (client instanceof Admin) client.stop()
     for (const member of this.members) member.isSettled = true
   }
 
-  /** Resolves when all have ended what they did. */
+  /** Resolves when all clients have finished their operations. */
   async stop(): Promise<void> {
     for (const client of this.all) client.stop()
     await this.running
@@ -56,7 +56,7 @@ export class Population {
     return this.producers.reduce((sum, it) => sum + it.acknowledged, 0)
   }
 
-  /** G-6: what keeps groups from being settled; empty when each partition has one owner in each group. */
+  /** G-6: lists the reasons why groups are not stable. Empty when each partition has exactly one owner in each group. */
   obstacles(): readonly string[] {
     const groups = new Set(this.members.map((it) => it.groupId))
     return [...groups].flatMap((groupId) => this.obstaclesOf(groupId))
@@ -79,7 +79,7 @@ function several<T>(count: number, make: (name: string) => T): readonly T[] {
   return Array.from({ length: count }, (_unused, at) => make(String(at + 1)))
 }
 
-/** Where clients stand on the network; there may be fewer of them. */
+/** The network locations of the clients. */
 export function placesOf(options: CampaignOptions): readonly string[] {
   return [
     ...several(options.producers, (name) => `producer ${name}`),

@@ -5,10 +5,10 @@ import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from
 const batchMax = 3
 const patienceMs: Millis = 8_000
 const pauseMsMax: Millis = 40
-/** A silence that a person would notice. */
+/** A send that takes this long is written to the event log. */
 const silenceMs: Millis = 500
 
-/** Sends batches of values that are never sent again to all partitions, idempotently and with acks=all, one batch at a time for each. */
+/** Produces unique values to all partitions, with idempotence and acks=all. Each partition has one batch in flight. */
 export class Producer implements CampaignClient {
   readonly name: string
   readonly place: string
@@ -63,12 +63,12 @@ export class Producer implements CampaignClient {
     try {
       const offset = await produce(values.map((value) => ({ value: Buffer.from(value) })))
       this.acknowledged += values.length
-      tell('acknowledges')
-      // Asked again for what it had, a broker may not know where it was
+      tell('is acknowledged')
+      // The response to a duplicate batch may not include the offset.
       const offsets = values.map((_unused, at) => (offset < 0 ? null : offset + at))
       recorder.ok(id, world.clock.mono(), { offsets })
     } catch (error) {
-      tell('has not answered')
+      tell('has no response')
       recorder.info(id, world.clock.mono(), reasonOf(error))
     }
   }

@@ -8,8 +8,8 @@ const pauseMsMax: Millis = 120
 const beginsAnewChance = 0.02
 
 /**
- * Has all partitions of the topic assigned, and reads on from where it was; now and then one from its beginning again, for what is old comes from the
- * files of whoever leads by then.
+ * A consumer that assigns itself all partitions. It sometimes seeks to the beginning, so that the current leader serves old records from
+ * disk.
  */
 export class Reader implements CampaignClient {
   readonly name: string
@@ -67,7 +67,7 @@ export class Reader implements CampaignClient {
   }
 }
 
-/** When all is quiet: a new client reads all there is, from the beginning. @throws ApiError, PeerError when something cannot be read */
+/** Reads the whole topic with a new client, after all other clients have stopped. @throws ApiError or PeerError if a read fails */
 export async function drain(of: ClientWorld, name: string): Promise<number> {
   const { world, recorder, topic, partitions } = of
   const client = world.client(name, name)

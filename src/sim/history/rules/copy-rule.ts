@@ -7,8 +7,8 @@ import type { HistoryRecord, Value } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
 /**
- * H-14: of an exactly-once copy, the outputs hold every value as often as the inputs do, which is once unless a producer has doubled it, and nothing else; and
- * one partition copied to one partition is in the same order. That nothing is missing is judged where inputs and outputs were drained.
+ * H-14: the outputs of an exactly-once copy hold each value as often as the inputs do, and nothing else. A copy from one partition to
+ * another keeps the order. Missing values are reported only if the inputs and outputs were drained.
  */
 export function judgeCopy(reading: Reading, last: LastDrain, copy: Copy, findings: Findings): void {
   const inputs = findPlaces(reading, copy.inputs)
@@ -38,7 +38,7 @@ function hasLog(reading: Reading, key: string): boolean {
   return reading.history.keyNumber(key) !== none
 }
 
-/** By value, all places in these keys that hold it for sure, in the order of their logs. */
+/** The committed occurrences of each value in these keys, in log order. */
 function findPlaces(reading: Reading, keys: readonly string[]): Map<Value, Place[]> {
   const { history } = reading
   const found = new Map<Value, Place[]>()

@@ -4,15 +4,15 @@ import { none } from '../history.ts'
 import type { OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
-/** The transaction sends a value that the reader was given. */
+/** A write-read dependency: transaction `to` read `value`, which the source of the edge sent. */
 interface Edge {
   readonly to: number
   readonly value: number
 }
 
 /**
- * H-11: no transactions have each read what another of them sends, in a ring: each would have been committed before the other. Only what was read counts, and
- * only for those who read what is committed; writes of transactions lie in the log as they come, and in any order.
+ * H-11: write-read dependencies between transactions form no cycle, because each transaction would have had to commit before the other.
+ * Only read_committed reads create edges. Write order does not, because transactional writes may interleave freely.
  */
 export function judgeCycles(reading: Reading, findings: Findings): void {
   const graph = new Graph(reading)
@@ -33,7 +33,7 @@ class Graph {
     for (const op of this.operations) this.addEdges(op)
   }
 
-  /** Whoever only reads or only sends is in no ring. */
+  /** A transaction that only reads or only writes cannot be in a cycle. */
   private addNodes(): void {
     const { history } = this.reading
     for (let op = 0; op < history.size; op += 1) {
@@ -106,7 +106,7 @@ class Graph {
     return found
   }
 
-  /** A shortest way from the component's first transaction back to it. */
+  /** A shortest cycle through the component's first transaction. */
   shortestCycle(component: readonly number[]): CycleStep[] {
     const start = Math.min(...component.slice(0, 1_000))
     const inside = new Set(component)

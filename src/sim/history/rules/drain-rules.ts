@@ -3,7 +3,7 @@ import { type History, none } from '../history.ts'
 import type { HistoryRecord, OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
-/** What was there at the end: by key the last drain that was completed, and the values that were polled in it. */
+/** The final state: the last completed drain of each key, and the values that it polled. */
 export class LastDrain {
   private readonly history: History
   private readonly drains = new Map<number, OperationId>()
@@ -21,12 +21,12 @@ export class LastDrain {
     return this.drains.size === 0
   }
 
-  /** -1: the key was not drained. */
+  /** Returns -1 if the key was not drained. */
   drainOf(key: number): OperationId {
     return this.drains.get(key) ?? none
   }
 
-  /** The offset up to which the key was read; Infinity where it was not told. */
+  /** The end offset that the drain reached; Infinity if it was not recorded. */
   endOf(key: number): number {
     return this.ends.get(key) ?? Infinity
   }
@@ -63,10 +63,7 @@ export class LastDrain {
   }
 }
 
-/**
- * H-12: of a transaction that has happened, all is there at the end or nothing; of what is judged here, values that no other operation has sent. Returns
- * the values that are missing.
- */
+/** H-12: the final drain reads all records of a transaction or none. Only values with a single writer count. Returns the missing values. */
 export function judgeTornTransactions(reading: Reading, drain: LastDrain, findings: Findings): ReadonlySet<number> {
   const { history } = reading
   const torn = new Set<number>()
@@ -104,7 +101,10 @@ function partsOf(reading: Reading, last: LastDrain, op: OperationId): { seen: nu
   return { seen, missing }
 }
 
-/** The drain has to have it: it was over when the drain began, or never will be; or it lies before the end that the drain has read to. */
+/**
+ * Whether the drain must include the record: its operation completed before the drain began, or began before it and never completed, or the
+ * record lies below the drain's end offset.
+ */
 function isBefore(reading: Reading, last: LastDrain, op: OperationId, drain: OperationId, record: number): boolean {
   const { history } = reading
   const completedAt = history.completedAt(op)
@@ -117,7 +117,7 @@ function isBefore(reading: Reading, last: LastDrain, op: OperationId, drain: Ope
   )
 }
 
-/** H-4: what was acknowledged is there at the end. What is told already, as lost or torn, is not told again. */
+/** H-4: the final drain reads every acknowledged record. Skips values that were already reported as lost or torn. */
 export function judgeUnseen(reading: Reading, last: LastDrain, toldAlready: readonly ReadonlySet<number>[], findings: Findings): void {
   const { history } = reading
   for (let op = 0; op < history.size; op += 1) {

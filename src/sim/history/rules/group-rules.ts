@@ -5,16 +5,16 @@ import { type History, none } from '../history.ts'
 import type { Key, OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
-/** A register with more operations than this is not judged: the search takes a time that grows with their square. */
+/** A register with more operations is not checked, because the search takes quadratic time. */
 const registerOpsMax = 10_000
 
-/** What was said of one group's offset in one partition. */
+/** The commits and fetches of one group's offset for one partition. */
 interface Committed {
   readonly group: string
   readonly key: Key
   readonly register: RegisterOp[]
   readonly operations: OperationId[]
-  /** Acknowledged, the farthest. */
+  /** The highest acknowledged offset. */
   highest: Offset
   highestBy: OperationId
 }
@@ -58,12 +58,12 @@ function findCommitted(history: History): readonly Committed[] {
   return [...found.values()]
 }
 
-/** G-2, G-3: a group's offset is one copy that is written and read one operation at a time, whoever coordinates the group. */
+/** G-2, G-3: a group's committed offset is a linearizable register, even across coordinator changes. */
 function judgeRegister(history: History, { group, key, register, operations }: Committed, findings: Findings): void {
   const name = `commits of group ${group} for ${key}`
   if (!register.some(({ kind }) => kind === 'read')) return
   if (register.length > registerOpsMax) {
-    findings.unjudged.push(`${name}: ${register.length} operations are more than ${registerOpsMax}`)
+    findings.unjudged.push(`${name}: ${register.length} operations exceed the limit of ${registerOpsMax}`)
     return
   }
   try {
@@ -77,7 +77,7 @@ function judgeRegister(history: History, { group, key, register, operations }: C
   }
 }
 
-/** G-1: in one generation, or member epoch, commits for a partition are acknowledged to one process. */
+/** G-1: within one generation or member epoch, only one process commits offsets for a partition. */
 function judgeOwners(history: History, findings: Findings): void {
   const owners = new Map<string, OperationId>()
   for (let op = 0; op < history.size; op += 1) {
@@ -100,7 +100,7 @@ function judgeOwners(history: History, findings: Findings): void {
   }
 }
 
-/** What lies before an offset that a group has committed was given to one of its members; unless one of them begins at the end. */
+/** Some member received every record below the group's committed offset. Skipped if a member starts at the latest offset. */
 function judgeGroupSkips(reading: Reading, committed: readonly Committed[], findings: Findings): void {
   const { history } = reading
   for (const group of new Set(committed.map((one) => one.group))) {

@@ -6,7 +6,7 @@ import type { RealtimeLag } from '../judge-options.ts'
 import type { OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
-/** When it was first known of each key how far its log goes: offsets that only grow, and their times. */
+/** The highest known offset of one key over time: increasing offsets, each with the time at which it became known. */
 class Frontier {
   private readonly times = new NumberColumn()
   private readonly offsets = new NumberColumn()
@@ -17,7 +17,7 @@ class Frontier {
     this.offsets.push(offset)
   }
 
-  /** Since when there is something behind `offset`; Infinity: nothing is known to be. */
+  /** The time at which a record after `offset` became known; Infinity if none is known. */
   knownBehind(offset: Offset): Millis {
     let low = 0
     let high = this.offsets.length
@@ -32,14 +32,14 @@ class Frontier {
 
 interface Following {
   offset: Offset
-  /** Since when this process stands there, and could have been given what follows, if it was there. */
+  /** The time at which the process started to consume the key. */
   since: Millis
 }
 
 /**
- * H-13: for how long, at least, there had been more when a poll began that did not give it. It counts from when the process was there to be given it: who
- * has just begun to read an old log does not lag. Of subscriptions it counts for keys that the poll gave something of, unless every partition that is given
- * or lost is told of. A drain is not measured.
+ * H-13: measures a lower bound on how long a record had existed when a poll began that did not return it. The time starts no earlier than
+ * the assignment, so a consumer that has just started on an old log does not lag. For a subscribed process that does not report rebalances,
+ * only the keys that the poll returned count. Drains are not measured.
  */
 export class LagRule {
   private readonly reading: Reading

@@ -29,7 +29,7 @@ function concerning(reading: Reading, values: readonly number[]): Operation[] {
   return [...ids].slice(0, operationsMax).map((op) => reading.history.operation(op))
 }
 
-/** H-2: a value is at no more offsets than operations may have sent it. Legal for a producer that is not idempotent. */
+/** H-2: a value appears at most once for each operation that may have sent it. A non-idempotent producer is exempt. */
 export function judgeDuplicates(reading: Reading, findings: Findings): void {
   const { history } = reading
   for (let value = 0; value < history.valueCount; value += 1) {
@@ -57,15 +57,15 @@ export function offsetsOf(reading: Reading, value: number): number[] {
   return found
 }
 
-/** How far a key was read by those who begin at its beginning, and by whom. */
+/** The furthest position in a key that a consumer reached from the beginning, and the operation that reached it. */
 interface Bound {
   position: number
   reader: OperationId
 }
 
 /**
- * H-3: what lies before something that was read was read by somebody, if it is in the log for sure. Of a value that is at several offsets the first one
- * says how far was read, and the last one whether it should have been.
+ * H-3: every committed record before a record that was read is also read by some consumer. If a value has several offsets, its first one
+ * sets the bound, and its last one decides whether it should have been read.
  */
 export function judgeLostWrites(reading: Reading, findings: Findings): ReadonlySet<number> {
   const lost = new Set<number>()
@@ -114,7 +114,7 @@ function findBounds(reading: Reading): Bound[] {
   return bounds
 }
 
-/** Processes and keys (as one number) where something may have been left out on purpose. */
+/** The process-key pairs, each encoded as one number, in which a seek may have skipped records on purpose. */
 function findJumps({ history }: Reading): ReadonlySet<number> {
   const jumped = new Set<number>()
   for (let op = 0; op < history.size; op += 1) {

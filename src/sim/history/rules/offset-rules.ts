@@ -4,7 +4,7 @@ import { none } from '../history.ts'
 import type { OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
-/** H-15: at every point between transactions the balances sum up to what they always do. */
+/** H-15: at every point between transactions, the balances add up to the same total. */
 export function judgeMoney({ history }: Reading, findings: Findings): void {
   for (let op = 0; op < history.size; op += 1) {
     if (history.kindOf(op) !== 'audit' || history.outcomeOf(op) !== 'ok') continue
@@ -16,8 +16,8 @@ export function judgeMoney({ history }: Reading, findings: Findings): void {
 }
 
 /**
- * H-16: the latest offset lies behind all that its process knew of before it asked. What it knows of is what it polled and what it was told to be the
- * latest before, and for who reads uncommitted what was acknowledged to it as well: an open transaction of somebody else keeps committed records back.
+ * H-16: the latest offset is beyond every record that the process knew before the request, from its polls and earlier ListOffsets results.
+ * Its acknowledged sends count only under read_uncommitted, because another producer's open transaction holds back the last stable offset.
  */
 export function judgeListedOffsets(reading: Reading, findings: Findings): void {
   const { history } = reading
@@ -29,7 +29,7 @@ export function judgeListedOffsets(reading: Reading, findings: Findings): void {
 }
 
 interface Known {
-  /** The end of the log lies here, or behind. */
+  /** A lower bound on the log end offset. */
   readonly end: Offset
   readonly op: OperationId
 }

@@ -7,14 +7,14 @@ import type { Reading } from '../reading.ts'
 
 const skippedMax = 8
 
-/** Where a process stands in a key: behind this record of this operation, or (neither known) before an offset that it sought. */
+/** A process's position in a key: its last record and operation. After a seek, both are `none` and `offset` precedes the target. */
 interface Place {
   offset: Offset
   record: number
   op: OperationId
 }
 
-/** The order of what each process polls and sends. */
+/** Checks the order of each process's polls and sends. */
 export function judgeOrder(reading: Reading, findings: Findings): void {
   for (let process = 0; process < reading.history.processCount; process += 1) {
     new PollOrder(reading, findings, process).judge()
@@ -23,9 +23,8 @@ export function judgeOrder(reading: Reading, findings: Findings): void {
 }
 
 /**
- * H-7: inside of an operation, and H-9: from one that was `ok` to the next, the polls of a key go forward and leave out nothing that is in the log for sure.
- * H-9 holds for assigned partitions; for subscriptions only if the process tells of every partition that it is given or loses, for a new owner begins where
- * the last commit was.
+ * Polls of a key move forward and skip no committed record, within an operation (H-7) and from an `ok` operation to the next (H-9). H-9
+ * applies to a subscribed process only if it reports rebalances, because a new owner starts at the last committed offset.
  */
 class PollOrder {
   private readonly reading: Reading
@@ -33,7 +32,7 @@ class PollOrder {
   private readonly findings: Findings
   private readonly process: number
   private readonly places = new Map<number, Place>()
-  /** Of the operation at hand. */
+  /** Positions within the current operation. */
   private readonly within = new Map<number, Place>()
   private readonly reportsRebalances: boolean
   private isSubscribed = false
@@ -129,9 +128,9 @@ class PollOrder {
 }
 
 /**
- * H-8: inside of an operation, and H-10: from one to the next, what is sent to a key later lies behind what was sent earlier, if the producer keeps its
- * order. An operation of unknown outcome may still happen after those that follow it, when another producer has taken over in its process; it lies behind
- * those before it all the same.
+ * If the producer guarantees order, later sends to a key get higher offsets, within an operation (H-8) and between operations (H-10). An
+ * operation of unknown outcome may take effect after later ones, if a new producer took over the process. It must still follow the earlier
+ * ones.
  */
 class SendOrder {
   private readonly reading: Reading

@@ -4,8 +4,8 @@ import type { OperationId } from '../operation.ts'
 import type { Reading } from '../reading.ts'
 
 /**
- * H-5: nobody is given what was never sent or whose sends have all failed; but for records of aborted transactions, which those who read uncommitted are
- * given. H-6: no transaction is given what it sends itself. Each value is told once.
+ * H-5: no consumer receives a value that was never sent or whose sends all failed, except that read_uncommitted consumers receive aborted
+ * records. H-6: no transaction reads its own writes. Each value is reported once.
  */
 export function judgeReads(reading: Reading, findings: Findings): void {
   const { history } = reading
