@@ -1,7 +1,7 @@
-// Whole brokers: what lies between the machines and the wire, and what no smaller simulation has.
+// Bugs in whole brokers: the code between the state machines and the wire, which the smaller simulations do not run.
 const cluster = (seeds, overrides) => ({ simulation: 'cluster', seeds, ...(overrides === undefined ? {} : { overrides }) })
 
-/** Leaders that change and come back, producers that never rest, nothing else. */
+/** Frequent leader changes under constant produce load, and nothing else. */
 const failovers = {
   faults: ['kill', 'freeze', 'isolate', 'cutFromController', 'cutPair'],
   nodes: 3,
@@ -14,8 +14,8 @@ const failovers = {
   pauseMsMax: 900,
 }
 const groupFailovers = { ...failovers, classicMembers: 2, consumerMembers: 2, faults: ['kill', 'stop', 'freeze'] }
-/** What is missed takes many answers. */
-const smallAnswers = { ...failovers, partitions: 3, replicaFetchBytes: 800 }
+/** A follower needs many fetches to catch up. */
+const smallResponses = { ...failovers, partitions: 3, replicaFetchBytes: 800 }
 
 const hosted = 'broker/replicas/hosted-partition.ts'
 const coordinated = 'broker/coordinators/coordinated-partition.ts'
@@ -23,8 +23,8 @@ const coordinated = 'broker/coordinators/coordinated-partition.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const clusterMutants = [
   {
-    name: 'a follower cuts its log to its high watermark when there is a new leader',
-    history: 'KIP-101: it has acknowledged more than it knows to be committed, and is elected before it has fetched that again',
+    name: 'a follower truncates to its high watermark on a leader change',
+    history: 'KIP-101: the follower has acknowledged records above its high watermark, and is elected before it fetches them again',
     rule: 'REP-9',
     edits: [
       {
@@ -37,22 +37,22 @@ export const clusterMutants = [
     hunters: [cluster(40, failovers)],
   },
   {
-    name: 'every epoch ends at the end of the log',
-    history: 'KIP-101: the leader does not tell where an earlier epoch ended, and followers keep what it does not have',
+    name: 'every epoch ends at the log end offset',
+    history: 'KIP-101: the leader does not report where an earlier epoch ended, so followers keep diverged records',
     rule: 'REP-3',
     edits: [{ file: 'log/epoch-history.ts', find: 'endOffset: next.startOffset }', replace: 'endOffset: logEndOffset }' }],
     hunters: [cluster(60, failovers)],
   },
   {
-    name: 'a follower cuts nothing',
-    history: 'What the leader before wrote stays, and what follows is appended to it',
+    name: 'a follower never truncates',
+    history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
     rule: 'REP-4',
     edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(cut)\n', replace: '' }],
     hunters: [cluster(60, failovers)],
   },
   {
-    name: 'consumers are shown what is not committed',
-    history: 'What was read is gone after a failover (REP-14)',
+    name: 'consumers read uncommitted records',
+    history: 'A consumed record disappears after a failover (REP-14)',
     rule: 'REP-14',
     edits: [
       {
@@ -64,8 +64,8 @@ export const clusterMutants = [
     hunters: [cluster(60, failovers)],
   },
   {
-    name: 'what an answer had no room for is forgotten until something new is there',
-    history: 'Found by losses of power on real nodes: a replica that stays out of sync, a consumer that does not see what it has not read',
+    name: 'a fetch session forgets partitions that did not fit into a response',
+    history: 'Found by power-loss tests on real nodes: a replica stays out of the ISR, or a consumer stalls until new records arrive',
     rule: 'REP-15',
     edits: [
       {
@@ -74,19 +74,19 @@ export const clusterMutants = [
         replace: 'results.map(',
       },
     ],
-    hunters: [cluster(200, smallAnswers), { test: 'broker/api/fetch/fetch-read.test.ts' }],
+    hunters: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
   },
   {
-    name: 'an idle replica that is out of sync says nothing',
+    name: 'an idle follower outside the ISR does not repeat its fetch offset',
     history:
-      'Found by campaigns: a leader hears late that a replica has left, forgets that it has come back, and nothing is fetched that would tell it again',
+      'Found by simulation: a leader learns late that a replica left the ISR and forgets that it caught up, and no later fetch corrects this',
     rule: 'REP-15',
     edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
     hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
-    name: 'a coordinator serves before it has read its log',
-    history: 'Bufstream, Jepsen 2024: spurious zero offsets; OffsetFetch says that nothing was committed',
+    name: 'a coordinator serves requests before it has loaded its log',
+    history: 'Bufstream, Jepsen 2024: spurious zero offsets; OffsetFetch reports no committed offset',
     rule: 'G-3',
     edits: [
       {
@@ -98,9 +98,9 @@ export const clusterMutants = [
     hunters: [cluster(40, groupFailovers)],
   },
   {
-    name: 'a coordinator tells without a lease',
+    name: 'a coordinator serves reads without a lease',
     history:
-      'A broker that stood still tells offsets that its successor has replaced (the stale leader of NATS, whose lease outlived an election)',
+      'A paused broker returns offsets that its successor has replaced (like the stale NATS leader whose lease outlived an election)',
     rule: 'G-2',
     edits: [
       {
@@ -112,8 +112,8 @@ export const clusterMutants = [
     hunters: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
   },
   {
-    name: 'answers leave in the order in which they are ready',
-    history: 'The protocol has them in the order of the requests; clients take one for another',
+    name: 'responses are sent in completion order',
+    history: 'The protocol requires request order, so clients match responses to the wrong requests',
     rule: 'P-4',
     edits: [
       {
@@ -126,8 +126,8 @@ export const clusterMutants = [
     hunters: [{ test: 'server/serve.test.ts' }, cluster(10)],
   },
   {
-    name: 'the buffer of a request is used again for the next',
-    history: 'CVE-2026-35554: a pooled buffer is reused while it is in flight, and records get into the wrong place',
+    name: 'a request’s buffer is reused for the next request',
+    history: 'CVE-2026-35554: a pooled buffer is reused while in flight, and records end up in the wrong place',
     rule: 'H-3',
     edits: [
       {
@@ -140,7 +140,7 @@ export const clusterMutants = [
   },
   {
     name: 'the controller’s state depends on a clock',
-    history: 'Replicas of a state machine that fold the same log to different states',
+    history: 'Replicas of a state machine derive different states from the same log',
     rule: 'RAFT-9',
     edits: [
       {
