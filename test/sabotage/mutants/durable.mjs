@@ -1,4 +1,4 @@
-// Topics with `flush.messages`, bytes that rot, and disks that are full.
+// Bugs in durable topics (`flush.messages`), corruption handling and full disks.
 const durable = [
   { test: 'broker/durable.test.ts' },
   { test: 'broker/replicas/settling.test.ts' },
@@ -6,20 +6,20 @@ const durable = [
 ]
 const controller = [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/brokers/brokers.test.ts' }]
 const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/space-watch.test.ts' }]
-const rot = [{ test: 'broker/log-dirs/corruption.test.ts' }]
+const corruption = [{ test: 'broker/log-dirs/corruption.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const durableMutants = [
   {
-    name: 'acknowledged before it is synced, on the leader',
-    history: 'NATS, Jepsen 2025: a loss of power takes what was acknowledged; here in topics that ask for syncs (`flush.messages`)',
+    name: 'the leader acknowledges before its fsync',
+    history: 'NATS, Jepsen 2025: a power loss drops acknowledged records; here in topics with `flush.messages`',
     rule: 'REP-1',
     edits: [{ file: 'replication/leadership.ts', find: 'let least = this.settledOffset', replace: 'let least = this.logEndOffset' }],
     hunters: durable,
   },
   {
-    name: 'acknowledged before it is synced, on followers',
-    history: 'A fetch offset is a promise: the follower claims what a loss of power may take from it',
+    name: 'a follower acknowledges before its fsync',
+    history: 'A fetch offset is an acknowledgement, so the follower claims records that a power loss can drop',
     rule: 'REP-1',
     edits: [
       {
@@ -31,8 +31,8 @@ export const durableMutants = [
     hunters: durable,
   },
   {
-    name: 'rot is served',
-    history: 'NATS, Jepsen 2025: single bits of one node of five lost half of all messages, for what was read was believed',
+    name: 'corrupt batches are served',
+    history: 'NATS, Jepsen 2025: single bit flips on one of five nodes lost half of all messages, because reads were not verified',
     rule: 'S-4',
     edits: [
       {
@@ -41,11 +41,11 @@ export const durableMutants = [
         replace: 'misplaced(header, footing)',
       },
     ],
-    hunters: rot,
+    hunters: corruption,
   },
   {
-    name: 'a replica with rot is given up although it is the last one trusted',
-    history: 'Protocol-aware recovery (FAST ’18): one bad sector of the last copy must not cost what is sound in it',
+    name: 'the last electable replica is dropped because it is corrupt',
+    history: 'Protocol-aware recovery (FAST ’18): one bad sector in the last replica must not cost its intact records',
     rule: 'REP-1',
     edits: [
       {
@@ -57,8 +57,8 @@ export const durableMutants = [
     hunters: controller,
   },
   {
-    name: 'a replica with rot stays trusted although others have everything',
-    history: 'What is lost of it is missing when it is elected next',
+    name: 'a corrupt replica stays electable although others are complete',
+    history: 'Its lost records are missing when it is next elected',
     rule: 'REP-1',
     edits: [
       {
@@ -70,8 +70,8 @@ export const durableMutants = [
     hunters: controller,
   },
   {
-    name: 'a lossy restart is trusted with durable topics whose directory was replaced',
-    history: 'That a topic syncs says something about the disk that was there, nothing about the one that has come in its place',
+    name: 'a replica of a durable topic stays electable after its directory was replaced',
+    history: 'An fsync protected the data on the old disk, and proves nothing about the replacement',
     rule: 'REP-11',
     edits: [
       {
@@ -83,8 +83,8 @@ export const durableMutants = [
     hunters: controller,
   },
   {
-    name: 'a follower on a full disk goes on fetching',
-    history: 'As long as nothing comes it is in sync, and what comes next waits for it',
+    name: 'a follower on a full disk keeps fetching',
+    history: 'It stays in the ISR while the partition is idle, and then blocks the next produce',
     rule: 'REP-15',
     edits: [
       {
@@ -101,8 +101,8 @@ export const durableMutants = [
     hunters: full,
   },
   {
-    name: 'a follower claims what its full disk did not take',
-    history: 'A fetch offset is a promise: the leader counts what was never written',
+    name: 'a follower acknowledges records that its full disk rejected',
+    history: 'A fetch offset is an acknowledgement, so the leader counts records that were never written',
     rule: 'REP-2',
     edits: [
       {
