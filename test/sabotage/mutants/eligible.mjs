@@ -1,7 +1,7 @@
-// Who may lead when the in-sync set is empty (KIP-966).
+// Bugs in eligible leader replicas (ELR, KIP-966), which decide the leader when the ISR is empty.
 const replication = (seeds, overrides) => ({ simulation: 'replication', seeds, ...(overrides === undefined ? {} : { overrides }) })
 
-/** Brokers that come back with less than they had, often. */
+/** Brokers often restart with lost records. */
 const losses = { isLossy: true, crashes: 0.2, minIsr: 2, brokers: 3, produceEveryMs: 10 }
 
 const change = 'controller/partitions/partition-change.ts'
@@ -9,9 +9,9 @@ const change = 'controller/partitions/partition-change.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const eligibleMutants = [
   {
-    name: 'the last replica standing leads again, whatever it has lost',
+    name: 'the last replica standing leads again despite data loss',
     history:
-      'KIP-966, and the README of redpanda-data/kafka-fsync: a local loss of unsynced records becomes a loss for all, as the others cut their logs to it',
+      'KIP-966, and the README of redpanda-data/kafka-fsync: a local loss of unflushed records becomes global when the others truncate to match',
     rule: 'REP-11',
     edits: [
       {
@@ -23,15 +23,15 @@ export const eligibleMutants = [
     hunters: [replication(200), replication(500, losses)],
   },
   {
-    name: 'who comes back with less leaves the in-sync set and stays eligible',
-    history: 'KIP-966: the eligible leader replicas are those that lost nothing',
+    name: 'a replica that lost records leaves the ISR but stays in the ELR',
+    history: 'KIP-966: the ELR may contain only replicas that lost nothing',
     rule: 'REP-11',
     edits: [{ file: change, find: ' && !isr.includes(replica) && !lossy.includes(replica)', replace: ' && !isr.includes(replica)' }],
     hunters: [replication(200), replication(500, losses)],
   },
   {
-    name: 'the last known leader is elected by itself',
-    history: 'Kafka’s PartitionChangeBuilder.canElectLastKnownLeader: an unclean election although unclean elections are off',
+    name: 'the last known leader is elected automatically',
+    history: 'Kafka’s PartitionChangeBuilder.canElectLastKnownLeader: an unclean election although unclean elections are disabled',
     rule: 'REP-11',
     edits: [
       {
@@ -44,8 +44,8 @@ export const eligibleMutants = [
     hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/simulation.test.ts' }],
   },
   {
-    name: 'who left a set that was large enough is eligible',
-    history: 'KIP-966: it misses what was acknowledged since',
+    name: 'a replica joins the ELR although the ISR is large enough to commit',
+    history: 'KIP-966: it lacks the records that were acknowledged after it left the ISR',
     rule: 'REP-11',
     edits: [
       {
@@ -58,8 +58,8 @@ export const eligibleMutants = [
     hunters: [replication(200)],
   },
   {
-    name: 'who leaves a set that is too small to commit is not eligible',
-    history: 'KAFKA-12241: the in-sync set shrinks to a leader whose disk is failing, then its directory fails, and nobody may lead',
+    name: 'a replica does not join the ELR when the ISR is too small to commit',
+    history: 'KAFKA-12241: the ISR shrinks to a leader with a failing disk, then its directory fails, and no replica is electable',
     rule: 'REP-15',
     edits: [
       {
@@ -71,8 +71,8 @@ export const eligibleMutants = [
     hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }],
   },
   {
-    name: 'a replica stays eligible when its directory has failed',
-    history: 'KIP-858 with KIP-966: what was in that directory is gone',
+    name: 'a replica stays in the ELR after its directory fails',
+    history: 'KIP-858 with KIP-966: the records in that directory are lost',
     rule: 'REP-11',
     edits: [
       {
