@@ -1,6 +1,6 @@
-// What a cluster that agrees through a ZooKeeper ensemble must not leave out.
+// Bugs in ZooKeeper mode.
 
-/** Controllers that are replaced while they do not know of it, again and again. */
+/** Controllers are repeatedly deposed without noticing. */
 const replaced = {
   quorum: 'zookeeper',
   ensemble: {
@@ -30,8 +30,8 @@ const replaced = {
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const ensembleMutants = [
   {
-    name: 'a controller that was replaced goes on writing to ZooKeeper',
-    history: 'KAFKA-6082: what a zombie of a controller writes undoes what its successor has decided',
+    name: 'a deposed controller keeps writing to ZooKeeper',
+    history: 'KAFKA-6082: a zombie controller overwrites its successor’s decisions',
     rule: 'ZK-3',
     edits: [
       {
