@@ -12,7 +12,7 @@ const quick = [
   'no pre-vote',
   'a vote is not written down',
   'fsync is tried again after it has failed',
-  'a partition is given on before its owner has let it go',
+  'a partition is reassigned before its owner has revoked it',
 ]
 
 test('each mutant has a unique name, an origin, a rule, edits and detectors', () => {

@@ -1,4 +1,4 @@
-// Groups, their offsets, and the coordinator that folds a log of them.
+// Bugs in consumer groups, committed offsets and the coordinator runtime.
 const groups = (seeds, kinds, overrides) => ({
   simulation: 'groups',
   seeds,
@@ -6,7 +6,7 @@ const groups = (seeds, kinds, overrides) => ({
 })
 const classic = ['classic']
 const consumer = ['consumer']
-/** Brokers that stand still, and nothing else that would put a member out. */
+/** Brokers pause, and no other fault can remove a member. */
 const frozen = { brokerFreezeEveryMs: 3000, moveEveryMs: 0, brokerCrashEveryMs: 0, sessionTimeoutMs: 2000, heartbeatIntervalMs: 300 }
 
 const host = 'state-machine/state-machine-host.ts'
@@ -15,8 +15,8 @@ const reconcile = 'groups/consumer/reconcile.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const groupsMutants = [
   {
-    name: 'commits of an old generation are taken',
-    history: 'A member that was put out commits what it had read, over what its successor has committed (zombie consumer)',
+    name: 'commits from an old generation are accepted',
+    history: 'A zombie consumer that was removed from the group overwrites its successor’s commit',
     rule: 'G-1',
     edits: [
       {
@@ -28,8 +28,8 @@ export const groupsMutants = [
     hunters: [groups(100, classic)],
   },
   {
-    name: 'commits without a generation are taken from groups with members',
-    history: 'Whoever says that it is nobody commits for a group that others read in',
+    name: 'commits without a generation are accepted for a group with members',
+    history: 'A non-member overwrites the offsets of an active group',
     rule: 'G-1',
     edits: [
       {
@@ -41,8 +41,8 @@ export const groupsMutants = [
     hunters: [groups(200)],
   },
   {
-    name: 'commits of an old member epoch are taken for any partition',
-    history: 'KIP-1251 without its condition: a commit for a partition that the member has had only since then, or has no more',
+    name: 'commits from an old member epoch are accepted for any partition',
+    history: 'KIP-1251 without its condition: a commit for a partition that the member received after that epoch, or has lost',
     rule: 'G-1',
     edits: [
       {
@@ -54,8 +54,8 @@ export const groupsMutants = [
     hunters: [groups(500, consumer)],
   },
   {
-    name: 'a partition is given on before its owner has let it go',
-    history: 'KIP-848: two members read one partition',
+    name: 'a partition is reassigned before its owner has revoked it',
+    history: 'KIP-848: two members consume one partition',
     rule: 'G-5',
     edits: [
       { file: reconcile, find: 'return owner === null || owner === member.memberId', replace: "return owner === null || owner !== ''" },
@@ -63,8 +63,8 @@ export const groupsMutants = [
     hunters: [groups(100, consumer)],
   },
   {
-    name: 'a member need not say that it has let go',
-    history: 'KIP-848: revocation is taken for done when it was asked for',
+    name: 'a member need not acknowledge a revocation',
+    history: 'KIP-848: a revocation counts as complete as soon as it is requested',
     rule: 'G-5',
     edits: [
       {
@@ -76,8 +76,8 @@ export const groupsMutants = [
     hunters: [groups(100, consumer)],
   },
   {
-    name: 'the group epoch stays when a member is put out',
-    history: 'KIP-848: its partitions are nobody’s until somebody else comes or goes',
+    name: 'removing a member does not bump the group epoch',
+    history: 'KIP-848: its partitions have no owner until another member joins or leaves',
     rule: 'G-6',
     edits: [
       {
@@ -89,8 +89,8 @@ export const groupsMutants = [
     hunters: [groups(100, consumer)],
   },
   {
-    name: 'answers leave before their records are committed',
-    history: 'An offset that was acknowledged is gone with its coordinator',
+    name: 'responses are sent before their records are committed',
+    history: 'An acknowledged offset is lost with its coordinator',
     rule: 'G-2',
     edits: [
       {
@@ -102,8 +102,8 @@ export const groupsMutants = [
     hunters: [groups(50)],
   },
   {
-    name: 'who is deposed answers what it was about to',
-    history: 'What a deposed coordinator wrote is taken for committed',
+    name: 'a deposed coordinator still sends its pending responses',
+    history: 'Clients take the deposed coordinator’s uncommitted writes for committed',
     rule: 'G-2',
     edits: [
       {
@@ -115,8 +115,8 @@ export const groupsMutants = [
     hunters: [groups(50)],
   },
   {
-    name: 'what the coordinator before wrote and did not commit is not waited for',
-    history: 'An answer tells of a tail that is lost when this coordinator is deposed as well',
+    name: 'a read does not wait for the previous coordinator’s uncommitted records',
+    history: 'A response exposes a log tail that is lost if this coordinator is deposed too',
     rule: 'G-2',
     edits: [
       {
@@ -129,8 +129,8 @@ export const groupsMutants = [
     hunters: [groups(200)],
   },
   {
-    name: 'sessions do not begin with a new coordinator, in classic groups',
-    history: 'A member that died with its coordinator is never put out',
+    name: 'a new coordinator starts no session timers for classic groups',
+    history: 'A member that died with its coordinator is never removed',
     rule: 'G-6',
     edits: [
       {
@@ -142,15 +142,15 @@ export const groupsMutants = [
     hunters: [groups(200, classic)],
   },
   {
-    name: 'sessions do not begin with a new coordinator, in consumer groups',
-    history: 'A member that died with its coordinator is never put out',
+    name: 'a new coordinator starts no session timers for consumer groups',
+    history: 'A member that died with its coordinator is never removed',
     rule: 'G-6',
     edits: [{ file: 'groups/consumer/activation.ts', find: '      keepMember(state, turn, group.groupId, member)\n', replace: '' }],
     hunters: [groups(200, consumer)],
   },
   {
-    name: 'a generation without assignments stays with a new coordinator',
-    history: 'Its members wait for a sync that nobody is going to send',
+    name: 'a new coordinator keeps a generation that has no assignments',
+    history: 'The members wait for a SyncGroup request that never comes',
     rule: 'G-6',
     edits: [
       {
@@ -167,8 +167,8 @@ export const groupsMutants = [
     ],
   },
   {
-    name: 'generations are read as one less',
-    history: 'A generation is given out twice after a failover (G-4)',
+    name: 'replay loads each generation one too low',
+    history: 'A generation is issued twice after a failover (G-4)',
     rule: 'G-4',
     edits: [
       {
@@ -180,8 +180,8 @@ export const groupsMutants = [
     hunters: [groups(50, classic)],
   },
   {
-    name: 'offsets expire while somebody is subscribed',
-    history: 'KIP-211, KAFKA-4682: offsets of partitions that see few commits are gone under their readers',
+    name: 'offsets expire while the group is subscribed to the topic',
+    history: 'KIP-211, KAFKA-4682: active consumers lose the offsets of partitions with few commits',
     rule: 'G-8',
     edits: [
       {
@@ -193,8 +193,8 @@ export const groupsMutants = [
     hunters: [groups(200)],
   },
   {
-    name: 'offsets expire by their commit, however long the group had members',
-    history: 'KIP-211: a group that becomes empty loses offsets at once',
+    name: 'offset retention counts from the commit, not from when the group became empty',
+    history: 'KIP-211: a group that becomes empty loses its offsets at once',
     rule: 'G-8',
     edits: [
       {
@@ -206,8 +206,8 @@ export const groupsMutants = [
     hunters: [groups(300)],
   },
   {
-    name: 'a static member that comes back begins a generation',
-    history: 'KIP-345: each restart of a consumer costs all others a rebalance',
+    name: 'a static member’s restart starts a new generation',
+    history: 'KIP-345: each consumer restart causes a rebalance for all other members',
     rule: 'G-7',
     edits: [
       {
@@ -219,8 +219,8 @@ export const groupsMutants = [
     hunters: [groups(200, classic)],
   },
   {
-    name: 'sessions last half as long as they were promised',
-    history: 'Members are put out that are well',
+    name: 'sessions expire after half their timeout',
+    history: 'Healthy members are removed',
     rule: 'G-5',
     edits: [
       {
@@ -232,8 +232,8 @@ export const groupsMutants = [
     hunters: [groups(200, consumer)],
   },
   {
-    name: 'who stood still takes those for silent whom it has not read',
-    history: 'A coordinator that was paused puts out all its members, whose heartbeats wait in its socket',
+    name: 'a paused coordinator expires sessions before it reads queued heartbeats',
+    history: 'The coordinator removes all its members while their heartbeats wait in its sockets',
     rule: 'G-5',
     edits: [
       { file: 'groups/group-state-machine.ts', find: 'if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)', replace: '' },
@@ -241,8 +241,8 @@ export const groupsMutants = [
     hunters: [groups(100, consumer, frozen)],
   },
   {
-    name: 'offsets of a topic that was deleted are those of its namesake',
-    history: 'KIP-848, topic ids: a topic that is made anew under the same name is read from where the old one was left',
+    name: 'a recreated topic inherits the offsets of the deleted one',
+    history: 'KIP-848, topic ids: consumers start a new topic at the offsets of an old topic with the same name',
     rule: 'REP-17',
     edits: [
       {
