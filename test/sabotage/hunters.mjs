@@ -33,7 +33,7 @@ function groupsOptions(seed, { kinds, ...world }) {
 const simulations = {
   quorum: (seed, overrides) => void simulate(seed, overrides),
   /** Isolates one follower at a time while the majority stays connected. The leader must not be deposed. */
-  'quorum at ease': (seed, overrides) => {
+  'quorum with a stable majority': (seed, overrides) => {
     const { lateElections } = simulate(seed, { ...oneFollowerAway, ...overrides })
     return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was connected` }
   },

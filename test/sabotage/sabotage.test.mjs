@@ -10,7 +10,7 @@ const quick = [
   'a shrink of the in-sync set counts before the controller has agreed',
   'a majority is half of the voters',
   'no pre-vote',
-  'a vote is not written down',
+  'a vote is not persisted',
   'fsync is tried again after it has failed',
   'a partition is reassigned before its owner has revoked it',
 ]

@@ -1,7 +1,7 @@
-// The metadata quorum.
+// Bugs in the metadata quorum.
 const quorum = (seeds, overrides) => ({ simulation: 'quorum', seeds, ...(overrides === undefined ? {} : { overrides }) })
 const nodes = (seeds) => ({ simulation: 'quorum nodes', seeds })
-const atEase = { simulation: 'quorum at ease', seeds: 30 }
+const stableMajority = { simulation: 'quorum with a stable majority', seeds: 30 }
 
 const core = 'raft/core.ts'
 const election = 'raft/election.ts'
@@ -11,7 +11,7 @@ const follower = 'raft/follower.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const quorumMutants = [
   {
-    name: 'words leave before the vote they speak of is durable',
+    name: 'messages are sent before the vote is durable',
     history: 'Raft §5: a node that forgets its vote in a crash votes twice',
     rule: 'RAFT-3',
     edits: [
@@ -42,8 +42,8 @@ export const quorumMutants = [
     hunters: [quorum(100)],
   },
   {
-    name: 'votes do not ask whose log is longer',
-    history: 'Raft §5.4.1: a leader that lacks what is committed',
+    name: 'voters do not compare logs',
+    history: 'Raft §5.4.1: the new leader lacks committed records',
     rule: 'RAFT-6',
     edits: [
       {
@@ -55,8 +55,8 @@ export const quorumMutants = [
     hunters: [quorum(100)],
   },
   {
-    name: 'votes compare lengths of logs, not epochs',
-    history: 'Raft §5.4.1: a long log of an old epoch wins over a shorter one that holds what is committed',
+    name: 'voters compare log lengths and ignore epochs',
+    history: 'Raft §5.4.1: a long log of an old epoch beats a shorter one that has the committed records',
     rule: 'RAFT-6',
     edits: [
       {
@@ -68,7 +68,7 @@ export const quorumMutants = [
     hunters: [quorum(500)],
   },
   {
-    name: 'records of earlier epochs are committed by counting',
+    name: 'records of earlier epochs are committed by counting replicas',
     history: 'Raft figure 8: they may still be overwritten by a leader that never saw them',
     rule: 'RAFT-6',
     edits: [
@@ -82,7 +82,7 @@ export const quorumMutants = [
   },
   {
     name: 'no pre-vote',
-    history: 'KIP-996: a node that was cut off comes back and deposes a leader that works',
+    history: 'KIP-996: an isolated node returns and deposes a healthy leader',
     rule: 'RAFT-13',
     edits: [
       {
@@ -91,18 +91,18 @@ export const quorumMutants = [
         replace: 'if (core.voters.majority > 0) return becomeCandidate(core, now)',
       },
     ],
-    hunters: [atEase],
+    hunters: [stableMajority],
   },
   {
-    name: 'pre-votes are given while the leader is heard',
-    history: 'KIP-996: the pre-vote asks for the log only, and a one-way partition deposes one leader after the other',
+    name: 'a follower grants pre-votes while its leader is alive',
+    history: 'KIP-996: the pre-vote checks only the log, so a one-way partition deposes one leader after another',
     rule: 'RAFT-13',
     edits: [{ file: election, find: "if (role.kind === 'follower' && !missesLeader(core, now, role)) return false", replace: '' }],
-    hunters: [atEase],
+    hunters: [stableMajority],
   },
   {
     name: 'no check-quorum',
-    history: 'KIP-595, KAFKA-15489: a leader that nobody hears goes on for ever',
+    history: 'KIP-595, KAFKA-15489: an isolated leader never resigns',
     rule: 'RAFT-14',
     edits: [
       {
@@ -114,8 +114,8 @@ export const quorumMutants = [
     hunters: [quorum(100)],
   },
   {
-    name: 'a fetch claims what is not durable yet',
-    history: 'KIP-595: a follower acknowledges what a crash takes from it',
+    name: 'a fetch acknowledges records that are not durable',
+    history: 'KIP-595: a follower acknowledges records that it loses in a crash',
     rule: 'RAFT-8',
     edits: [
       {
@@ -128,7 +128,7 @@ export const quorumMutants = [
   },
   {
     name: 'a leader counts itself before its own log is durable',
-    history: 'Two logs, of which one is in a page cache',
+    history: 'The majority includes a log that exists only in a page cache',
     rule: 'RAFT-8',
     edits: [
       {
@@ -140,15 +140,15 @@ export const quorumMutants = [
     hunters: [quorum(100)],
   },
   {
-    name: 'what was cut and written again is durable by the word of the first writing',
-    history: 'A late answer of the disk is taken for one to another write',
+    name: 'truncation does not lower the persisted offset',
+    history: 'Rewritten records count as durable because the truncated ones were',
     rule: 'RAFT-8',
     edits: [{ file: 'raft/writes.ts', find: 'this.persistedEnd = Math.min(this.persistedEnd, endOffset)\n', replace: '' }],
     hunters: [quorum(500)],
   },
   {
-    name: 'a follower cuts its log at its high watermark',
-    history: 'KIP-101 in the quorum: truncation by anything but epochs',
+    name: 'a voter truncates by offset and ignores epochs',
+    history: 'KIP-101 in the quorum: truncation must use epochs',
     rule: 'RAFT-12',
     edits: [
       {
@@ -160,8 +160,8 @@ export const quorumMutants = [
     hunters: [quorum(500)],
   },
   {
-    name: 'the leader compares offsets of the follower, not epochs, in the quorum',
-    history: 'KIP-595: logs that part in their epochs but not in their length are taken for the same',
+    name: 'the quorum leader compares the follower’s offset and ignores its epoch',
+    history: 'KIP-595: logs that diverge in epoch but not in length count as equal',
     rule: 'RAFT-5',
     edits: [
       {
@@ -173,8 +173,8 @@ export const quorumMutants = [
     hunters: [quorum(200)],
   },
   {
-    name: 'fetches of any epoch are answered by whoever leads',
-    history: 'KIP-595: a fetch of another epoch counts for the high watermark',
+    name: 'the quorum leader accepts fetches from any epoch',
+    history: 'KIP-595: a fetch from another epoch advances the high watermark',
     rule: 'RAFT-6',
     edits: [
       {
@@ -187,7 +187,7 @@ export const quorumMutants = [
   },
   {
     name: 'a majority is half of the voters',
-    history: 'Raft §5.2: two leaders, two majorities',
+    history: 'Raft §5.2: two majorities elect two leaders',
     rule: 'RAFT-1',
     edits: [
       {
@@ -199,7 +199,7 @@ export const quorumMutants = [
     hunters: [quorum(50)],
   },
   {
-    name: 'a leader does not leave its role when it hears of a higher epoch',
+    name: 'a leader does not step down when it sees a higher epoch',
     history: 'Raft §5.1: two active controllers',
     rule: 'RAFT-16',
     edits: [
@@ -213,8 +213,8 @@ export const quorumMutants = [
     hunters: [quorum(100)],
   },
   {
-    name: 'quorum-state is renamed without a sync of its directory',
-    history: 'On ext4 a power cut brings back the file that was there before: the vote is forgotten (S-7, measured)',
+    name: 'quorum-state is renamed without an fsync of its directory',
+    history: 'On ext4, a power loss restores the previous file and so loses the vote (S-7, measured)',
     rule: 'RAFT-2',
     edits: [
       {
@@ -228,7 +228,7 @@ export const quorumMutants = [
   },
   {
     name: 'quorum-state is written in place',
-    history: 'A power cut leaves half of it, or nothing, and the node does not start',
+    history: 'A power loss leaves a partial or empty file, and the node does not start',
     rule: 'RAFT-2',
     edits: [
       {
@@ -241,15 +241,15 @@ export const quorumMutants = [
     hunters: [nodes(200)],
   },
   {
-    name: 'the metadata log is not synced before it is spoken of',
-    history: 'KIP-595 asks for an fsync before a fetch acknowledges: what a majority had in its page caches was committed',
+    name: 'the metadata log is acknowledged without an fsync',
+    history: 'KIP-595 requires an fsync before a fetch acknowledges; otherwise records that are only in page caches count as committed',
     rule: 'RAFT-8',
     edits: [{ file: 'quorum/quorum-storage.ts', find: 'await this.log.flush()', replace: '' }],
     hunters: [nodes(200)],
   },
   {
-    name: 'a vote is not written down',
-    history: 'A node that comes back votes again in the same epoch, for another',
+    name: 'a vote is not persisted',
+    history: 'A restarted node votes for another candidate in the same epoch',
     rule: 'RAFT-2',
     edits: [
       { file: 'quorum/quorum-storage.ts', find: 'if (this.unwrittenState !== null) this.writeState(this.unwrittenState)', replace: '' },
@@ -257,8 +257,8 @@ export const quorumMutants = [
     hunters: [nodes(200)],
   },
   {
-    name: 'a snapshot has its name before it is synced',
-    history: 'KIP-630: after a power cut the log begins with a snapshot that is empty',
+    name: 'a snapshot is renamed before its fsync',
+    history: 'KIP-630: after a power loss, the log starts with an empty snapshot',
     rule: 'RAFT-10',
     edits: [{ file: 'quorum/snapshot-file.ts', find: '    await synced(file.sync(), writing)\n', replace: '' }],
     hunters: [nodes(300)],
