@@ -6,8 +6,8 @@ import { mutants } from './mutants.mjs'
 
 /** Mutants that are killed within a second or two. */
 const quick = [
-  'acks=all is answered when the leader has it',
-  'a shrink of the in-sync set counts before the controller has agreed',
+  'acks=all is acknowledged as soon as the leader has the records',
+  'an ISR shrink takes effect before the controller commits it',
   'a majority is half of the voters',
   'no pre-vote',
   'a vote is not persisted',

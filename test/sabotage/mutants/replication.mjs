@@ -1,6 +1,6 @@
-// Replication of a partition: what Kafka got wrong and mended, and what the design rules out. The names say what is done wrong.
+// Bugs in partition replication: past bugs of Kafka, and violations of the design. Each name states the bug.
 
-/** Quick double failovers, late metadata, and fetches that come when they are long out of date. */
+/** Quick double failovers, delayed metadata and very late duplicate fetches. */
 const doubleFailovers = {
   brokers: 3,
   sessionSlots: 0,
@@ -24,8 +24,8 @@ const alterPartition = 'controller/partitions/alter-partition.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const replicationMutants = [
   {
-    name: 'acks=all does not ask whether enough are in sync',
-    history: 'NOT_ENOUGH_REPLICAS is forgotten: one replica is written to, and what it holds may go with it',
+    name: 'acks=all ignores min.insync.replicas',
+    history: 'Without NOT_ENOUGH_REPLICAS, records are written to a single replica and can be lost with it',
     rule: 'REP-10',
     edits: [
       {
@@ -37,8 +37,8 @@ export const replicationMutants = [
     hunters: [replication(100)],
   },
   {
-    name: 'epochs that the follower never had are cut at the leader’s offset',
-    history: 'KIP-279: after fast consecutive elections a follower keeps records of an epoch that the leader does not have',
+    name: 'a follower truncates to the leader’s offset for an epoch that it never had',
+    history: 'KIP-279: after fast consecutive elections, a follower keeps records of an epoch that the leader does not have',
     rule: 'REP-9',
     edits: [
       {
@@ -50,8 +50,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'the leader compares offsets of the follower, not epochs',
-    history: 'KIP-279: logs that part in their epochs but not in their length are taken for the same',
+    name: 'the leader compares the follower’s offset and ignores its epoch',
+    history: 'KIP-279: logs that diverge in epoch but not in length count as equal',
     rule: 'REP-3',
     edits: [
       {
@@ -63,8 +63,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'fetches of any leader epoch count',
-    history: 'KIP-320: a fetch that was sent in an epoch that is over is taken for an acknowledgement in this one',
+    name: 'the leader accepts fetches from any leader epoch',
+    history: 'KIP-320: a fetch from an old epoch counts as an acknowledgement in the current one',
     rule: 'REP-6',
     edits: [
       {
@@ -78,8 +78,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'answers of a leader of another epoch are believed',
-    history: 'KIP-320: a follower cuts its log by the word of a leader that is deposed',
+    name: 'a follower accepts fetch responses from another leader epoch',
+    history: 'KIP-320: a follower truncates its log on a response from a deposed leader',
     rule: 'REP-9',
     edits: [
       {
@@ -96,8 +96,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'followers that have not fetched in this epoch are not waited for',
-    history: 'The high watermark rises without a word of the new epoch from the in-sync replicas (Kip320.tla)',
+    name: 'the high watermark ignores followers that have not fetched in this epoch',
+    history: 'The high watermark advances before the ISR members have fetched in the new epoch (Kip320.tla)',
     rule: 'REP-6',
     edits: [
       {
@@ -109,8 +109,8 @@ export const replicationMutants = [
     hunters: [replication(500)],
   },
   {
-    name: 'what followers had acknowledged in an earlier epoch counts in the next',
-    history: 'A leader that is elected again while it did not hear of the one between: its followers have cut their logs since',
+    name: 'a leader keeps follower offsets from an earlier epoch',
+    history: 'A re-elected leader missed the epoch in between, in which its followers truncated their logs',
     rule: 'REP-6',
     edits: [
       {
@@ -122,8 +122,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'a replica joins at the high watermark, below the start of the epoch',
-    history: 'The fourth rule of Kip320.tla: the high watermark of a new leader may be far behind what is committed',
+    name: 'a replica joins the ISR below the start of the leader epoch',
+    history: 'The fourth rule of Kip320.tla: a new leader’s high watermark may be far below the committed offset',
     rule: 'REP-8',
     edits: [
       {
@@ -135,8 +135,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'a replica joins below the high watermark',
-    history: 'The join rule is forgotten: whoever fetches is in sync',
+    name: 'a replica joins the ISR below the high watermark',
+    history: 'Without the join rule, any follower that fetches counts as in sync',
     rule: 'REP-2',
     edits: [
       {
@@ -148,8 +148,8 @@ export const replicationMutants = [
     hunters: [replication(200)],
   },
   {
-    name: 'a shrink of the in-sync set counts before the controller has agreed',
-    history: 'KIP-497: a leader that was deposed shrinks the set to itself and acknowledges alone (Jepsen, Kafka 0.8)',
+    name: 'an ISR shrink takes effect before the controller commits it',
+    history: 'KIP-497: a deposed leader shrinks the ISR to itself and acknowledges alone (Jepsen, Kafka 0.8)',
     rule: 'REP-6',
     edits: [
       {
@@ -161,8 +161,8 @@ export const replicationMutants = [
     hunters: [replication(500)],
   },
   {
-    name: 'an expansion does not count until the controller has agreed',
-    history: 'KIP-497: the new member may be elected without what was acknowledged while the answer was on its way',
+    name: 'an ISR expansion takes effect only after the controller commits it',
+    history: 'KIP-497: the new member may be elected without the records that were acknowledged while the response was in flight',
     rule: 'REP-2',
     edits: [
       {
@@ -174,8 +174,8 @@ export const replicationMutants = [
     hunters: [replication(500)],
   },
   {
-    name: 'an unanswered proposal is taken for refused',
-    history: 'The outcome of an AlterPartition that timed out is not known, and the old set is not what counts',
+    name: 'an AlterPartition timeout counts as a rejection',
+    history: 'The outcome of the request is unknown, so the leader cannot fall back to the old ISR',
     rule: 'REP-2',
     edits: [
       {
@@ -187,8 +187,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'a proposal that was overtaken is taken for refused',
-    history: 'INVALID_UPDATE_VERSION may be the answer to a proposal that was carried out before',
+    name: 'INVALID_UPDATE_VERSION counts as a rejection of the ISR change',
+    history: 'INVALID_UPDATE_VERSION may be the response to a retry of a change that was already applied',
     rule: 'REP-2',
     edits: [
       {
@@ -200,8 +200,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers), { test: 'replication/partition-replica.test.ts' }],
   },
   {
-    name: 'a refusal speaks for earlier attempts too',
-    history: 'An attempt that was given up unanswered lies in some buffer and is carried out after a later one was refused',
+    name: 'a rejected AlterPartition retry also cancels earlier attempts',
+    history: 'An attempt that timed out is still in a buffer, and is applied after a later one was rejected',
     rule: 'REP-2',
     edits: [
       { file: leadership, find: 'else if (now < proposal.unansweredAt + this.options.replicaLagTimeMaxMs)', replace: 'else if (now < -1)' },
@@ -209,15 +209,15 @@ export const replicationMutants = [
     hunters: [replication(300), { test: 'replication/partition-replica.test.ts' }],
   },
   {
-    name: 'the high watermark rises below min.insync.replicas',
-    history: 'KIP-966: what a single replica has is called committed, and then that replica loses it',
+    name: 'the high watermark advances while the ISR is below min.insync.replicas',
+    history: 'KIP-966: records on a single replica count as committed, and that replica then loses them',
     rule: 'REP-6',
     edits: [{ file: leadership, find: 'if (this.isr.length < this.effectiveMinIsr) return\n', replace: '' }],
     hunters: [replication(200)],
   },
   {
-    name: 'acks=all is answered when the leader has it',
-    history: 'The oldest of all: the leader dies, and what was acknowledged with it',
+    name: 'acks=all is acknowledged as soon as the leader has the records',
+    history: 'The classic bug: acknowledged records die with the leader',
     rule: 'REP-1',
     edits: [
       {
@@ -229,8 +229,8 @@ export const replicationMutants = [
     hunters: [replication(50)],
   },
   {
-    name: 'a fetch of an incarnation that is gone counts',
-    history: 'KIP-903, KAFKA-14139: a broker came back with less, and a fetch from before its crash is taken for one of now',
+    name: 'the leader accepts a fetch with a stale broker epoch',
+    history: 'KIP-903, KAFKA-14139: a broker restarts with lost records, and a fetch from before its crash counts as current',
     rule: 'REP-2',
     edits: [{ file: leadership, find: 'if (brokerEpoch === -1) return false', replace: 'if (brokerEpoch >= -1) return false' }],
     hunters: [
@@ -240,8 +240,8 @@ export const replicationMutants = [
     ],
   },
   {
-    name: 'a follower takes over a high watermark beyond its log',
-    history: 'KIP-392: what a follower shows to readers is bounded by what it has',
+    name: 'a follower adopts a high watermark beyond its log end offset',
+    history: 'KIP-392: a follower may expose only records that it has',
     rule: 'REP-14',
     edits: [
       {
@@ -253,8 +253,8 @@ export const replicationMutants = [
     hunters: [replication(200)],
   },
   {
-    name: 'produces stay parked when leadership is lost',
-    history: 'They are answered when the broker leads again, for records that were cut meanwhile',
+    name: 'pending produce requests survive the loss of leadership',
+    history: 'They are acknowledged when the broker leads again, although their records were truncated',
     rule: 'REP-1',
     edits: [
       {
@@ -266,8 +266,8 @@ export const replicationMutants = [
     hunters: [replication(200)],
   },
   {
-    name: 'metadata that is older than what is known is taken up',
-    history: 'An older partition epoch overwrites what the controller has said since',
+    name: 'a replica applies metadata with an older partition epoch',
+    history: 'Stale metadata overwrites the controller’s later decision',
     rule: 'REP-2',
     edits: [
       { file: replica, find: "else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) return", replace: '' },
@@ -275,8 +275,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'the in-sync set is changed without comparing partition epochs',
-    history: 'KIP-497: a leader that does not know of the last change undoes it',
+    name: 'the controller changes the ISR without comparing partition epochs',
+    history: 'KIP-497: a leader that missed the last change undoes it',
     rule: 'REP-7',
     edits: [
       { file: alterPartition, find: "if (asked.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'", replace: '' },
@@ -284,8 +284,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'the in-sync set is changed by a leader of an earlier epoch',
-    history: 'KIP-497: a deposed leader shrinks the set to itself',
+    name: 'the controller accepts an ISR change from a leader of an earlier epoch',
+    history: 'KIP-497: a deposed leader shrinks the ISR to itself',
     rule: 'REP-7',
     edits: [
       { file: alterPartition, find: "if (asked.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'", replace: '' },
@@ -299,8 +299,8 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'a fenced broker joins the in-sync set',
-    history: 'KIP-841: a broker that is not there is elected, and nobody leads',
+    name: 'a fenced broker joins the ISR',
+    history: 'KIP-841: an unavailable broker is elected, and the partition has no working leader',
     rule: 'REP-8',
     edits: [
       {
@@ -312,15 +312,15 @@ export const replicationMutants = [
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
-    name: 'another incarnation of a broker joins the in-sync set',
-    history: 'KIP-903, KAFKA-14139: it came back with an empty disk while the proposal was on its way',
+    name: 'a broker with a stale broker epoch joins the ISR',
+    history: 'KIP-903, KAFKA-14139: the broker restarted with an empty disk while AlterPartition was in flight',
     rule: 'REP-8',
     edits: [{ file: alterPartition, find: 'return brokerEpoch === -1 || brokerEpoch === broker.epoch', replace: 'return true' }],
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a leader is elected from all replicas',
-    history: 'Unclean election by default, as Kafka had it before 0.11',
+    history: 'Unclean election by default, as in Kafka before 0.11',
     rule: 'REP-1',
     edits: [
       {
