@@ -1,4 +1,4 @@
-// Disks that spoil what they hold, and say nothing.
+// Bugs in the handling of silent disk corruption.
 const cluster = (seeds) => ({ simulation: 'cluster', seeds, overrides: silent })
 const silent = {
   faults: ['rot', 'misdirected', 'misdirected', 'killAll'],
@@ -15,8 +15,8 @@ const index = [{ test: 'log/rotten-index.test.ts' }]
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const silentMutants = [
   {
-    name: 'what is read from files goes out unchecked',
-    history: 'A broker that trusts its disk serves what the disk has made of it',
+    name: 'batches read from disk are served without a CRC check',
+    history: 'A broker that does not verify reads serves corrupt data',
     rule: 'S-4',
     edits: [
       {
@@ -28,23 +28,23 @@ export const silentMutants = [
     hunters: [{ ...cluster(300), overrides: { ...silent, scrubMs: 8_000, readers: 3 } }],
   },
   {
-    name: 'the scrubber passes over rot',
-    history: 'Latent sector errors: what nobody reads is bad on one disk, and then on the next',
+    name: 'the scrubber ignores corruption',
+    history: 'Latent sector errors: unread data goes bad on one disk, and then on the next',
     rule: 'S-4',
     edits: [{ file: 'log/scrubbing/scrubbing.ts', find: 'checkCrc: true', replace: 'checkCrc: false' }],
     hunters: [cluster(40)],
   },
   {
-    name: 'the end of a log that was closed is where its last batch says',
-    history: 'The offset of a batch is under no checksum: one flipped bit, and the log ends where nothing ever was',
+    name: 'a cleanly closed log takes its end offset from its last batch',
+    history: 'No checksum covers a batch’s offset, so one flipped bit moves the log end offset',
     rule: 'S-4',
     edits: [{ file: 'log/recovery.ts', find: ' || end.nextOffset !== recovery.recoveryPoint) return', replace: ') return' }],
     hunters: [{ test: 'log/misplaced.test.ts' }],
   },
   {
-    name: 'what there was no room to open is taken for lost',
+    name: 'a log that cannot open on a full disk counts as lost',
     history:
-      'Found by campaigns: the last in-sync replica is started on a full disk, and is held for one that has lost its machine: nobody leads any more',
+      'Found by simulation: the last ISR member starts on a full disk and is treated as having lost data, so the partition stays offline',
     rule: 'REP-15',
     edits: [
       {
@@ -56,8 +56,8 @@ export const silentMutants = [
     hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
-    name: 'a leader epoch below zero is taken for none',
-    history: 'Found by campaigns: the sign of an epoch, which no checksum covers, flips, and the batch is served as it is',
+    name: 'a negative leader epoch skips the epoch check',
+    history: 'Found by simulation: the sign bit of an epoch, which no checksum covers, flips, and the batch is served',
     rule: 'S-4',
     edits: [
       {
@@ -74,8 +74,8 @@ export const silentMutants = [
     hunters: [{ test: 'broker/log-dirs/corruption.test.ts' }],
   },
   {
-    name: 'an index is followed out of its segment',
-    history: 'A campaign with misdirected writes: the reader took the segment for read to its end, and was given what comes after it',
+    name: 'an index entry may point beyond its segment',
+    history: 'Found by simulation with misdirected writes: the read skipped the rest of the segment and returned later records',
     rule: 'S-4',
     edits: [
       {
@@ -87,8 +87,8 @@ export const silentMutants = [
     hunters: index,
   },
   {
-    name: 'a time index is believed',
-    history: 'What is looked for by its time is looked for behind where it is',
+    name: 'time index entries are not verified',
+    history: 'A lookup by timestamp starts beyond the record that it should find',
     rule: 'S-4',
     edits: [
       {
@@ -100,8 +100,9 @@ export const silentMutants = [
     hunters: index,
   },
   {
-    name: 'who ends in an epoch that nobody led in is told to try again',
-    history: 'A bit of a batch’s leader epoch, which no checksum covers: a follower out of sync for good, in Apache Kafka too',
+    name: 'a follower whose last epoch never existed must retry forever',
+    history:
+      'A flipped bit in a batch’s leader epoch, which no checksum covers, keeps a follower out of the ISR permanently, in Apache Kafka too',
     rule: 'REP-15',
     edits: [
       {
@@ -113,8 +114,8 @@ export const silentMutants = [
     hunters: [{ test: 'replication/truncation.test.ts' }],
   },
   {
-    name: 'a voter votes with what rot has left of its log',
-    history: 'Protocol-aware recovery (FAST ’18): who has lost what it acknowledged makes a majority with who never had it',
+    name: 'a voter votes although corruption has shortened its log',
+    history: 'Protocol-aware recovery (FAST ’18): a voter that lost acknowledged records forms a majority with one that never had them',
     rule: 'RAFT-5',
     edits: [
       {
