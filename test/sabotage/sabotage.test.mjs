@@ -11,7 +11,7 @@ const quick = [
   'a majority is half of the voters',
   'no pre-vote',
   'a vote is not persisted',
-  'fsync is tried again after it has failed',
+  'a failed fsync is retried',
   'a partition is reassigned before its owner has revoked it',
 ]
 

@@ -1,4 +1,4 @@
-// What is on disk: what a crash leaves, what is found again, what is cleaned away.
+// Bugs in storage: crash recovery, truncation, retention and compaction.
 const log = (seeds) => ({ simulation: 'log', seeds })
 const compaction = [{ test: 'log/compaction/model.test.ts' }, { test: 'log/compaction/crash.test.ts' }]
 const disturbed = [...compaction, { test: 'log/compaction/disturbed.test.ts' }, { test: 'log/compaction/cleaning.test.ts' }]
@@ -13,15 +13,15 @@ const plan = 'log/compaction/cleaning-plan.ts'
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const storageMutants = [
   {
-    name: 'recovery believes batches without their checksums',
-    history: 'Torn writes: a power cut leaves some sectors of the last write, and what was there before in the others',
+    name: 'recovery does not verify CRCs',
+    history: 'Torn writes: a power loss leaves some sectors of the last write, and old data in the others',
     rule: 'S-1',
     edits: [{ file: recovery, find: 'checkCrc: true', replace: 'checkCrc: false' }],
     hunters: [log(500)],
   },
   {
-    name: 'a crash is taken for a clean shutdown, and indexes are trusted',
-    history: 'Indexes, epochs and producers of before are trusted, and the torn tail is served',
+    name: 'a crash is treated as a clean shutdown',
+    history: 'Stale indexes, epochs and producer state are used, and the torn tail is served',
     rule: 'S-1',
     edits: [
       { file: recovery, find: 'if (insane < 0 && options.cleanShutdown) return', replace: 'if (segments.length > 0) return' },
@@ -34,22 +34,22 @@ export const storageMutants = [
     hunters: [log(300)],
   },
   {
-    name: 'a name is taken for durable with the file that has it',
-    history: 'Rename and create without a sync of the directory: the whole segment is gone after a power cut (S-7)',
+    name: 'a flush does not fsync the directory',
+    history: 'Without a directory fsync after a create or rename, a power loss drops the whole segment (S-7)',
     rule: 'S-1',
     edits: [{ file: flushing, find: '  await disk.syncDirectory(log.directory)\n', replace: '' }],
     hunters: [log(500)],
   },
   {
-    name: 'a flush marks durable what it has not synced',
-    history: 'The recovery point runs ahead of the platter',
+    name: 'a flush marks data durable without an fsync',
+    history: 'The recovery point runs ahead of the disk',
     rule: 'S-1',
     edits: [{ file: flushing, find: 'paths: [grown.logPath] }', replace: 'paths: [] }' }],
     hunters: [log(300)],
   },
   {
-    name: 'fsync is tried again after it has failed',
-    history: 'PostgreSQL’s fsyncgate, 2018: pages that could not be written are clean for the kernel, and the next fsync succeeds',
+    name: 'a failed fsync is retried',
+    history: 'PostgreSQL’s fsyncgate, 2018: the kernel marks unwritten pages clean, so the next fsync succeeds',
     rule: 'S-6',
     edits: [
       {
@@ -61,8 +61,8 @@ export const storageMutants = [
     hunters: [log(300)],
   },
   {
-    name: 'after the death of a process too all that does not check is cut',
-    history: 'The page cache forgets nothing: what has gone bad since was whole, and its replica is counted on for it',
+    name: 'recovery truncates invalid batches after a process crash too',
+    history: 'The page cache survives a process crash, so an invalid batch is corruption of records that the cluster relies on',
     rule: 'S-5',
     edits: [
       {
@@ -74,8 +74,8 @@ export const storageMutants = [
     hunters: [{ test: 'log/torn.test.ts' }],
   },
   {
-    name: 'rot is cut off as if it were a torn tail',
-    history: 'Protocol-aware recovery (FAST ’18): one bad bit in the middle of a log silently takes all that follows',
+    name: 'corruption is truncated like a torn tail',
+    history: 'Protocol-aware recovery (FAST ’18): one flipped bit in the middle of a log silently drops all later records',
     rule: 'S-5',
     edits: [
       {
@@ -92,8 +92,8 @@ export const storageMutants = [
     hunters: [log(500)],
   },
   {
-    name: 'a follower appends what it is sent without looking at checksums',
-    history: 'One rotten replica makes all others rotten (NATS, Jepsen 2025)',
+    name: 'a follower appends without verifying CRCs',
+    history: 'One corrupt replica corrupts all others (NATS, Jepsen 2025)',
     rule: 'S-4',
     edits: [
       {
@@ -105,8 +105,8 @@ export const storageMutants = [
     hunters: [log(100)],
   },
   {
-    name: 'a follower appends batches of a later epoch than it fetches in',
-    history: 'KAFKA-18723: records of the next leader get in by the answer of the last one',
+    name: 'a follower appends batches of an epoch later than its fetch epoch',
+    history: 'KAFKA-18723: the next leader’s records arrive in a response from the previous leader',
     rule: 'REP-5',
     edits: [
       {
@@ -119,14 +119,14 @@ export const storageMutants = [
   },
   {
     name: 'a truncation does not lower the recovery point',
-    history: 'After the next crash the log is believed where it has been written anew and not synced',
+    history: 'After the next crash, recovery skips a range that was rewritten but not flushed',
     rule: 'S-1',
     edits: [{ file: truncation, find: '  log.options.beforeLowering?.(offset)\n', replace: '' }],
     hunters: [log(500)],
   },
   {
-    name: 'producers stay as they are when a log is cut',
-    history: 'Sequences of records that are gone make the next ones duplicates, or holes',
+    name: 'truncation does not reload the producer state',
+    history: 'Sequences of truncated records make later batches look like duplicates or leave gaps',
     rule: 'REP-12',
     edits: [
       {
@@ -138,15 +138,15 @@ export const storageMutants = [
     hunters: [log(200)],
   },
   {
-    name: 'producers are those of the last snapshot after a crash',
-    history: 'A duplicate is accepted after a leader has changed: what came after the snapshot was forgotten',
+    name: 'recovery restores the producer state from the last snapshot only',
+    history: 'A duplicate is accepted after a leader change, because the appends after the snapshot were forgotten',
     rule: 'REP-12',
     edits: [{ file: recovery, find: 'if (append !== null) producers.apply(append)', replace: '' }],
     hunters: [log(200)],
   },
   {
-    name: 'epochs stay in the history when a log is cut',
-    history: 'The history tells of epochs that the log does not have, and followers cut too little',
+    name: 'truncation leaves epochs in the leader epoch cache',
+    history: 'The cache lists epochs that the log does not have, so followers truncate too little',
     rule: 'REP-9',
     edits: [
       {
@@ -159,28 +159,28 @@ export const storageMutants = [
   },
   {
     name: 'sequences do not wrap',
-    history: 'After 2 147 483 647 a producer is out of order for ever',
+    history: 'After sequence 2,147,483,647, the producer is out of order forever',
     rule: 'REP-12',
     edits: [{ file: producers, find: '|| (append.baseSequence === 0 && last === sequenceMax)', replace: '' }],
     hunters: [log(300)],
   },
   {
     name: 'sequences do not wrap within a batch',
-    history: 'The last sequence of a batch is beyond Int32',
+    history: 'The last sequence of a batch overflows int32',
     rule: 'REP-12',
     edits: [{ file: producers, find: 'return (((sequence + by) % ring) + ring) % ring', replace: 'return sequence + by + ring - ring' }],
     hunters: [log(300)],
   },
   {
-    name: 'retention deletes what is not replicated',
-    history: 'Followers ask for what the leader has deleted before they had it',
+    name: 'retention deletes records above the high watermark',
+    history: 'The leader deletes records before the followers have fetched them',
     rule: 'S-9',
     edits: [{ file: 'log/retention.ts', find: 'if (nextBase(log) > highWatermark) break', replace: 'if (nextBase(log) > log.end) break' }],
     hunters: [{ test: 'log/partition-log.test.ts' }, { test: 'log/bounds.test.ts' }],
   },
   {
-    name: 'tombstones go with the first cleaning',
-    history: 'KIP-534, KAFKA-8522: a reader that is behind never hears that the key was deleted',
+    name: 'the first compaction removes tombstones',
+    history: 'KIP-534, KAFKA-8522: a lagging consumer never learns that the key was deleted',
     rule: 'S-10',
     edits: [
       {
@@ -192,8 +192,8 @@ export const storageMutants = [
     hunters: compaction,
   },
   {
-    name: 'tombstones go before delete.retention.ms is over',
-    history: 'KIP-534: their time counts from when they were written, not from when they were first cleaned',
+    name: 'tombstones are removed before delete.retention.ms has passed',
+    history: 'KIP-534: their retention counts from the append, not from the first compaction',
     rule: 'S-10',
     edits: [
       {
@@ -205,15 +205,15 @@ export const storageMutants = [
     hunters: compaction,
   },
   {
-    name: 'the last record of a key goes with those before it',
-    history: 'Compaction is one off',
+    name: 'compaction removes the last record of a key',
+    history: 'An off-by-one error in the offset comparison',
     rule: 'S-10',
     edits: [{ file: filter, find: 'if (offset < rules.map.lastOffsetOf(', replace: 'if (offset <= rules.map.lastOffsetOf(' }],
     hunters: compaction,
   },
   {
-    name: 'records that the map has not seen are cleaned away',
-    history: 'The offset map was full before the segment was through',
+    name: 'compaction removes records beyond the offset map',
+    history: 'The offset map filled up before the end of the segment',
     rule: 'S-10',
     edits: [
       {
@@ -225,8 +225,8 @@ export const storageMutants = [
     hunters: disturbed,
   },
   {
-    name: 'what is not committed is compacted',
-    history: 'A key whose last value is cut off after a failover has lost the one before as well',
+    name: 'uncommitted records are compacted',
+    history: 'If a failover truncates a key’s last value, the previous value is lost too',
     rule: 'S-10',
     edits: [
       {
@@ -238,7 +238,7 @@ export const storageMutants = [
     hunters: disturbed,
   },
   {
-    name: 'the old segments go before the new one has its place',
+    name: 'compaction deletes the old segments before it swaps in the new one',
     history: 'A crash in between leaves neither',
     rule: 'S-10',
     edits: [
