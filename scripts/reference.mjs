@@ -1,5 +1,5 @@
-// npm run reference: writes the pages of docs/reference that follow from the code (apis.md, configuration.md, cli.md); with --check it only
-// says which of them are stale, and exits 1 then.
+// npm run reference: generates the pages of docs/reference from the code. With --check it writes nothing, lists the stale pages, and exits
+// with status 1 if there are any.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -12,17 +12,17 @@ const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
 const { apis } = await load('protocol/apis.js')
+const { boundAtStart } = await load('config/alter.js')
 const { brokerConfigs } = await load('config/broker-configs.js')
 const { groupConfigs, topicConfigs } = await load('config/topic-configs.js')
-
 const { logEvents } = await load('base/log-events.js')
 
-const written = '_Written by `npm run reference` from the code; `npm run check` finds it stale when it is._'
+const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
 
 /** @param {number} low @param {number} high */
 const range = (low, high) => (low === high ? String(low) : `${low} to ${high}`)
 
-/** What Kafka serves on a kind of listener and we do not; a test asks running nodes whether this is so. */
+/** APIs that Kafka serves on a listener type and Odradek does not. A test checks the page against running nodes. */
 const notServed = { controller: ['DescribeConfigs'], broker: [] }
 
 function apisPage() {
@@ -34,41 +34,46 @@ function apisPage() {
     )
   return `# APIs and versions
 
-${written}
+${generatedNote}
 
-These are all the requests that are served, in the versions that Apache Kafka 4.3.1 accepts, and on which kind of listener. What is not in here is
-not advertised, and a request for it closes the connection. Clients find out by themselves (ApiVersions).
+Odradek serves these APIs, in the versions that Apache Kafka 4.3.1 accepts. Clients discover them through ApiVersions. Other APIs are not advertised,
+and a request for one closes the connection.
 
 | Key | API | Versions | Listeners |
 |---|---|---|---|
 ${rows.join('\n')}
 
-Produce is advertised from version 0, as Kafka does it (older librdkafka looks for it); a request below 3 closes the connection.
+As in Kafka, Produce is advertised from version 0 for the sake of older librdkafka releases. A request below version 3 closes the connection.
 
-Not there: transactions (AddPartitionsToTxn, TxnOffsetCommit, EndTxn, …; FindCoordinator and InitProducerId refuse a transactional id), share groups
-and streams groups, security (SASL, ACLs, delegation tokens, SCRAM), client quotas, and client metrics.
+Not supported:
+
+- Transactions (AddPartitionsToTxn, TxnOffsetCommit, EndTxn, …). FindCoordinator and InitProducerId reject a transactional ID.
+- Share groups and streams groups.
+- Security: SASL, ACLs, delegation tokens and SCRAM.
+- Client quotas and client metrics.
 `
 }
 
-/** A default as a reader wants it. @param {string | null | undefined} value */
-function shown(value) {
-  if (value === undefined) return 'must be given'
+/** Formats a default for a table cell. @param {string | null | undefined} value */
+function formatDefault(value) {
+  if (value === undefined) return 'required'
   return value === null ? 'not set' : value === '' ? '(empty)' : `\`${value.replaceAll('|', '\\|')}\``
 }
 
-const modes = { 'read-only': 'at start', 'per-broker': 'one broker', 'cluster-wide': 'all brokers' }
+/** A key's `mode` is Kafka's. Odradek rejects dynamic updates of a few more keys. @param {{ name: string, mode: string }} key */
+const updateMode = (key) => (boundAtStart.has(key.name) ? `read-only (Kafka: ${key.mode})` : key.mode)
 
 /** @param {Map<string, any>} table @param {boolean} withMode */
 function configTable(table, withMode) {
   const rows = [...table.values()]
     .filter((it) => it.acted && !it.internal)
     .map((it) => {
-      const theirs = it.because === undefined ? '' : ` (Kafka: ${shown(it.kafkaDefault)})`
-      return `| \`${it.name}\` | ${it.type} | ${shown(it.default)}${theirs} | ${withMode ? `${modes[it.mode]} | ` : ''}${it.doc} |`
+      const kafkaNote = it.because === undefined ? '' : ` (Kafka: ${formatDefault(it.kafkaDefault)})`
+      return `| \`${it.name}\` | ${it.type} | ${formatDefault(it.default)}${kafkaNote} | ${withMode ? `${updateMode(it)} | ` : ''}${it.doc} |`
     })
   const head = withMode
-    ? '| Name | Type | Default | Changes | What it does |\n|---|---|---|---|---|'
-    : '| Name | Type | Default | What it does |\n|---|---|---|---|'
+    ? '| Name | Type | Default | Update mode | Description |\n|---|---|---|---|---|'
+    : '| Name | Type | Default | Description |\n|---|---|---|---|'
   return `${head}\n${rows.join('\n')}`
 }
 
@@ -83,33 +88,40 @@ function withoutEffect(table) {
 function configurationPage() {
   return `# Configuration
 
-${written}
+${generatedNote}
 
-Names, types and valid values are Kafka's, but for those of our own that begin with \`odradek.\`. [Compatibility](../compatibility.md#different-defaults) says why. An unknown name, or a wrong value, in a
-\`server.properties\` is named with its line, and the node does not start; a name that Kafka has and that has no effect here is warned about once; with a few that would be thought
-to protect or to keep data a node [does not start](../compatibility.md#settings-that-prevent-start-up).
+Keys, types and valid values are Kafka's, except for the keys that start with \`odradek.\`. A few
+[defaults differ](../compatibility.md#different-defaults).
+
+- An unknown key or an invalid value in \`server.properties\` prevents start-up. The error gives the line number.
+- A Kafka key that [has no effect](#accepted-but-ignored) produces one warning.
+- A few unsupported security and retention settings [prevent start-up](../compatibility.md#settings-that-prevent-start-up), because ignoring them
+  would be unsafe.
 
 ## Brokers and controllers
 
-In \`server.properties\`. _Changes_ says what a dynamic configuration can do while the node runs: nothing (it is read at the start), for one broker or
-for all of them.
+Set these keys in \`server.properties\`. The update mode says whether \`kafka-configs\` can change a key on a running broker:
+
+- \`read-only\`: a change requires a restart.
+- \`cluster-wide\`: the key can be updated dynamically, as a cluster-wide default or for one broker.
 
 ${configTable(brokerConfigs, true)}
 
 ## Topics
 
-Given when a topic is created, or altered later (\`kafka-configs\`, IncrementalAlterConfigs); in force within the time a broker takes to hear of it.
+Set these keys when you create a topic, or alter them later (\`kafka-configs\`, IncrementalAlterConfigs). A change takes effect on each broker as soon as
+it receives the metadata update.
 
 ${configTable(topicConfigs, false)}
 
 ## Groups
 
-Of one consumer group, whether or not it is there yet (\`kafka-configs --entity-type groups\`); what is not set is the broker's \`group.…\`, and what is
-set has to keep within its \`group.consumer.min.…\` and \`group.consumer.max.…\`.
+Set these keys for one consumer group with \`kafka-configs --entity-type groups\`; the group does not have to exist. Each defaults to the broker's
+\`group.…\` key, and must lie between the broker's \`group.consumer.min.…\` and \`group.consumer.max.…\`.
 
 ${configTable(groupConfigs, false)}
 
-## Known, and without effect
+## Accepted but ignored
 
 Brokers and controllers: ${withoutEffect(brokerConfigs)}.
 
@@ -138,19 +150,29 @@ function cliPage() {
       encoding: 'utf8',
       env: { ...process.env, COLUMNS: '100', NO_COLOR: '1' },
     })
-    if (status !== 0) throw new Error(`odradek ${words.join(' ')} --help ended with status ${status}`)
+    if (status !== 0) throw new Error(`odradek ${words.join(' ')} --help exited with status ${status}`)
     return `## odradek${words.map((it) => ` ${it}`).join('')}\n\n\`\`\`\n${stdout.trimEnd()}\n\`\`\`\n`
   })
   return `# Command line
 
-${written}
+${generatedNote}
 
-In a checkout \`npm start -- …\` is \`odradek dev …\`, and \`node dist/app/main.js\` is \`odradek\` (after \`npm run build\`).
+In a source checkout, run \`odradek\` as \`node dist/app/main.js\` after \`npm run build\`. \`npm start -- …\` runs \`odradek dev …\`.
 
-Exit statuses: 0 done; 1 failed; 64 wrong arguments or a wrong property; 70 a log directory is locked, not formatted, or belongs to another cluster
-or node; 71 a port is in use or may not be taken. What is written to standard error says what to do; of \`odradek server\` it is the last line of its log, on standard output.
+| Exit status | Meaning |
+|---|---|
+| 0 | Success |
+| 1 | Failure |
+| 64 | Invalid arguments or configuration |
+| 70 | A log directory is locked, is not formatted, or belongs to another cluster or node |
+| 71 | A port is in use, or binding it is not permitted |
 
-Environment: \`ODRADEK_LOG_LEVEL\` (\`debug\`, \`info\`, \`warn\`, \`error\`), \`ODRADEK_LOG_FORMAT\` (\`text\`, \`json\`: one object per line).
+A failing command prints the cause and a remedy to standard error. \`odradek server\` prints them as the last line of its log, on standard output.
+
+| Environment variable | Values |
+|---|---|
+| \`ODRADEK_LOG_LEVEL\` | \`debug\`, \`info\`, \`warn\`, \`error\` |
+| \`ODRADEK_LOG_FORMAT\` | \`text\`, or \`json\` for one object per line |
 
 ${parts.join('\n')}`
 }
@@ -162,7 +184,7 @@ function logEventsPage() {
   })
   return `# Log events
 
-${written}
+${generatedNote}
 
 Every log line has an event id: in parentheses at the end of a text line, or in the \`event\` field of a JSON line. Ids are stable across releases,
 so base alerts on them. The wording of messages can change.
@@ -172,9 +194,9 @@ ${sections.join('\n')}`
 
 const pages = { 'apis.md': apisPage, 'configuration.md': configurationPage, 'cli.md': cliPage, 'log-events.md': logEventsPage }
 let stale = 0
-for (const [name, make] of Object.entries(pages)) {
+for (const [name, generate] of Object.entries(pages)) {
   const file = join(root, 'docs', 'reference', name)
-  const text = make()
+  const text = generate()
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
   stale += 1
   if (!check) writeFileSync(file, text)

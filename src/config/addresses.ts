@@ -21,12 +21,12 @@ export interface Addresses {
   readonly controllerListenerNames: readonly string[]
 }
 
-/** Takes a problem of the property `name`. */
+/** Reports a problem with the property `name`. */
 export type Complain = (name: string, message: string) => void
 
 /**
- * The addresses of a node, and whether they fit together. The rules are those of KafkaConfig.validateValues; a node that breaks one of them
- * would start and not be reached.
+ * Reads and validates the listeners and voters of a node. The rules follow KafkaConfig.validateValues: a node that broke one would start
+ * but be unreachable.
  */
 export function readAddresses(values: ServerValues, roles: readonly Role[], nodeId: NodeId, complain: Complain): Addresses {
   const controllerListenerNames = values.list('controller.listener.names').map((name) => name.toUpperCase())
@@ -62,7 +62,7 @@ function readProtocols(
     complain(name, parsed.problem)
     return new Map()
   }
-  // KIP-796: a controller's listener that the map leaves out speaks PLAINTEXT, as long as the map is the default one.
+  // KIP-796: with the default protocol map, an unmapped controller listener uses PLAINTEXT.
   const out = new Map(parsed.value)
   if (!values.has(name)) for (const it of controllerNames) if (!out.has(it)) out.set(it, 'PLAINTEXT')
   return out
@@ -83,7 +83,7 @@ function readListeners(
     if (listener.protocol !== 'PLAINTEXT') {
       complain(
         name,
-        `${listener.name} speaks ${listener.protocol}, which is not there yet; use PLAINTEXT, on addresses that only trusted machines reach`,
+        `${listener.name} uses security protocol ${listener.protocol}, which is not supported; use PLAINTEXT, and only on a trusted network`,
       )
     }
   }
@@ -95,16 +95,16 @@ function readVoters(values: ServerValues, complain: Complain): readonly VoterAdd
   const name = 'controller.quorum.voters'
   if (values.text('zookeeper.connect') !== null) {
     const other = [bootstrap, name].find((it) => values.list(it).length > 0)
-    if (other !== undefined) complain(other, 'does not go with zookeeper.connect; take one of them out')
+    if (other !== undefined) complain(other, 'cannot be combined with zookeeper.connect; remove one of them')
     return []
   }
   if (values.list(bootstrap).length > 0) {
-    complain(bootstrap, `a quorum whose members change is not there yet; list all controllers in ${name} as id@host:port instead`)
+    complain(bootstrap, `dynamic quorums are not supported; list all controllers in ${name} as id@host:port instead`)
     return []
   }
   const items = values.list(name)
   if (items.length === 0) {
-    complain(name, 'is needed: list all controllers as id@host:port, separated by commas, the same on every node')
+    complain(name, 'is required: a comma-separated list of all controllers as id@host:port, identical on every node')
     return []
   }
   const parsed = parseVoters(items)
@@ -118,12 +118,12 @@ function readInterBrokerListenerName(values: ServerValues, protocols: ReadonlyMa
   const given = values.text(name)?.toUpperCase()
   if (given === undefined) return values.text('security.inter.broker.protocol') ?? 'PLAINTEXT'
   if (values.has('security.inter.broker.protocol'))
-    complain(name, 'and security.inter.broker.protocol are two ways to say the same; leave one')
-  if (!protocols.has(given)) complain(name, `${given} has no protocol; add ${given}:PLAINTEXT to listener.security.protocol.map`)
+    complain(name, 'cannot be combined with security.inter.broker.protocol; remove one of them')
+  if (!protocols.has(given)) complain(name, `${given} has no security protocol; add ${given}:PLAINTEXT to listener.security.protocol.map`)
   return given
 }
 
-/** A controller that binds every interface is reached at the host that controller.quorum.voters gives it; without voters, where the broker is. */
+/** A controller that binds all interfaces advertises its host from controller.quorum.voters or, without voters, the broker's host. */
 function advertisedByController(
   listeners: readonly ListenerAddress[],
   given: readonly ListenerAddress[],
@@ -141,7 +141,7 @@ function advertisedByController(
 
 function checkPorts(listeners: readonly ListenerAddress[], complain: Complain): void {
   const port = sharedPort(listeners)
-  if (port !== undefined) complain('listeners', `two listeners have port ${port}; each listener needs a port of its own`)
+  if (port !== undefined) complain('listeners', `two listeners use port ${port}; each listener must have a different port`)
 }
 
 function checkRoutable(values: ServerValues, addresses: Addresses, complain: Complain): void {
@@ -150,7 +150,7 @@ function checkRoutable(values: ServerValues, addresses: Addresses, complain: Com
   const where = values.has('advertised.listeners') ? 'advertised.listeners' : 'listeners'
   complain(
     where,
-    `${bad.name} would be advertised as ${bad.host}, which no client can reach; set advertised.listeners to ${bad.name}://<host that clients reach>:${bad.port}`,
+    `${bad.name} cannot advertise the nonroutable address ${bad.host}; set advertised.listeners to ${bad.name}://<routable host>:${bad.port}`,
   )
 }
 
@@ -158,29 +158,32 @@ function checkControllerListeners(roles: readonly Role[], addresses: Addresses, 
   const { controllerListenerNames: names, listeners } = addresses
   const bound = new Set(listeners.map((listener) => listener.name))
   if (names.length === 0) {
-    complain('controller.listener.names', 'is needed: the name of the listener that controllers speak on, such as CONTROLLER')
+    complain('controller.listener.names', 'is required: the name of the controller listener, such as CONTROLLER')
     return
   }
-  // What could not be read has been complained of already.
+  // An invalid listeners value has already been reported.
   if (listeners.length === 0) return
   if (roles.includes('controller')) {
     const missing = names.find((name) => !bound.has(name))
     if (missing !== undefined) {
       complain(
         'controller.listener.names',
-        `${missing} is not in listeners; a controller binds it, so add ${missing}://host:port to listeners`,
+        `${missing} is not in listeners, but this node is a controller; add ${missing}://host:port to listeners`,
       )
     }
     if (!roles.includes('broker')) {
       const stranger = listeners.find((listener) => !names.includes(listener.name))
       if (stranger !== undefined)
-        complain('listeners', `${stranger.name} is not a listener of the controller; a node that is only a controller has no others`)
+        complain(
+          'listeners',
+          `${stranger.name} is not in controller.listener.names; a controller-only node can have only controller listeners`,
+        )
     }
     return
   }
   const shared = names.find((name) => bound.has(name))
   if (shared !== undefined) {
-    complain('listeners', `${shared} belongs to the controller (controller.listener.names); a node that is only a broker does not bind it`)
+    complain('listeners', `${shared} is in controller.listener.names; a broker-only node must not bind a controller listener`)
   }
 }
 
@@ -192,11 +195,12 @@ function checkBrokerListeners(addresses: Addresses, complain: Complain): void {
     return
   }
   const unbound = advertised.find((it) => !listeners.some((listener) => listener.name === it.name))
-  if (unbound !== undefined) complain('advertised.listeners', `${unbound.name} is not in listeners; add it there, or leave it out here`)
+  if (unbound !== undefined)
+    complain('advertised.listeners', `${unbound.name} is not in listeners; add it to listeners, or remove it from advertised.listeners`)
   if (controllerListenerNames.includes(interBrokerListenerName)) {
     complain(
       'inter.broker.listener.name',
-      `${interBrokerListenerName} belongs to the controller; brokers need another listener among themselves`,
+      `${interBrokerListenerName} is a controller listener; choose a different listener for inter-broker traffic`,
     )
   } else if (!advertised.some((listener) => listener.name === interBrokerListenerName)) {
     const names = advertised.map((listener) => listener.name).join(', ')
@@ -219,7 +223,7 @@ function checkVoters(roles: readonly Role[], nodeId: NodeId, voters: readonly Vo
   if (roles.length > 0 && !roles.includes('controller') && listed) {
     complain(
       'controller.quorum.voters',
-      `this node is only a broker, but its id ${nodeId} is listed; give it another node.id, or the controller role`,
+      `this node is only a broker, but its id ${nodeId} is listed; change node.id, or add the controller role`,
     )
   }
 }

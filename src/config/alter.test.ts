@@ -16,7 +16,7 @@ const policy = (current: string | undefined, op: AlterOp, operand: string) =>
   altered(ResourceType.TOPIC, 'cleanup.policy', current, op, operand)
 
 describe('alterations', () => {
-  test('appending starts from the default and adds nothing twice; subtracting leaves what is not there', () => {
+  test('APPEND starts from the default and adds no duplicates; SUBTRACT ignores missing items', () => {
     assert.deepEqual(policy(undefined, AlterOp.APPEND, 'compact'), { value: 'delete,compact' })
     assert.deepEqual(policy('compact', AlterOp.APPEND, 'compact'), { value: 'compact' })
     assert.deepEqual(policy('compact,delete', AlterOp.SUBTRACT, 'compact, foo'), { value: 'delete' })
@@ -24,19 +24,19 @@ describe('alterations', () => {
     assert.deepEqual(altered(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.DELETE, null), { value: null })
   })
 
-  test('only lists grow and shrink', () => {
+  test('APPEND and SUBTRACT apply only to lists', () => {
     assert.deepEqual(altered(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.APPEND, '6'), {
       problem: "Can't APPEND to key retention.ms because its type is not LIST.",
     })
     assert.ok('problem' in altered(ResourceType.TOPIC, '__proto__', undefined, AlterOp.SUBTRACT, '6'))
   })
 
-  test('a value longer than a record can carry is refused', () => {
+  test('a value too long for a ConfigRecord is rejected', () => {
     assert.ok('value' in altered(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'a'.repeat(configValueBytesMax)))
     assert.ok('problem' in altered(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'é'.repeat(configValueBytesMax)))
   })
 
-  test('a topic is told what is wrong in the words of Kafka', () => {
+  test("invalid topic configs are rejected with Kafka's messages", () => {
     assert.equal(validateTopicConfig('nope', '1'), 'Unknown topic config name: nope')
     assert.equal(validateTopicConfig('constructor', '1'), 'Unknown topic config name: constructor')
     assert.equal(validateTopicConfigs(layer({ 'retention.ms': '-1', 'cleanup.policy': '' })), null)
@@ -55,10 +55,10 @@ describe('alterations', () => {
     assert.match(validateTopicConfigs(lags) ?? '', /\(9223372036854775807\) > max.compaction.lag.ms \(9223372036854775806\)/)
   })
 
-  test('a broker is changed only in what may change, and where it may', () => {
+  test('broker configs can be altered only as their update mode allows', () => {
     assert.equal(validateBrokerConfigs(layer({ 'log.retention.ms': '5', 'leader.replication.throttled.rate': '7' }), false), null)
     assert.match(validateBrokerConfigs(layer({ 'log.retention.ms': '0' }), false) ?? '', /must be unlimited \(-1\) or/)
-    assert.match(validateBrokerConfigs(layer({ 'max.connections.per.ip': '0' }), false) ?? '', /nobody could connect/)
+    assert.match(validateBrokerConfigs(layer({ 'max.connections.per.ip': '0' }), false) ?? '', /no client could connect/)
     assert.match(validateBrokerConfigs(layer({ 'max.connections.per.ip.overrides': 'a=1' }), false) ?? '', /is not address:count/)
     assert.equal(validateBrokerConfigs(layer({ 'num.partitions': '5' }), true), 'Cannot update these configs dynamically: [num.partitions]')
     assert.match(

@@ -7,15 +7,15 @@ import type { ConfigLayer } from './server-config.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from './topic-configs.ts'
 import { parseValue, validateValue } from './values.ts'
 
-/** ConfigResource.Type, by its ids; the resources whose configuration is kept in the cluster's metadata, and the loggers of one broker. */
+/** The ids of Kafka's ConfigResource.Type. All but BROKER_LOGGER are stored in the cluster metadata. */
 export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
 export type ResourceType = (typeof ResourceType)[keyof typeof ResourceType]
 
-/** AlterConfigOp.OpType, by its ids. */
+/** The ids of Kafka's AlterConfigOp.OpType. */
 export const AlterOp = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 export type AlterOp = (typeof AlterOp)[keyof typeof AlterOp]
 
-/** ConfigurationControlManager refuses longer ones: a record's string has a length of 16 bits. */
+/** ConfigurationControlManager rejects longer values, because a string in a record has a 16-bit length. */
 export const configValueBytesMax = 32767
 
 export function isResourceType(id: number): id is ResourceType {
@@ -26,7 +26,7 @@ export function isAlterOp(id: number): id is AlterOp {
   return Object.values(AlterOp).some((it) => it === id)
 }
 
-/** The row of a resource's configuration; undefined when the resource has none of that name. */
+/** The definition of a config key, or undefined if the resource type has no such key. */
 export function configKeyOf(type: ResourceType, name: string): ConfigKey | undefined {
   switch (type) {
     case ResourceType.TOPIC:
@@ -45,9 +45,8 @@ export function configKeyOf(type: ResourceType, name: string): ConfigKey | undef
 export type Altered = { readonly value: string | null } | { readonly problem: string }
 
 /**
- * The value after one operation of IncrementalAlterConfigs; null: none of its own any more. `current` is the resource's own value. Appending
- * to what was never set starts from the default, an item that is there is not added twice (ConfigurationControlManager). A problem is an
- * INVALID_CONFIG.
+ * Applies one IncrementalAlterConfigs operation, as ConfigurationControlManager does. `current` is the resource's override; a null result
+ * removes it. APPEND to an unset key starts from the default and skips duplicates. A problem maps to INVALID_CONFIG.
  */
 export function altered(type: ResourceType, name: string, current: string | undefined, op: AlterOp, operand: string | null): Altered {
   if (op === AlterOp.DELETE) return { value: null }
@@ -73,14 +72,14 @@ function itemsOf(text: string): readonly string[] {
   return text === '' ? [] : text.split(',').map((item) => item.trim())
 }
 
-/** One topic configuration by itself; null when it may stand. */
+/** Validates one topic config. Returns null if it is valid. */
 export function validateTopicConfig(name: string, value: string): string | null {
   const key = topicConfigs.get(name)
   if (key === undefined) return `Unknown topic config name: ${name}`
   return validateValue(key, value)
 }
 
-/** All that a topic would have of its own (LogConfig.validate); null when it may stand. The error is INVALID_CONFIG. */
+/** Validates the full set of a topic's overrides (LogConfig.validate). Returns null, or the message for INVALID_CONFIG. */
 export function validateTopicConfigs(configs: ConfigLayer): string | null {
   for (const [name, value] of configs) {
     const problem = validateTopicConfig(name, value)
@@ -92,7 +91,9 @@ export function validateTopicConfigs(configs: ConfigLayer): string | null {
   return localRetentionProblem(configs) ?? compactionLagProblem(configs)
 }
 
-/** How long records stay here when they are elsewhere too (-2: as long as anywhere). Without tiered storage it would be taken, and do nothing. */
+/**
+ * Local retention keys of tiered storage (-2 means the total retention). Without tiered storage, other values would be silently ignored.
+ */
 const localRetention = /^(?:log\.)?local\.retention\.(?:ms|bytes)$/
 
 function localRetentionProblem(configs: ConfigLayer): string | null {
@@ -102,7 +103,7 @@ function localRetentionProblem(configs: ConfigLayer): string | null {
     : `Tiered Storage functionality is disabled in the broker: use ${name.replace('local.', '')} in place of ${name}.`
 }
 
-/** What is refused in a `server.properties`, too: it would delete all that there is, or keep everybody out. */
+/** Rejects values that would delete all data or block all connections. `server.properties` has the same checks. */
 function harmProblem(configs: ConfigLayer): string | null {
   if (Number(configs.get('log.retention.ms') ?? -1) === 0) return 'log.retention.ms must be unlimited (-1) or, equal or greater than 1'
   if (Number(configs.get('log.roll.ms') ?? 1) < 1) return 'log.roll.ms must be greater than or equal to 1'
@@ -135,12 +136,12 @@ const perListenerOnly: ReadonlySet<string> = new Set(
   securityRows.map((key) => key.name).filter((name) => /^ssl\.(key\.password|keystore\.|truststore\.)/.test(name)),
 )
 
-/** Kafka can move its listeners while it runs; here they are bound at start, so a change must not seem to have worked. */
-const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener.security.protocol.map'])
+/** Kafka can update these keys dynamically. Odradek binds its listeners at start-up, so it rejects a change instead of ignoring it. */
+export const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener.security.protocol.map'])
 
 /**
- * All that a broker (or, `perBroker` false, every broker) would have dynamically (DynamicBrokerConfig.validateConfigs); null when it may
- * stand. The error is INVALID_REQUEST.
+ * Validates the full dynamic config of one broker or, if `perBroker` is false, the cluster-wide default
+ * (DynamicBrokerConfig.validateConfigs). Returns null, or the message for INVALID_REQUEST.
  */
 export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean): string | null {
   const names = [...configs.keys()]
@@ -161,7 +162,7 @@ export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean):
   return null
 }
 
-/** A name that no table has is the business of a plug-in, and none is loaded: read-only. */
+/** An unknown key could only belong to a plug-in. Plug-ins are not loaded, so the key is read-only. */
 function modeOf(name: string): ConfigKey['mode'] {
   const key = brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name)
   if (key !== undefined) return key.mode
@@ -174,7 +175,7 @@ function shown(names: readonly string[]): string {
   return `[${names.join(', ')}]`
 }
 
-/** Of a client metrics subscription; null when it may stand. The error is INVALID_CONFIG. */
+/** Validates a client metrics subscription. Returns null, or the message for INVALID_CONFIG. */
 export function validateClientMetricsConfigs(configs: ConfigLayer): string | null {
   const interval = configs.get('interval.ms')
   const problem = validateAll(configs, clientMetricsConfigs, 'Unknown client metrics configuration')

@@ -16,7 +16,7 @@ import { storageRows } from './tables/storage.ts'
 import { transactionsRows } from './tables/transactions.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 
-/** All that a `server.properties` may say (KafkaConfig, and what is our own), by name. */
+/** Every key that `server.properties` accepts: those of KafkaConfig and the `odradek.` keys. */
 export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...nodeRows,
   ...networkRows,
@@ -35,7 +35,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...ownRows,
 ])
 
-/** What only a dynamic configuration of a broker may say (QuotaConfig.brokerQuotaConfigs). */
+/** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */
 export const dynamicOnlyBrokerConfigs: ReadonlyMap<string, ConfigKey> = byName(
   ['leader.replication.throttled.rate', 'follower.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'].map(
     (name) =>
@@ -43,23 +43,23 @@ export const dynamicOnlyBrokerConfigs: ReadonlyMap<string, ConfigKey> = byName(
         mode: 'cluster-wide',
         valid: atLeast(0),
         ...(name === 'replica.alter.log.dirs.io.max.bytes.per.second'
-          ? { does: 'Bytes per second that replicas on their way between log directories copy at most, all together.' }
+          ? { does: 'Maximum total rate, in bytes per second, of replica moves between log directories.' }
           : {}),
       }),
   ),
 )
 
-/** Rows by name, in the order of the names. */
+/** Indexes keys by name, in sorted order. */
 export function byName(rows: readonly ConfigKey[]): ReadonlyMap<string, ConfigKey> {
   const sorted = [...rows].sort((a, b) => (a.name < b.name ? -1 : 1))
   const out = new Map(sorted.map((key) => [key.name, key]))
-  assert(out.size === rows.length, 'a configuration has one row')
+  assert(out.size === rows.length, 'duplicate configuration key')
   return out
 }
 
 /**
- * A name such as `listener.name.internal.ssl.keystore.location` is `ssl.keystore.location` for one listener. Returns the listener and the
- * plain name; undefined when the name is not of that form.
+ * Splits a listener-prefixed key such as `listener.name.internal.ssl.keystore.location` into the listener and the base key. Returns
+ * undefined if the key has no listener prefix.
  */
 export function listenerOverride(name: string): { readonly listener: string; readonly name: string } | undefined {
   const match = /^listener\.name\.([^.]+)\.(.+)$/.exec(name)
@@ -69,7 +69,7 @@ export function listenerOverride(name: string): { readonly listener: string; rea
   return { listener, name: plain ?? rest }
 }
 
-/** Names under these prefixes belong to plug-ins, which only they can judge. */
+/** Keys with these prefixes belong to plug-ins, so the broker cannot validate them. */
 const pluginPrefixes = ['rsm.config.', 'rlmm.config.', 'config.providers.']
 
 export function isPluginConfig(name: string): boolean {
@@ -82,7 +82,7 @@ const orders: readonly (readonly string[])[] = [
   ['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'],
 ]
 
-/** The names under which a broker's configuration may be given, the strongest first (DynamicBrokerConfig.brokerConfigSynonyms). */
+/** The synonyms of a broker key, highest precedence first (DynamicBrokerConfig.brokerConfigSynonyms). */
 export function brokerSynonyms(name: string): readonly string[] {
   if (name === 'log.flush.interval.ms') return ['log.flush.interval.ms', 'log.flush.scheduler.interval.ms']
   const override = listenerOverride(name)

@@ -8,7 +8,7 @@ import { topicConfigOf } from './topic-config.ts'
 import { noLayer } from './layers.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
 
-/** From values that passed every check. */
+/** Builds the typed configuration from validated values. */
 export function buildServerConfig(
   given: ConfigLayer,
   values: ServerValues,
@@ -89,7 +89,7 @@ export function buildServerConfig(
   }
 }
 
-/** Kafka describes both names of the id, whichever was given. */
+/** Kafka's DescribeConfigs returns both `node.id` and `broker.id`, whichever was set. */
 function withNodeId(given: ConfigLayer, nodeId: NodeId): ConfigLayer {
   const id = String(nodeId)
   return new Map(given).set('node.id', id).set('broker.id', id)
@@ -97,6 +97,6 @@ function withNodeId(given: ConfigLayer, nodeId: NodeId): ConfigLayer {
 
 function overridesOf(values: ServerValues): ReadonlyMap<string, number> {
   const parsed = parseConnectionOverrides(values.text('max.connections.per.ip.overrides') ?? '')
-  // What does not parse was refused, unless it was stored before anybody looked
+  // Validation rejects unparsable values, but one may have been stored without validation.
   return 'value' in parsed ? parsed.value : new Map()
 }

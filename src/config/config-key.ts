@@ -1,12 +1,12 @@
 /** The types of Kafka's ConfigDef.Type, in lower case. */
 export type ConfigType = 'boolean' | 'int' | 'long' | 'short' | 'double' | 'string' | 'list' | 'password' | 'class'
 
-/** Who may change it while the broker runs: nobody, for one broker (or all), or for all (DynamicBrokerConfig.dynamicConfigUpdateModes). */
+/** Kafka's dynamic update mode (DynamicBrokerConfig.dynamicConfigUpdateModes). */
 export type UpdateMode = 'read-only' | 'per-broker' | 'cluster-wide'
 
 export type Importance = 'high' | 'medium' | 'low'
 
-/** What a value must satisfy beyond its type. A bound that is absent is open. */
+/** A constraint on a value beyond its type. A range without `min` or `max` is unbounded on that side. */
 export type Validator =
   | { readonly kind: 'range'; readonly min?: number; readonly max?: number }
   | { readonly kind: 'oneOf'; readonly values: readonly string[]; readonly anyCase?: true }
@@ -17,24 +17,24 @@ export type Validator =
   | { readonly kind: 'throttledReplicas' }
   | { readonly kind: 'offsetReset' }
 
-/** One configuration. Defaults are in the text form in which DescribeConfigs returns them; null is "not set". */
+/** The definition of one config key. Defaults are strings, as DescribeConfigs returns them; null means not set. */
 export interface ConfigKey {
   readonly name: string
   readonly type: ConfigType
-  /** Ours. undefined: there is none, the value has to be given. */
+  /** Odradek's default; undefined if the key is required. */
   readonly default: string | null | undefined
-  /** That of Kafka 4.3.1; differs from `default` only with a `because`. */
+  /** The default of Kafka 4.3.1. If it differs from `default`, `because` gives the reason. */
   readonly kafkaDefault: string | null | undefined
   readonly importance: Importance
   readonly mode: UpdateMode
   readonly validator: Validator | undefined
-  /** Not listed by Kafka's documentation and not returned by DescribeConfigs unless set (ConfigDef's internalConfig). */
+  /** Undocumented in Kafka, and returned by DescribeConfigs only if set (ConfigDef's internalConfig). */
   readonly internal: boolean
-  /** Whether a value has an effect today. */
+  /** False if the key is accepted but has no effect. */
   readonly acted: boolean
-  /** What it does here, in a sentence; empty when it is not acted on. */
+  /** The description shown to users; empty if the key has no effect. */
   readonly doc: string
-  /** Why our default is not Kafka's. */
+  /** The reason why the default differs from Kafka's. */
   readonly because: string | undefined
 }
 
@@ -74,7 +74,7 @@ function text(value: Default): string | null | undefined {
   return value === null || value === undefined ? value : String(value)
 }
 
-/** The default of a row without one: the value has to be given. */
+/** Marks a key that has no default and must be set. */
 export const required = undefined
 
 export const boolean = row('boolean')
@@ -87,7 +87,7 @@ export const list = row('list')
 export const password = row('password')
 export const className = row('class')
 
-/** Java's Long.MAX_VALUE as text: "for ever" and "without limit" in many of Kafka's configurations. */
+/** Java's Long.MAX_VALUE as a string. Many Kafka configs use it to mean unlimited. */
 export const longMax = '9223372036854775807'
 /** Java's Integer.MAX_VALUE. */
 export const intMax = 2147483647
@@ -104,7 +104,7 @@ export function oneOf(...values: readonly string[]): Validator {
 export function oneOfAnyCase(...values: readonly string[]): Validator {
   return { kind: 'oneOf', values, anyCase: true }
 }
-/** Any items; repeats count once. */
+/** A list of arbitrary items. Duplicates are dropped. */
 export function anyList(options: { readonly empty: boolean }): Validator {
   return { kind: 'list', empty: options.empty }
 }
@@ -112,7 +112,7 @@ export function listOf(values: readonly string[], options: { readonly empty: boo
   return { kind: 'listOf', values, empty: options.empty }
 }
 
-/** A value of type password never leaves the broker, whatever is asked. */
+/** The broker never returns a sensitive value in a response. */
 export function isSensitive(key: ConfigKey): boolean {
   return key.type === 'password'
 }

@@ -6,8 +6,8 @@ import { configRules } from './config-rules.ts'
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
 const rules = configRules(layer({ 'min.insync.replicas': '2' }))
 
-describe('rules for the controller', () => {
-  test("a topic's value: its own, all brokers', the controller's file, the default", () => {
+describe('config rules for the controller', () => {
+  test('precedence of a topic config: topic, cluster-wide default, static controller config, default', () => {
     assert.equal(rules.topicValue('min.insync.replicas', layer({ 'min.insync.replicas': '4' }), layer({ 'min.insync.replicas': '3' })), '4')
     assert.equal(rules.topicValue('min.insync.replicas', layer({}), layer({ 'min.insync.replicas': '3' })), '3')
     assert.equal(rules.topicValue('min.insync.replicas', layer({}), layer({})), '2')
@@ -16,7 +16,7 @@ describe('rules for the controller', () => {
     assert.deepEqual([entry?.value, entry?.configSource], ['2', 4])
   })
 
-  test('what is wrong is said with the error that Kafka gives it', () => {
+  test('each problem has the same error code as in Kafka', () => {
     const problem = (type: number, name: string, values: Readonly<Record<string, string>>) =>
       rules.problem({ type, name }, layer(values))?.error ?? null
     assert.equal(problem(ResourceType.TOPIC, 't', { 'retention.ms': 'x' }), 'INVALID_CONFIG')

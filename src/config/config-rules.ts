@@ -23,8 +23,8 @@ const invalidConfig = (message: string | null): Problem | null => (message === n
 const invalidRequest = (message: string | null): Problem | null => (message === null ? null : { error: 'INVALID_REQUEST', message })
 
 /**
- * What the controller asks about configurations (the shape is `ConfigRules` of `controller/`). `given` is the static configuration of the node
- * that the controller is part of: the defaults of topics are taken from it. The sentences are those of ControllerConfigurationValidator.
+ * Implements the controller's `ConfigRules` interface. `staticConfig` is the `server.properties` of the controller's node, which supplies
+ * the topic defaults. Messages are those of ControllerConfigurationValidator.
  */
 export function configRules(given: ConfigLayer) {
   return {
@@ -64,7 +64,7 @@ export function configRules(given: ConfigLayer) {
   }
 }
 
-/** The id of a broker, or nothing for all of them. */
+/** The name of a BROKER resource is a broker id, or empty for the cluster-wide default. */
 function brokerNameProblem(name: string): string | null {
   if (name === '') return null
   if (!/^-?\d{1,10}$/.test(name) || Number(name) > 0x7fffffff) return 'Unable to parse broker name as a base 10 number.'

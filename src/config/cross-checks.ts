@@ -5,7 +5,7 @@ import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
 
-/** What must hold between several values (KafkaConfig.validateValues), and what is not there yet and must not be taken lightly. */
+/** Checks constraints between keys (KafkaConfig.validateValues), and rejects unsupported settings that are unsafe to ignore. */
 export function crossCheck(values: ServerValues, complain: Complain): void {
   checkTimes(values, complain)
   checkReplication(values, complain)
@@ -21,10 +21,10 @@ function checkTimes(values: ServerValues, complain: Complain): void {
   const retention = values.first(['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'])
   if (retention !== undefined) {
     const time = asNumber(retention.value)
-    if (time !== -1 && time < 1) complain(retention.name, `is ${time}; give -1 for no limit, or at least 1`)
+    if (time !== -1 && time < 1) complain(retention.name, `is ${time}; it must be -1 (unlimited) or at least 1`)
   }
   if (values.number('log.cleaner.min.compaction.lag.ms') > values.number('log.cleaner.max.compaction.lag.ms')) {
-    complain('log.cleaner.min.compaction.lag.ms', 'is above log.cleaner.max.compaction.lag.ms; lower it')
+    complain('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
   }
 }
 
@@ -36,14 +36,17 @@ function atLeast(values: ServerValues, names: readonly string[], min: number, co
 function checkReplication(values: ServerValues, complain: Complain): void {
   const waitMax = values.number('replica.fetch.wait.max.ms')
   if (values.number('replica.socket.timeout.ms') < waitMax) {
-    complain('replica.socket.timeout.ms', `must be at least replica.fetch.wait.max.ms (${waitMax}), or every quiet fetch times out`)
+    complain('replica.socket.timeout.ms', `must be at least replica.fetch.wait.max.ms (${waitMax}) to prevent unnecessary socket timeouts`)
   }
   if (waitMax > values.number('replica.lag.time.max.ms')) {
-    complain('replica.fetch.wait.max.ms', 'must not be above replica.lag.time.max.ms, or quiet followers leave the in-sync replicas')
+    complain('replica.fetch.wait.max.ms', 'must not be greater than replica.lag.time.max.ms, or idle followers drop out of the ISR')
   }
   const session = values.number('broker.session.timeout.ms')
   if (values.number('broker.heartbeat.interval.ms') * 2 > session) {
-    complain('broker.heartbeat.interval.ms', `must be at most half of broker.session.timeout.ms (${session}), or living brokers are fenced`)
+    complain(
+      'broker.heartbeat.interval.ms',
+      `must be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`,
+    )
   }
 }
 
@@ -51,28 +54,28 @@ function checkLimits(values: ServerValues, complain: Complain): void {
   const queued = values.number('queued.max.request.bytes')
   const request = values.number('socket.request.max.bytes')
   if (queued > 0 && queued < request)
-    complain('queued.max.request.bytes', `must be at least socket.request.max.bytes (${request}), or -1 for no bound`)
+    complain('queued.max.request.bytes', `must be at least socket.request.max.bytes (${request}), or -1 for no limit`)
   const problem = connectionsProblem(values.number('max.connections.per.ip'), values.text('max.connections.per.ip.overrides') ?? '')
   if (problem !== null) complain(...problem)
   if (values.list('log.dirs').length === 0 && values.list('log.dir').length === 0)
-    complain('log.dirs', 'is empty; name at least one directory')
+    complain('log.dirs', 'is empty; list at least one directory')
 }
 
-/** What would be thought to protect or to keep data, and does not: better not to start. */
+/** An operator would rely on these settings for security or data retention, so the node refuses to start instead of ignoring them. */
 function refuseMissing(values: ServerValues, complain: Complain): void {
   if (values.text('authorizer.class.name') !== null) {
     complain(
       'authorizer.class.name',
-      'access control is not there yet, so anyone who reaches this node could do anything; take it out if that is meant',
+      'authorizers are not supported, so every client would have full access; remove this setting to run without access control',
     )
   }
   if (values.boolean('remote.log.storage.system.enable'))
-    complain('remote.log.storage.system.enable', 'tiered storage is not there yet; set it to false')
+    complain('remote.log.storage.system.enable', 'tiered storage is not supported; set it to false')
   for (const name of ['log.local.retention.ms', 'log.local.retention.bytes'])
-    if (values.number(name) !== -2) complain(name, `tiered storage is not there yet; use ${name.replace('local.', '')}`)
+    if (values.number(name) !== -2) complain(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
   if (values.text('replica.selector.class') !== null)
-    complain('replica.selector.class', 'fetching from followers is not there yet; take it out')
+    complain('replica.selector.class', 'fetching from followers is not supported; remove this setting')
   if (values.boolean('controller.quorum.auto.join.enable')) {
-    complain('controller.quorum.auto.join.enable', 'a quorum whose members change is not there yet; set it to false')
+    complain('controller.quorum.auto.join.enable', 'dynamic quorums are not supported; set it to false')
   }
 }

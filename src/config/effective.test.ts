@@ -17,8 +17,8 @@ function layers(parts: { readonly given?: Pairs; readonly dynamicDefault?: Pairs
 
 const nothing = layers({})
 
-describe('what is in force', () => {
-  test('a topic is described with each layer that has the configuration, the strongest first', () => {
+describe('effective configuration', () => {
+  test('a topic config lists a synonym for each layer that sets it, highest precedence first', () => {
     const broker = layers({
       given: { 'log.retention.hours': '1' },
       dynamicDefault: { 'log.retention.ms': '2' },
@@ -36,17 +36,17 @@ describe('what is in force', () => {
     ])
   })
 
-  test('a default that only an older synonym has shows no synonym', () => {
+  test('no synonyms are listed if only a lower-precedence synonym has a default', () => {
     const entry = describeTopic(noLayer, nothing).find((it) => it.name === 'retention.ms')
     assert.deepEqual([entry?.value, entry?.configSource, entry?.synonyms], ['604800000', ConfigSource.DEFAULT_CONFIG, []])
   })
 
-  test('internal configurations of a topic are told only when set', () => {
+  test('internal topic configs are described only when set', () => {
     const has = (topic: Pairs) => describeTopic(layer(topic), nothing).some((it) => it.name === 'internal.segment.bytes')
     assert.deepEqual([has({}), has({ 'internal.segment.bytes': '100' })], [false, true])
   })
 
-  test('a broker tells what it was given, what was changed, and what may be changed', () => {
+  test('a broker config reports its value, its source and whether it is read-only', () => {
     const all = describeBroker(
       layers({ given: { 'node.id': '1', 'log.segment.bytes': '2000000' }, dynamicBroker: { 'log.segment.bytes': '3000000' } }),
     )
@@ -57,14 +57,14 @@ describe('what is in force', () => {
     assert.ok(all.length > 300)
   })
 
-  test('passwords, and what nobody here can judge, are never told', () => {
+  test('the values of passwords and unknown keys are hidden', () => {
     const secrets = { 'ssl.key.password': 'a', 'listener.name.x.ssl.key.password': 'b', 'some.plugin.secret': 'c' }
     const told = JSON.stringify(describeBroker(layers({ given: secrets, dynamicDefault: secrets, dynamicBroker: secrets })))
     assert.doesNotMatch(told, /"value":"[abc]"/)
     assert.doesNotMatch(JSON.stringify(describeDefaultBroker(layer(secrets))), /"value":"[abc]"/)
   })
 
-  test('all brokers together have only what was set for them', () => {
+  test('the cluster-wide default lists only the keys that were set', () => {
     const all = describeDefaultBroker(layer({ 'log.segment.bytes': '2000000' }))
     assert.deepEqual(
       all.map((it) => [it.name, it.value, it.configSource]),
@@ -87,14 +87,14 @@ describe('what is in force', () => {
     )
   })
 
-  test('a dynamic value drops its synonyms below it', () => {
+  test('a dynamic value removes its synonyms from lower layers', () => {
     assert.deepEqual(
       [...merged(layers({ given: { 'log.retention.minutes': '5' }, dynamicDefault: { 'log.retention.ms': '6' } }))],
       [['log.retention.ms', '6']],
     )
   })
 
-  test('the configuration of a topic as numbers: topic, dynamic broker, dynamic default, static, default', () => {
+  test('precedence of a typed topic config: topic, dynamic broker, dynamic default, static, default', () => {
     const broker = layers({
       given: {
         'min.insync.replicas': '2',

@@ -5,7 +5,7 @@ import type { ConfigLayer } from './server-config.ts'
 import { clientMetricsConfigs, groupConfigs, isPublic, serverSynonym, topicConfigs } from './topic-configs.ts'
 import { canonical, parseValue } from './values.ts'
 
-/** DescribeConfigsResponse.ConfigSource, by its ids. */
+/** The ids of Kafka's DescribeConfigsResponse.ConfigSource. */
 export const ConfigSource = {
   UNKNOWN: 0,
   TOPIC_CONFIG: 1,
@@ -38,10 +38,10 @@ export interface ConfigSynonym {
   readonly source: ConfigSource
 }
 
-/** One line of a DescribeConfigs answer, with the field names of that message. */
+/** One config entry of a DescribeConfigs response. */
 export interface DescribedConfig {
   readonly name: string
-  /** Null when not set, and always for a sensitive one. */
+  /** Null if the key is not set or is sensitive. */
   readonly value: string | null
   readonly readOnly: boolean
   readonly configSource: ConfigSource
@@ -51,13 +51,13 @@ export interface DescribedConfig {
   readonly documentation: string
 }
 
-/** The doc of a configuration, for DescribeConfigs and the reference. */
+/** The description of a key, for DescribeConfigs and the reference page. */
 export function documentationOf(key: ConfigKey | undefined): string {
   if (key === undefined) return ''
-  return key.acted ? key.doc : 'Known from Kafka; has no effect here today.'
+  return key.acted ? key.doc : 'Accepted for compatibility with Kafka; has no effect.'
 }
 
-/** The rules are those of ConfigHelper.createTopicConfigEntry. */
+/** Describes a topic's configs, following ConfigHelper.createTopicConfigEntry. */
 export function describeTopic(topic: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
   const broker = merged(layers)
   const names = [...topicConfigs.values()].filter((key) => isPublic(key) || topic.has(key.name))
@@ -70,7 +70,7 @@ export function describeTopic(topic: ConfigLayer, layers: BrokerLayers): readonl
   })
 }
 
-/** The whole configuration of this broker (ConfigHelper.createBrokerConfigEntry). */
+/** Describes all configs of this broker (ConfigHelper.createBrokerConfigEntry). */
 export function describeBroker(layers: BrokerLayers): readonly DescribedConfig[] {
   const all = merged(layers)
   const names = new Set([...brokerConfigs.values()].filter(isPublic).map((key) => key.name))
@@ -81,7 +81,7 @@ export function describeBroker(layers: BrokerLayers): readonly DescribedConfig[]
   })
 }
 
-/** What is set dynamically for all brokers, and nothing else. */
+/** Describes only the keys set in the dynamic cluster-wide default. */
 export function describeDefaultBroker(dynamicDefault: ConfigLayer): readonly DescribedConfig[] {
   const layers = { dynamicBroker: noLayer, dynamicDefault, given: noLayer }
   return [...dynamicDefault].map(([name, value]) => {
@@ -130,7 +130,7 @@ function described(
   }
 }
 
-/** What we do not know may be a secret of a plug-in. */
+/** An unknown key may hold a plug-in's secret, so it is hidden too. */
 function isHidden(key: ConfigKey | undefined): boolean {
   return key === undefined || isSensitive(key)
 }
@@ -146,7 +146,7 @@ function withOwn(
   return [{ name: key.name, value: isHidden(key) ? null : text, source }, ...inherited]
 }
 
-/** A value as Kafka would print it; as it is when it cannot be read. */
+/** Formats a value as Kafka does. An unparsable value is returned unchanged. */
 function currentText(key: ConfigKey | undefined, text: string | null): string | null {
   if (key === undefined || text === null || key.type === 'string') return text
   const parsed = parseValue(key, text)
@@ -161,8 +161,8 @@ function isReadOnly(name: string): boolean {
 }
 
 /**
- * Every layer that has the configuration under one of its names, the strongest first. What precedes the first hit under its own name is left
- * out (ConfigHelper.configSynonyms), so a default that only an older synonym has shows no synonym at all.
+ * Lists each synonym in each layer that sets it, highest precedence first. As in ConfigHelper.configSynonyms, entries before the first one
+ * called `name` are dropped, so the list is empty if only another synonym has a value.
  */
 function brokerLayerSynonyms(name: string, layers: BrokerLayers): readonly ConfigSynonym[] {
   const names = brokerSynonyms(name)

@@ -28,7 +28,7 @@ function problems(changes: Readonly<Record<string, string>>): readonly string[] 
   return 'problems' in result ? result.problems.map((it) => `${it.name} ${it.message}`) : []
 }
 
-describe('the configuration of the coordinator of groups', () => {
+describe('group coordinator configuration', () => {
   test('defaults are those of Kafka', () => {
     const defaults = config()
     assert.deepEqual(defaults.groupCoordinatorRebalanceProtocols, ['classic', 'consumer', 'streams'])
@@ -40,7 +40,7 @@ describe('the configuration of the coordinator of groups', () => {
     assert.equal(defaults.groupMaxSize, 2147483647)
   })
 
-  test('what acts is not warned about', () => {
+  test('only keys without effect produce a warning', () => {
     const { warnings } = parsed({
       'group.initial.rebalance.delay.ms': '0',
       'offsets.retention.minutes': '1',
@@ -52,21 +52,21 @@ describe('the configuration of the coordinator of groups', () => {
     )
   })
 
-  test('assignors go by their names or by the classes that Kafka has for them; others cannot be loaded', () => {
+  test('assignors are selected by name or by Kafka class name; custom classes are rejected', () => {
     const range = config({ 'group.consumer.assignors': 'org.apache.kafka.coordinator.group.assignor.RangeAssignor' })
     assert.deepEqual(range.groupConsumerAssignors, ['range'])
     assert.match(
       problems({ 'group.consumer.assignors': 'uniform,com.acme.Mine' })[0] ?? '',
-      /^group.consumer.assignors names com.acme.Mine/,
+      /^group.consumer.assignors lists com.acme.Mine/,
     )
   })
 
-  test('the policy of migration may be written in any case', () => {
+  test('the migration policy is case-insensitive', () => {
     assert.equal(config({ 'group.consumer.migration.policy': 'Upgrade' }).groupConsumerMigrationPolicy, 'upgrade')
     assert.equal(config({ 'group.consumer.migration.policy': 'DISABLED' }).groupConsumerMigrationPolicy, 'disabled')
   })
 
-  test('values that contradict each other are refused, by name', () => {
+  test('conflicting values are rejected, and the problem names the key', () => {
     const first = (changes: Readonly<Record<string, string>>) => problems(changes).join('\n')
     assert.match(
       first({ 'group.consumer.session.timeout.ms': '1000' }),
@@ -74,16 +74,19 @@ describe('the configuration of the coordinator of groups', () => {
     )
     assert.match(
       first({ 'group.consumer.session.timeout.ms': '99999' }),
-      /^group.consumer.session.timeout.ms must not be above group.consumer.max/m,
+      /^group.consumer.session.timeout.ms must not be greater than group.consumer.max/m,
     )
     assert.match(
       first({ 'group.consumer.max.heartbeat.interval.ms': '1000' }),
       /^group.consumer.max.heartbeat.interval.ms must be at least/m,
     )
-    assert.match(first({ 'group.consumer.assignment.interval.ms': '20000' }), /^group.consumer.assignment.interval.ms must not be above/m)
-    assert.match(first({ 'group.min.session.timeout.ms': '1800001' }), /^group.min.session.timeout.ms is above/m)
+    assert.match(
+      first({ 'group.consumer.assignment.interval.ms': '20000' }),
+      /^group.consumer.assignment.interval.ms must not be greater than/m,
+    )
+    assert.match(first({ 'group.min.session.timeout.ms': '1800001' }), /^group.min.session.timeout.ms must not be greater than/m)
     assert.match(first({ 'group.coordinator.rebalance.protocols': 'consumer' }), /must contain classic/)
-    assert.match(first({ 'offsets.topic.compression.codec': '5' }), /give 0 \(none\)/)
+    assert.match(first({ 'offsets.topic.compression.codec': '5' }), /use 0 \(none\)/)
     const together = {
       'group.consumer.heartbeat.interval.ms': '9000',
       'group.consumer.session.timeout.ms': '9000',
@@ -92,7 +95,7 @@ describe('the configuration of the coordinator of groups', () => {
     assert.match(first(together), /^group.consumer.heartbeat.interval.ms must be less than/m)
   })
 
-  test('the interval between assignments can be changed for all brokers while they run', () => {
+  test('the assignment interval can be updated dynamically for the whole cluster', () => {
     const changed = reconfigured(config(), layer({ 'group.consumer.assignment.interval.ms': '7000' }), noLayer)
     assert.equal(changed.groupConsumerAssignmentIntervalMs, 7000)
     const ignored = reconfigured(config(), layer({ 'group.consumer.session.timeout.ms': '50000' }), noLayer)

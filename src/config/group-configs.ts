@@ -5,7 +5,7 @@ import type { ServerValues } from './server-values.ts'
 export type GroupMigrationPolicy = 'disabled' | 'downgrade' | 'upgrade' | 'bidirectional'
 export type GroupAssignor = 'uniform' | 'range'
 
-/** What the coordinator of groups acts on (GroupCoordinatorConfig), by Kafka's names in camel case. */
+/** The group coordinator's settings (GroupCoordinatorConfig). Field names are Kafka's keys in camel case. */
 export interface GroupConfigs {
   readonly groupCoordinatorRebalanceProtocols: readonly string[]
 
@@ -32,10 +32,10 @@ export interface GroupConfigs {
   readonly offsetMetadataMaxBytes: number
   readonly offsetsCommitTimeoutMs: Millis
   readonly offsetsLoadBufferSize: number
-  /** Of `offsets.retention.minutes`. */
+  /** `offsets.retention.minutes`, converted to milliseconds. */
   readonly offsetsRetentionMs: Millis
   readonly offsetsRetentionCheckIntervalMs: Millis
-  /** The bits of a batch's codec: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
+  /** The codec id in a batch's attributes: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. */
   readonly offsetsTopicCompressionCodec: number
   readonly offsetsTopicNumPartitions: number
   readonly offsetsTopicReplicationFactor: number
@@ -44,7 +44,7 @@ export interface GroupConfigs {
 
 const minuteMs: Millis = 60_000
 
-/** From values that passed every check. */
+/** Builds the typed settings from validated values. */
 export function groupConfigsOf(values: ServerValues): GroupConfigs {
   return {
     groupCoordinatorRebalanceProtocols: values.list('group.coordinator.rebalance.protocols'),
@@ -77,7 +77,7 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
   }
 }
 
-/** By name, or by the class that Kafka has for it. */
+/** Accepts an assignor's name or its Kafka class name. */
 function assignorOf(text: string): GroupAssignor | undefined {
   switch (text) {
     case 'uniform':
@@ -106,25 +106,25 @@ function migrationPolicyOf(text: string | null): GroupMigrationPolicy {
 
 const codecMax = 4
 
-/** What must hold between the values, and what cannot be done here (the constructor of GroupCoordinatorConfig). */
+/** Checks constraints between group keys, as the constructor of GroupCoordinatorConfig does, and rejects unsupported values. */
 export function checkGroups(values: ServerValues, complain: Complain): void {
   for (const setting of ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']) checkRange(values, setting, complain)
   const heartbeat = values.number('group.consumer.heartbeat.interval.ms')
   if (heartbeat >= values.number('group.consumer.session.timeout.ms')) {
     complain(
       'group.consumer.heartbeat.interval.ms',
-      'must be less than group.consumer.session.timeout.ms, or every member is taken for dead',
+      "must be less than group.consumer.session.timeout.ms, or every member's session expires",
     )
   }
   if (values.number('group.min.session.timeout.ms') > values.number('group.max.session.timeout.ms')) {
-    complain('group.min.session.timeout.ms', 'is above group.max.session.timeout.ms, so nobody could join a group; lower it')
+    complain('group.min.session.timeout.ms', 'must not be greater than group.max.session.timeout.ms, or no member can join a group')
   }
   if (!values.list('group.coordinator.rebalance.protocols').includes('classic')) {
-    complain('group.coordinator.rebalance.protocols', 'must contain classic: it cannot be disabled; add it, or leave this out')
+    complain('group.coordinator.rebalance.protocols', 'must contain classic, which cannot be disabled; add it, or remove this setting')
   }
   const codec = values.number('offsets.topic.compression.codec')
   if (codec < 0 || codec > codecMax)
-    complain('offsets.topic.compression.codec', `is ${codec}; give 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
+    complain('offsets.topic.compression.codec', `is ${codec}; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
   checkAssignors(values, complain)
 }
 
@@ -133,13 +133,16 @@ function checkRange(values: ServerValues, setting: string, complain: Complain): 
   const [value, min, max] = [values.number(name), values.number(minName), values.number(maxName)]
   if (max < min) complain(maxName, `must be at least ${minName} (${min})`)
   if (value < min) complain(name, `must be at least ${minName} (${min})`)
-  if (value > max) complain(name, `must not be above ${maxName} (${max})`)
+  if (value > max) complain(name, `must not be greater than ${maxName} (${max})`)
 }
 
 function checkAssignors(values: ServerValues, complain: Complain): void {
   const assignors = values.list('group.consumer.assignors')
   const unknown = assignors.filter((it) => assignorOf(it) === undefined)
   if (unknown.length > 0)
-    complain('group.consumer.assignors', `names ${unknown.join(', ')}, and classes cannot be loaded here; give uniform, range or both`)
-  else if (assignors.length === 0) complain('group.consumer.assignors', 'is empty; give uniform, range or both')
+    complain(
+      'group.consumer.assignors',
+      `lists ${unknown.join(', ')}, but custom assignor classes are not supported; use uniform, range or both`,
+    )
+  else if (assignors.length === 0) complain('group.consumer.assignors', 'is empty; use uniform, range or both')
 }

@@ -7,20 +7,20 @@ const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entrie
 const problem = (own: Readonly<Record<string, string>>, broker: Readonly<Record<string, string>> = {}) =>
   validateGroupConfigs(layer(own), layer(broker))
 
-describe('the configuration of a group', () => {
-  test('values within the bounds of the broker may stand', () => {
+describe('group configs', () => {
+  test("values within the broker's bounds are accepted", () => {
     assert.equal(problem({}), null)
     assert.equal(problem({ 'consumer.session.timeout.ms': '50000', 'consumer.heartbeat.interval.ms': '6000' }), null)
     assert.equal(problem({ 'consumer.assignment.interval.ms': '0' }), null)
     assert.equal(problem({ 'share.auto.offset.reset': 'earliest', 'streams.num.standby.replicas': '2' }), null)
   })
 
-  test('unknown names come before bad values', () => {
+  test('unknown keys are reported before invalid values', () => {
     assert.equal(problem({ 'consumer.session.timeout.ms': 'x', foo: '1' }), 'Unknown group config name: foo')
     assert.match(problem({ 'consumer.session.timeout.ms': 'x' }) ?? '', /^Invalid value x for configuration consumer.session.timeout.ms/)
   })
 
-  test('a value beyond the bounds is refused in the words of Kafka', () => {
+  test("a value out of bounds is rejected with Kafka's message", () => {
     const cases: readonly (readonly [string, string, string])[] = [
       ['consumer.heartbeat.interval.ms', '4999', 'must be greater than or equal to group.consumer.min.heartbeat.interval.ms'],
       ['consumer.heartbeat.interval.ms', '15001', 'must be less than or equal to group.consumer.max.heartbeat.interval.ms'],
@@ -35,7 +35,7 @@ describe('the configuration of a group', () => {
     for (const [name, value, expected] of cases) assert.equal(problem({ [name]: value }), `${name} ${expected}`)
   })
 
-  test('the bounds are those of the broker', () => {
+  test('the bounds come from the broker configuration', () => {
     const own = { 'consumer.session.timeout.ms': '10000' }
     assert.equal(problem(own, { 'group.consumer.min.session.timeout.ms': '6000' }), null)
     assert.equal(
@@ -44,7 +44,7 @@ describe('the configuration of a group', () => {
     )
   })
 
-  test('what cannot be read counts as not set', () => {
+  test('an unparsable override counts as not set', () => {
     assert.equal(ownNumber(layer({ 'consumer.session.timeout.ms': 'x' }), 'consumer.session.timeout.ms'), undefined)
     assert.equal(ownNumber(layer({ 'consumer.session.timeout.ms': '7' }), 'consumer.session.timeout.ms'), 7)
     assert.equal(ownNumber(noLayer, 'consumer.session.timeout.ms'), undefined)

@@ -4,14 +4,14 @@ import type { ConfigLayer } from './server-config.ts'
 import { groupConfigs } from './topic-configs.ts'
 import { asNumber, parseValue, validateValue } from './values.ts'
 
-/** The types of group that have configurations; a name begins with one. */
+/** Every group config key starts with one of these group types. */
 const groupTypes = ['consumer', 'share', 'streams']
-/** Not built from the name of the group's configuration like the others. */
+/** The upper bound of this key does not follow the naming pattern of the others. */
 const standbyReplicas = { name: 'streams.num.standby.replicas', max: 'group.streams.max.standby.replicas' }
 
 /**
- * All that a group would have of its own (GroupConfig.validate); null when it may stand. `broker` has the bounds that a value must keep:
- * `group.consumer.min.…` and the like. The error is INVALID_CONFIG, the sentences are Kafka's.
+ * Validates the full set of a group's overrides (GroupConfig.validate). `broker` supplies the bounds, such as `group.consumer.min.…`.
+ * Returns null, or Kafka's message for INVALID_CONFIG.
  */
 export function validateGroupConfigs(configs: ConfigLayer, broker: ConfigLayer): string | null {
   for (const name of configs.keys()) if (!groupConfigs.has(name)) return `Unknown group config name: ${name}`
@@ -38,14 +38,14 @@ function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string):
   return null
 }
 
-/** The broker's configurations that bound a group's; there may be none of that name. */
+/** The names of the broker keys that bound a group key. The broker keys may not exist. */
 function boundsOf(name: string): { readonly min: string; readonly max: string } {
   if (name === standbyReplicas.name) return { min: '', max: standbyReplicas.max }
   const [type = '', ...rest] = name.split('.')
   return { min: `group.${type}.min.${rest.join('.')}`, max: `group.${type}.max.${rest.join('.')}` }
 }
 
-/** A member must be able to report before it is taken for dead. */
+/** The session timeout must be longer than the heartbeat interval. */
 function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | null {
   for (const type of groupTypes) {
     const [session, heartbeat] = [`${type}.session.timeout.ms`, `${type}.heartbeat.interval.ms`]
@@ -58,7 +58,7 @@ function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | nul
   return null
 }
 
-/** The number that a group has of its own; undefined when it has none, or none that can be read. */
+/** A group's integer override, or undefined if it is not set or cannot be parsed. */
 export function ownNumber(configs: ConfigLayer, name: string): number | undefined {
   const key = groupConfigs.get(name)
   const text = configs.get(name)

@@ -4,11 +4,11 @@ import type { ConfigLayer } from './server-config.ts'
 import { fromSynonym, keyOf, topicConfigs, topicSynonyms } from './topic-configs.ts'
 import { canonical, type ConfigValue, parseValue } from './values.ts'
 
-/** Where the configuration of a broker comes from; what is in an earlier layer hides the later ones. */
+/** The sources of a broker's configuration, highest precedence first. */
 export interface BrokerLayers {
-  /** Dynamic configuration of this broker (resource BROKER with its id). */
+  /** The dynamic per-broker config (resource BROKER with this broker's id). */
   readonly dynamicBroker: ConfigLayer
-  /** Dynamic configuration of all brokers (resource BROKER with an empty name). */
+  /** The dynamic cluster-wide default (resource BROKER with an empty name). */
   readonly dynamicDefault: ConfigLayer
   /** `server.properties`. */
   readonly given: ConfigLayer
@@ -16,7 +16,7 @@ export interface BrokerLayers {
 
 export const noLayer: ConfigLayer = new Map()
 
-/** The row of a broker's configuration, those with a listener's prefix and those that are only dynamic included. */
+/** The definition of a broker key, including listener-prefixed and dynamic-only keys. */
 export function brokerKey(name: string): ConfigKey | undefined {
   const key = brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name)
   if (key !== undefined) return key
@@ -25,8 +25,8 @@ export function brokerKey(name: string): ConfigKey | undefined {
 }
 
 /**
- * One layer out of the three. A dynamic value drops its synonyms from the layers below, so that `log.retention.ms` set dynamically is not
- * hidden by anything (DynamicBrokerConfig.overrideProps).
+ * Merges the three layers. A dynamic value removes its synonyms from lower layers, so that none of them can shadow it
+ * (DynamicBrokerConfig.overrideProps).
  */
 export function merged(layers: BrokerLayers): ConfigLayer {
   const out = new Map(layers.given)
@@ -37,12 +37,12 @@ export function merged(layers: BrokerLayers): ConfigLayer {
   return out
 }
 
-/** The text in force for a broker's configuration by that very name; null when it is not set and has no default. */
+/** The effective value of a broker key, ignoring synonyms. Null if it is not set and has no default. */
 export function brokerText(layer: ConfigLayer, name: string): string | null {
   return layer.get(name) ?? brokerConfigs.get(name)?.default ?? null
 }
 
-/** The value in force for a topic's configuration: its own, or its broker's synonyms, or the default. */
+/** The effective value of a topic key: the topic's override, else the broker's synonym, else the default. */
 export function topicText(topic: ConfigLayer, broker: ConfigLayer, name: string): string | null {
   const own = topic.get(name)
   if (own !== undefined) return own
@@ -60,7 +60,7 @@ function readable(text: string | null, key: ConfigKey): string | null {
   return 'value' in parsed ? canonical(parsed.value, key.type) : (key.default ?? null)
 }
 
-/** The value of `name` for a topic. A stored value that can no longer be read counts as the default: a broker must not stop over it. */
+/** The parsed value of a topic key. An unparsable stored value falls back to the default, because it must not stop the broker. */
 export function topicValue(topic: ConfigLayer, broker: ConfigLayer, name: string): ConfigValue | null {
   const key = keyOf(topicConfigs, name)
   const text = topicText(topic, broker, name)

@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/units.ts'
 
-/** The protocols of Kafka's listeners. PLAINTEXT is the one that is served. */
+/** Kafka's security protocols. Only PLAINTEXT is supported. */
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 
 export const securityProtocols: readonly SecurityProtocol[] = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
@@ -9,7 +9,7 @@ export interface ListenerAddress {
   /** In upper case (ListenerName.normalised). */
   readonly name: string
   readonly protocol: SecurityProtocol
-  /** Without the brackets of an IPv6 address. Empty: every interface (when bound), the name of this machine (when advertised). */
+  /** IPv6 addresses have no brackets. Empty means all interfaces when binding, and this machine's host name when advertising. */
   readonly host: string
   readonly port: number
 }
@@ -20,7 +20,7 @@ export interface VoterAddress {
   readonly port: number
 }
 
-/** `Outcome` of reading one value: what it says, or a sentence about what is wrong with it. */
+/** A parsed value, or a message that explains why it is invalid. */
 export type Outcome<T> = { readonly value: T } | { readonly problem: string }
 
 const portMax = 65535
@@ -50,15 +50,15 @@ export function parseProtocolMap(text: string): Outcome<ReadonlyMap<string, Secu
           .toUpperCase(),
     )
     if (at <= 0 || protocol === undefined) {
-      return { problem: `'${item}' is not NAME:PROTOCOL with a protocol of ${securityProtocols.join(', ')}` }
+      return { problem: `'${item}' is not NAME:PROTOCOL, where PROTOCOL is one of ${securityProtocols.join(', ')}` }
     }
-    if (out.has(name)) return { problem: `${name} is in it twice; leave one` }
+    if (out.has(name)) return { problem: `${name} is listed twice; remove one entry` }
     out.set(name, protocol)
   }
   return { value: out }
 }
 
-/** `NAME://host:port,…`. A name must be in the map of protocols. */
+/** Parses `NAME://host:port,…`. Every name must be in the security protocol map. */
 export function parseListeners(text: string, protocols: ReadonlyMap<string, SecurityProtocol>): Outcome<readonly ListenerAddress[]> {
   const out: ListenerAddress[] = []
   for (const item of parts(text)) {
@@ -66,16 +66,17 @@ export function parseListeners(text: string, protocols: ReadonlyMap<string, Secu
     const name = item.slice(0, at).trim().toUpperCase()
     const address = at <= 0 ? undefined : parseHostPort(item.slice(at + 3))
     if (address === undefined)
-      return { problem: `'${item}' is not NAME://host:port (an empty host is every interface), such as PLAINTEXT://127.0.0.1:9092` }
+      return { problem: `'${item}' is not NAME://host:port, such as PLAINTEXT://127.0.0.1:9092 (an empty host binds all interfaces)` }
     const protocol = protocols.get(name)
-    if (protocol === undefined) return { problem: `${name} has no protocol; add ${name}:PLAINTEXT to listener.security.protocol.map` }
-    if (out.some((other) => other.name === name)) return { problem: `${name} is in it twice; each listener needs a name of its own` }
+    if (protocol === undefined)
+      return { problem: `${name} has no security protocol; add ${name}:PLAINTEXT to listener.security.protocol.map` }
+    if (out.some((other) => other.name === name)) return { problem: `${name} is listed twice; each listener must have a different name` }
     out.push({ name, protocol, ...address })
   }
   return { value: out }
 }
 
-/** Two listeners may share a port only when one binds an IPv4 and the other an IPv6 address; port 0 is any free one. */
+/** Finds a port conflict. An IPv4 and an IPv6 listener may share a port, and port 0 (any free port) never conflicts. */
 export function sharedPort(listeners: readonly ListenerAddress[]): number | undefined {
   for (const [i, a] of listeners.entries()) {
     const clash = listeners.slice(i + 1).find((b) => a.port !== 0 && a.port === b.port && a.host.includes(':') === b.host.includes(':'))
@@ -94,8 +95,8 @@ export function parseVoters(items: readonly string[]): Outcome<readonly VoterAdd
     if (address === undefined || address.host === '' || id > 0x7fffffff)
       return { problem: `'${item}' is not id@host:port, such as 1@127.0.0.1:19092` }
     if (isNonRoutable(address.host))
-      return { problem: `'${item}': ${address.host} is no address that another node can reach; give the host of that controller` }
-    if (out.some((other) => other.id === id)) return { problem: `node ${id} is in it twice; leave one` }
+      return { problem: `'${item}' has the nonroutable address ${address.host}; use a host name or address that other nodes can reach` }
+    if (out.some((other) => other.id === id)) return { problem: `node ${id} is listed twice; remove one entry` }
     out.push({ id, ...address })
   }
   return { value: out }
@@ -112,20 +113,20 @@ export function parseConnectionOverrides(text: string): Outcome<ReadonlyMap<stri
   return { value: out }
 }
 
-/** Why nobody could connect, or not whom it says; with the name of the configuration. */
+/** Checks that the overrides parse and that at least one address may connect. Returns the offending key and a message, or null. */
 export function connectionsProblem(perIpMax: number, overrides: string): readonly [name: string, problem: string] | null {
   const parsed = parseConnectionOverrides(overrides)
   if ('problem' in parsed) return ['max.connections.per.ip.overrides', parsed.problem]
   return perIpMax > 0 || parsed.value.size > 0
     ? null
-    : ['max.connections.per.ip', 'is 0, so nobody could connect; give max.connections.per.ip.overrides too, or raise it']
+    : ['max.connections.per.ip', 'is 0, so no client could connect; raise it, or set max.connections.per.ip.overrides']
 }
 
 export function isNonRoutable(host: string): boolean {
   return host === '0.0.0.0' || host === '::' || host === '0:0:0:0:0:0:0:0'
 }
 
-/** The items of a list in a value of type string. */
+/** Splits a comma-separated value of type string. */
 function parts(text: string): readonly string[] {
   const trimmed = text.trim()
   return trimmed === '' ? [] : trimmed.split(/\s*,\s*/)

@@ -50,19 +50,19 @@ describe('server.properties', () => {
     assert.equal(config.given.get('broker.id'), '1')
   })
 
-  test('a name that Kafka does not have is a problem with its line and the likely name', () => {
+  test('an unknown key is reported with its line and a suggestion', () => {
     assert.deepEqual(onlyProblem(parse({ 'default.replicaton.factor': '3' })), {
       line: 7,
       name: 'default.replicaton.factor',
-      message: 'is not a configuration of Kafka; did you mean default.replication.factor?',
+      message: 'is not a known configuration; did you mean default.replication.factor?',
     })
   })
 
-  test("a topic's name in the file is told the broker's", () => {
+  test('a topic-level key is rejected with the name of its broker synonym', () => {
     assert.match(onlyProblem(parse({ 'retention.ms': '5' })).message, /the default for all topics is log\.retention\.ms/)
   })
 
-  test('what Kafka has and we do not act on is a warning, once', () => {
+  test('a Kafka key without effect produces one warning', () => {
     const { warnings } = parse({ 'num.io.threads': '8', 'listener.name.plaintext.ssl.keystore.location': 'x', 'rsm.config.foo': 'y' })
     assert.deepEqual(
       warnings.map((it) => [it.line, it.name]),
@@ -84,11 +84,11 @@ describe('server.properties', () => {
     const digest = { 'odradek.zookeeper.digest.username': 'u', 'odradek.zookeeper.digest.password': 'p' }
     assert.equal(onlyProblem(onZooKeeper(digest)).name, 'zookeeper.set.acl')
     assert.equal(configOf(onZooKeeper({ ...digest, 'zookeeper.set.acl': 'true' })).zookeeper?.digest, 'u:p')
-    assert.match(onlyProblem(onZooKeeper({ 'zookeeper.ssl.cipher.suites': 'x' })).message, /is not there/)
+    assert.match(onlyProblem(onZooKeeper({ 'zookeeper.ssl.cipher.suites': 'x' })).message, /is not supported/)
     assert.equal(onlyProblem(parse({ 'zookeeper.session.timeout.ms': '1' })).name, 'zookeeper.session.timeout.ms')
   })
 
-  test('TLS to the ensemble has the names of Kafka 3.9, and what cannot be read here is refused with what to do', () => {
+  test('ZooKeeper TLS uses the keys of Kafka 3.9, and unsupported values are rejected with a remedy', () => {
     const on = (changes: Properties) => {
       const tls = { 'zookeeper.connect': 'a:2281', 'zookeeper.ssl.client.enable': 'true' }
       return parse({ ...tls, ...changes }, ['process.roles', 'controller.quorum.voters'])
@@ -108,23 +108,23 @@ describe('server.properties', () => {
     const truststore = { type: 'PEM', location: '/a/trust', password: null }
     assert.deepEqual(others, { keystore: null, truststore, protocols: ['TLSv1.3', 'TLSv1.2'], checksHosts: false })
     const refused: readonly (readonly [Properties, RegExp])[] = [
-      [{ 'zookeeper.ssl.keystore.location': '/a/node.jks' }, /is JKS, which Java alone reads.*keytool -importkeystore/],
-      [{ 'zookeeper.ssl.truststore.location': '/a/trust.p12' }, /is PKCS12; PEM is read here/],
-      [{ 'zookeeper.ssl.truststore.location': '/a/trust' }, /is not given, and the name of \/a\/trust does not tell it/],
-      [{ 'zookeeper.ssl.protocol': 'TLSv1.1' }, /has TLSv1.1; TLSv1.2 and TLSv1.3/],
-      [{ 'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNIO' }, /the one without TLS/],
+      [{ 'zookeeper.ssl.keystore.location': '/a/node.jks' }, /is JKS, which only Java can read.*keytool -importkeystore/],
+      [{ 'zookeeper.ssl.truststore.location': '/a/trust.p12' }, /is PKCS12; only PEM is supported/],
+      [{ 'zookeeper.ssl.truststore.location': '/a/trust' }, /is not set and cannot be inferred from the extension of \/a\/trust/],
+      [{ 'zookeeper.ssl.protocol': 'TLSv1.1' }, /contains TLSv1.1; only TLSv1.2 and TLSv1.3/],
+      [{ 'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNIO' }, /the socket without TLS/],
       [{ 'zookeeper.ssl.client.enable': 'false', 'zookeeper.ssl.protocol': 'TLSv1.2' }, /would have no effect/],
     ]
     for (const [changes, message] of refused) assert.match(onlyProblem(on(changes)).message, message)
   })
 
-  test('a name of Kafka 3 is only a warning, but two ways to agree are refused', () => {
-    assert.match(parse({ 'inter.broker.protocol.version': '3.9' }).warnings[0]?.message ?? '', /gone since Kafka 4\.0/)
+  test('a key removed in Kafka 4.0 is only a warning, but combining ZooKeeper and KRaft is rejected', () => {
+    assert.match(parse({ 'inter.broker.protocol.version': '3.9' }).warnings[0]?.message ?? '', /removed in Kafka 4\.0/)
     const problems = problemsOf(parse({ 'zookeeper.connect': 'x:2181' })).map((it) => it.name)
     assert.deepEqual(problems.sort(), ['controller.quorum.voters', 'process.roles'])
   })
 
-  test('an unreadable value is named with its line, and all problems come at once, by line', () => {
+  test('all invalid values are reported together, sorted by line', () => {
     const problems = problemsOf(parse({ 'num.partitions': 'many', 'min.insync.replicas': '0' }))
     assert.deepEqual(
       problems.map((it) => [it.line, it.name]),
@@ -135,41 +135,41 @@ describe('server.properties', () => {
     )
   })
 
-  test('a property that is given twice counts the last time', () => {
+  test('the last value of a duplicate key wins', () => {
     const parsed = parseServerConfig([...entries(combined), { name: 'log.dirs', value: 'other', line: 20 }])
     assert.deepEqual(configOf(parsed).logDirs, ['other'])
-    assert.match(parsed.warnings[0]?.message ?? '', /line 6 does not/)
+    assert.match(parsed.warnings[0]?.message ?? '', /overrides line 6/)
   })
 
-  test('an empty file says what is needed', () => {
+  test('an empty file reports every required key', () => {
     const names = problemsOf(parseServerConfig([])).map((it) => it.name)
     assert.deepEqual(names, ['process.roles', 'node.id', 'controller.quorum.voters', 'controller.listener.names'])
   })
 
-  test('broker.id stands in for node.id, and must agree with it', () => {
+  test('broker.id is an alias of node.id, and must match it', () => {
     assert.equal(configOf(parse({ 'broker.id': '1' }, ['node.id'])).nodeId, 1)
     assert.equal(onlyProblem(parse({ 'broker.id': '2' })).name, 'broker.id')
   })
 
-  test('a controller that is not among the voters, and a broker that is, are refused', () => {
+  test('a controller must be a voter, and a broker-only node must not be one', () => {
     assert.match(onlyProblem(parse({ 'node.id': '9' })).message, /add 9@host:port/)
     const broker = parse({ 'process.roles': 'broker', listeners: 'PLAINTEXT://127.0.0.1:9092' })
     assert.match(onlyProblem(broker).message, /only a broker, but its id 1 is listed/)
   })
 
-  test("a broker that binds the controller's listener is refused", () => {
-    assert.match(onlyProblem(parse({ 'process.roles': 'broker', 'node.id': '9' })).message, /CONTROLLER belongs to the controller/)
+  test('a broker-only node cannot bind the controller listener', () => {
+    assert.match(onlyProblem(parse({ 'process.roles': 'broker', 'node.id': '9' })).message, /CONTROLLER is in controller.listener.names/)
   })
 
-  test('an address that no client reaches is not advertised', () => {
+  test('a nonroutable address cannot be advertised', () => {
     const listeners = 'PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:19092'
-    assert.match(onlyProblem(parse({ listeners })).message, /PLAINTEXT:\/\/<host that clients reach>:9092/)
+    assert.match(onlyProblem(parse({ listeners })).message, /PLAINTEXT:\/\/<routable host>:9092/)
     const config = configOf(parse({ listeners, 'advertised.listeners': 'PLAINTEXT://broker-1.example:9092' }))
     assert.equal(config.advertisedListeners[0]?.host, 'broker-1.example')
     assert.equal(config.controllerAdvertisedListeners[0]?.host, '127.0.0.1')
   })
 
-  test('a listener with another name needs a protocol, and one that brokers use needs to be there', () => {
+  test('a custom listener name needs a security protocol, and the inter-broker listener must be advertised', () => {
     const listeners = 'INSIDE://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092'
     const unmapped = parse({ listeners, 'inter.broker.listener.name': 'INSIDE', 'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT' })
     assert.deepEqual(
@@ -187,13 +187,13 @@ describe('server.properties', () => {
     )
   })
 
-  test('protection that is not there is refused, not ignored', () => {
-    assert.match(onlyProblem(parse({ 'authorizer.class.name': 'x.Y' })).message, /access control is not there yet/)
+  test('unsupported security settings are rejected, not ignored', () => {
+    assert.match(onlyProblem(parse({ 'authorizer.class.name': 'x.Y' })).message, /authorizers are not supported/)
     const tls = parse({ listeners: 'SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092', 'inter.broker.listener.name': 'SSL' })
-    assert.match(onlyProblem(tls).message, /SSL, which is not there yet/)
+    assert.match(onlyProblem(tls).message, /SSL, which is not supported/)
   })
 
-  test('values that contradict each other are refused', () => {
+  test('conflicting values are rejected', () => {
     const cases: readonly (readonly [Properties, string])[] = [
       [{ 'replica.lag.time.max.ms': '100' }, 'replica.fetch.wait.max.ms'],
       [{ 'replica.socket.timeout.ms': '100' }, 'replica.socket.timeout.ms'],
@@ -214,7 +214,7 @@ describe('server.properties', () => {
     assert.equal(configOf(parse({ 'log.retention.hours': '-1' })).topicDefaults.retentionMs, -1)
   })
 
-  test('a dynamic value lies over the file; a read-only or unreadable one does not', () => {
+  test('a dynamic value overrides the file, unless it is read-only or invalid', () => {
     const config = configOf(parse({ 'log.retention.minutes': '5', 'max.connections': '50' }))
     const layer = new Map([
       ['log.retention.ms', '77'],
@@ -228,7 +228,7 @@ describe('server.properties', () => {
     assert.equal(reconfigured(after, new Map(), new Map()).maxConnections, 50)
   })
 
-  test('names that JavaScript objects have by themselves are names like others', () => {
+  test('names of Object.prototype properties are treated like any other key', () => {
     assert.equal(onlyProblem(parseServerConfig([...entries(combined), { name: '__proto__', value: 'x', line: 9 }])).name, '__proto__')
     assert.equal(onlyProblem(parseServerConfig([...entries(combined), { name: 'constructor', value: 'x', line: 9 }])).name, 'constructor')
   })

@@ -9,8 +9,8 @@ import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
 
 /**
- * A `server.properties` as the typed configuration of a node, or all that is wrong with it. `warnings` are for what has no effect here; a
- * caller prints both with the file's name and the line.
+ * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
+ * prints both with the file name and line.
  */
 export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServerConfig {
   const lines = new Map<string, number>()
@@ -27,17 +27,14 @@ export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServ
     warnings.push({
       line: 0,
       name: 'log.dirs',
-      message: `is not given, so data goes to ${values.list('log.dir').join(',')}, which many systems empty at boot`,
+      message: `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`,
     })
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
   return { config: buildServerConfig(given, values, roles, nodeId, addresses), warnings }
 }
 
-/**
- * The configuration with dynamic configurations laid over it. What they may not change (read-only ones, addresses) stays as it was; a value
- * that cannot be read is passed over.
- */
+/** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
 export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, dynamicBroker: ConfigLayer): ServerConfig {
   const layers: BrokerLayers = { given: config.given, dynamicDefault: changeable(dynamicDefault), dynamicBroker: changeable(dynamicBroker) }
   const addresses: Addresses = {
@@ -71,7 +68,7 @@ function collect(
   for (const { name, value, line } of entries) {
     const earlier = lines.get(name)
     if (earlier !== undefined) {
-      warnings.push({ line, name, message: `is given twice; this line counts, line ${earlier} does not` })
+      warnings.push({ line, name, message: `is set twice; this line overrides line ${earlier}` })
     }
     lines.set(name, line)
     given.set(name, value)
@@ -80,12 +77,13 @@ function collect(
   return given
 }
 
-/** A single entry. One with an unreadable value is taken out again, so that later checks speak only of what they see. */
+/** Validates one entry. An invalid value is removed from the layer, so that later checks do not report follow-on problems. */
 function judge(entry: PropertyEntry, given: Map<string, string>, problems: ConfigProblem[], warnings: ConfigProblem[]): void {
   const { name, value, line } = entry
   const key = brokerKey(name)
   if (key === undefined) {
-    if (isPluginConfig(name)) warnings.push({ line, name, message: 'belongs to a plug-in, which are not loaded here; it has no effect' })
+    if (isPluginConfig(name))
+      warnings.push({ line, name, message: 'configures a plug-in; plug-ins are not supported, so it has no effect' })
     else {
       const advice = adviceFor(name)
       ;(advice.harmless ? warnings : problems).push({ line, name, message: advice.message })
@@ -104,10 +102,14 @@ function judge(entry: PropertyEntry, given: Map<string, string>, problems: Confi
 function readRoles(values: ServerValues, complain: Complain): readonly Role[] {
   const roles = values.list('process.roles').filter((it): it is Role => it === 'broker' || it === 'controller')
   if (values.text('zookeeper.connect') !== null) {
-    if (roles.length > 0) complain('process.roles', 'does not go with zookeeper.connect, where every node is both; take one of them out')
+    if (roles.length > 0)
+      complain(
+        'process.roles',
+        'cannot be combined with zookeeper.connect, which makes every node both broker and controller; remove one of them',
+      )
     return ['broker', 'controller']
   }
-  if (roles.length === 0) complain('process.roles', 'is needed: broker, controller, or broker,controller')
+  if (roles.length === 0) complain('process.roles', 'is required: broker, controller, or broker,controller')
   return roles
 }
 
@@ -115,8 +117,8 @@ function readNodeId(values: ServerValues, complain: Complain): number {
   const node = values.has('node.id') ? values.number('node.id') : undefined
   const broker = values.has('broker.id') ? values.number('broker.id') : undefined
   if (node !== undefined && broker !== undefined && broker !== node)
-    complain('broker.id', `is ${broker}, but node.id is ${node}; leave broker.id out`)
+    complain('broker.id', `is ${broker}, but node.id is ${node}; remove broker.id`)
   const id = node ?? broker ?? -1
-  if (id < 0) complain('node.id', 'is needed: a number from 0, different on every node')
+  if (id < 0) complain('node.id', 'is required: a non-negative integer that is unique in the cluster')
   return id
 }

@@ -4,43 +4,43 @@ import type { ListenerAddress, VoterAddress } from './listeners.ts'
 
 export type Role = 'broker' | 'controller'
 
-/** What a line of a `server.properties` says. */
+/** One entry of `server.properties`. */
 export interface PropertyEntry {
   readonly name: string
   readonly value: string
-  /** From 1. 0: not from a file (a command's option, or a default of the caller). */
+  /** 1-based. 0 if the entry is not from a file (a command-line option, or the caller's default). */
   readonly line: number
 }
 
 export interface ConfigProblem {
-  /** 0: of no line in particular. */
+  /** 0 if the problem has no specific line. */
   readonly line: number
   readonly name: string
-  /** One sentence for a person, that says what to do; does not repeat the line or the name. */
+  /** One sentence for the operator, with a remedy. It does not repeat the line or the key. */
   readonly message: string
 }
 
-/** The text values of one layer, by name. */
+/** The unparsed values of one configuration source, by key. */
 export type ConfigLayer = ReadonlyMap<string, string>
 
-/** `zookeeper.connect` and what goes with it. */
+/** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
   readonly connect: string
   readonly sessionTimeoutMs: Millis
   readonly connectionTimeoutMs: Millis
-  /** `user:password`; null: nodes of the ensemble are open to all. */
+  /** `user:password`, or null if znodes have open ACLs. */
   readonly digest: string | null
   /** Null: plain TCP. */
   readonly tls: ZooKeeperTls | null
 }
 
 export interface ZooKeeperTls {
-  /** Who this node is; null: it does not say. */
+  /** The client certificate and key, or null to present none. */
   readonly keystore: TlsStore | null
-  /** Whom it believes; null: the authorities that Node.js knows. */
+  /** Trusted CA certificates, or null to use those of Node.js. */
   readonly truststore: TlsStore | null
   readonly protocols: readonly TlsProtocol[]
-  /** The certificate has to be of the host that `zookeeper.connect` names. */
+  /** Whether the server certificate must match the host in `zookeeper.connect`. */
   readonly checksHosts: boolean
 }
 
@@ -53,18 +53,18 @@ export interface TlsStore {
 export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
 
 /**
- * What a node acts on, by Kafka's names in camel case; units are Kafka's (the name says them). A long that is beyond a safe integer
- * (Kafka's "for ever") is `Number.MAX_SAFE_INTEGER`. A value of -1 or 0 with a special meaning keeps it.
+ * The typed configuration of a node. Field names are Kafka's keys in camel case, with Kafka's units. Longs beyond the safe integer range
+ * (Kafka's "unlimited") become `Number.MAX_SAFE_INTEGER`. The special values -1 and 0 keep their meaning.
  */
 export interface ServerConfig extends TopicDefaults, GroupConfigs {
-  /** The properties as given, by name: the static layer of DescribeConfigs. */
+  /** The unparsed properties: the static layer of DescribeConfigs. */
   readonly given: ConfigLayer
 
   readonly processRoles: readonly Role[]
   readonly nodeId: NodeId
   readonly brokerRack: string | null
 
-  /** Null: the cluster agrees through its own quorum. */
+  /** Null in KRaft mode. */
   readonly zookeeper: ZooKeeperConfig | null
   readonly controllerQuorumVoters: readonly VoterAddress[]
   readonly controllerQuorumElectionTimeoutMs: Millis
@@ -72,11 +72,11 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
   readonly controllerQuorumElectionBackoffMaxMs: Millis
   readonly controllerQuorumRequestTimeoutMs: Millis
 
-  /** All that this node binds, those of the controller included. */
+  /** All listeners that this node binds, including the controller's. */
   readonly listeners: readonly ListenerAddress[]
-  /** What brokers tell clients and each other; without the controller's listeners. */
+  /** The addresses advertised to clients and other brokers. Excludes controller listeners. */
   readonly advertisedListeners: readonly ListenerAddress[]
-  /** What a controller registers: its own listeners, with a host that others can reach. */
+  /** The listeners that a controller registers, with routable hosts. */
   readonly controllerAdvertisedListeners: readonly ListenerAddress[]
   readonly interBrokerListenerName: string
   readonly controllerListenerNames: readonly string[]
@@ -104,11 +104,11 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
   readonly socketListenBacklogSize: number
   readonly maxConnections: number
   readonly maxConnectionsPerIp: number
-  /** By address; what is not in it has `maxConnectionsPerIp`. */
+  /** Limits by address. Other addresses get `maxConnectionsPerIp`. */
   readonly maxConnectionsPerIpOverrides: ReadonlyMap<string, number>
-  /** -1: never. */
+  /** -1 disables the timeout. */
   readonly connectionsMaxIdleMs: Millis
-  /** -1: no bound. */
+  /** -1 means no limit. */
   readonly queuedMaxRequestBytes: number
   readonly requestTimeoutMs: Millis
 
@@ -132,21 +132,21 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
 
   readonly logRetentionCheckIntervalMs: Millis
   readonly logDirFailureTimeoutMs: Millis
-  /** -1: by the size of the disk. */
+  /** -1 derives the threshold from the disk size. */
   readonly logDirLowSpaceBytes: number
   readonly logDirSpaceCheckIntervalMs: Millis
-  /** 0: no directory counts as slow. */
+  /** 0 disables slow-disk detection. */
   readonly logDirSlowSyncMs: Millis
   readonly logDirStallMaxMs: Millis
   readonly metadataBallastBytes: number
-  /** 0: logs are not scrubbed. */
+  /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis
   readonly producerIdExpirationMs: Millis
   readonly producerIdExpirationCheckIntervalMs: Millis
 }
 
-/** The broker's synonyms of topic configurations, hours and minutes already turned into milliseconds. */
+/** The broker's defaults for topic configs, with hours and minutes converted to milliseconds. */
 export interface TopicDefaults {
   readonly topicDefaults: TopicConfig
 }
@@ -154,7 +154,7 @@ export interface TopicDefaults {
 export type CleanupPolicy = 'compact' | 'delete'
 export type CompressionType = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
-/** The configuration of one topic that is in force, as numbers. */
+/** The effective, typed configuration of one topic. */
 export interface TopicConfig {
   readonly cleanupPolicy: readonly CleanupPolicy[]
   readonly compressionType: CompressionType
@@ -175,9 +175,9 @@ export interface TopicConfig {
   readonly minCompactionLagMs: Millis
   readonly minInsyncReplicas: number
   readonly preallocate: boolean
-  /** -1: no bound. */
+  /** -1 means no limit. */
   readonly retentionBytes: number
-  /** -1: for ever. */
+  /** -1 means no limit. */
   readonly retentionMs: Millis
   readonly segmentBytes: number
   readonly segmentIndexBytes: number

@@ -5,7 +5,7 @@ import type { ConfigLayer } from './server-config.ts'
 import { keyOf } from './topic-configs.ts'
 import { asList, asNumber, type ConfigValue, parseValue } from './values.ts'
 
-/** Reads typed values out of a layer whose values are known to be good (or fall back to the default when one is not). */
+/** Typed access to a validated layer. An unparsable value falls back to the default. */
 export class ServerValues {
   readonly layer: ConfigLayer
 
@@ -30,7 +30,7 @@ export class ServerValues {
 
   number(name: string): number {
     const value = this.value(name)
-    assert(value !== null, `${name} has a value`)
+    assert(value !== null, `${name} has no value`)
     return asNumber(value)
   }
 
@@ -49,7 +49,7 @@ export class ServerValues {
     return value === null ? [] : asList(value).filter((item) => item !== '')
   }
 
-  /** Of several names the first that is given, with its value; the last name's default otherwise. */
+  /** The first of `names` that has a value or a default, with that value. */
   first(names: readonly string[]): { readonly name: string; readonly value: ConfigValue } | undefined {
     for (const name of names) {
       const value = this.value(name)

@@ -4,13 +4,13 @@ import type { CleanupPolicy, CompressionType, ConfigLayer, TopicConfig } from '.
 import { asList, asNumber, type ConfigValue } from './values.ts'
 
 /**
- * What is in force for a topic: `topic` is its own configuration, `broker` the broker's layers merged (`merged`), so the order is topic,
- * dynamic broker, dynamic default, static, default.
+ * The effective configuration of a topic, from its overrides and the merged broker layers. Precedence: topic, dynamic broker, dynamic
+ * default, static, default.
  */
 export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicConfig {
   const value = (name: string): ConfigValue => {
     const found = topicValue(topic, broker, name)
-    assert(found !== null, `${name} has a value`)
+    assert(found !== null, `${name} has no value`)
     return found
   }
   const number = (name: string): number => asNumber(value(name))
@@ -45,7 +45,7 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
   }
 }
 
-/** The part that a partition's log obeys, in the names of `log/`. */
+/** The topic configs that apply to a partition log, under the field names of `log/`. */
 export function logSettings(config: TopicConfig) {
   return {
     segmentBytes: config.segmentBytes,

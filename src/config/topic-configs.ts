@@ -11,7 +11,7 @@ export const clientMetricsConfigs: ReadonlyMap<string, ConfigKey> = byName(clien
 
 type Unit = 'same' | 'ms' | 'minutes' | 'hours'
 
-/** A broker's configuration that is the default of a topic's, and what turns its value into the topic's. */
+/** A broker key that supplies the default of a topic key, and the unit to convert from. */
 export interface TopicSynonym {
   readonly name: string
   readonly unit: Unit
@@ -21,7 +21,7 @@ function same(name: string): readonly TopicSynonym[] {
   return [{ name, unit: 'same' }]
 }
 
-/** ServerTopicConfigSynonyms: the strongest first. A topic configuration that is missing here has no synonym. */
+/** Kafka's ServerTopicConfigSynonyms, highest precedence first. Unlisted topic keys have no synonym. */
 export const topicSynonyms: ReadonlyMap<string, readonly TopicSynonym[]> = new Map([
   ['cleanup.policy', same('log.cleanup.policy')],
   ['compression.gzip.level', same('compression.gzip.level')],
@@ -72,28 +72,28 @@ export const topicSynonyms: ReadonlyMap<string, readonly TopicSynonym[]> = new M
   ['unclean.leader.election.enable', same('unclean.leader.election.enable')],
 ])
 
-/** The name under which a topic's default is described (ServerTopicConfigSynonyms.TOPIC_CONFIG_SYNONYMS). */
+/** The primary broker synonym of a topic key (ServerTopicConfigSynonyms.TOPIC_CONFIG_SYNONYMS). */
 export function serverSynonym(topicConfig: string): string | undefined {
   return topicSynonyms.get(topicConfig)?.[0]?.name
 }
 
 const unitMs: Readonly<Record<Exclude<Unit, 'same'>, bigint>> = { ms: 1n, minutes: 60_000n, hours: 3_600_000n }
 
-/** A broker's value as the topic's. A negative retention is "for ever" in every unit. */
+/** Converts a broker value to the topic key's unit. A negative retention means unlimited in every unit. */
 export function fromSynonym(synonym: TopicSynonym, value: string): string {
   if (synonym.unit === 'same') return value
   const count = BigInt(value)
   return count < 0n ? '-1' : String(count * unitMs[synonym.unit])
 }
 
-/** Whether DescribeConfigs and the tools may see it without its having been set. */
+/** Whether DescribeConfigs lists the key even if it is not set. */
 export function isPublic(key: ConfigKey): boolean {
   return !key.internal
 }
 
-/** A row that must exist, by our own tables. */
+/** Looks up a key that must exist in the table. */
 export function keyOf(table: ReadonlyMap<string, ConfigKey>, name: string): ConfigKey {
   const key = table.get(name)
-  assert(key !== undefined, `no configuration ${name}`)
+  assert(key !== undefined, `unknown configuration key ${name}`)
   return key
 }

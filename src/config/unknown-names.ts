@@ -2,12 +2,12 @@ import { brokerConfigs } from './broker-configs.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
 
 export interface Advice {
-  /** It may stay where it is without harm. */
+  /** True if the key only deserves a warning and the node can start. */
   readonly harmless: boolean
   readonly message: string
 }
 
-/** Names that Kafka had before 4.0 and whose files may still carry them; nothing depends on them. */
+/** Keys removed in Kafka 4.0. Older files may still contain them, and they are safe to ignore. */
 const retired: ReadonlySet<string> = new Set([
   'auto.include.jmx.reporter',
   'broker.id.generation.enable',
@@ -35,23 +35,25 @@ const retired: ReadonlySet<string> = new Set([
 
 const retiredOfZooKeeper: ReadonlySet<string> = new Set(['zookeeper.max.in.flight.requests', 'zookeeper.sync.time.ms'])
 
-/** What to say about a name that no table has. */
+/** The message for an unknown key. */
 export function adviceFor(name: string): Advice {
   if (name.startsWith('zookeeper.')) {
-    if (retiredOfZooKeeper.has(name)) return { harmless: true, message: 'has no effect here; take it out' }
-    return { harmless: false, message: 'is not there (SASL, cipher suites and revocation lists towards ZooKeeper); take it out' }
+    if (retiredOfZooKeeper.has(name)) return { harmless: true, message: 'has no effect; remove it' }
+    return {
+      harmless: false,
+      message: 'is not supported (ZooKeeper SASL, cipher suites and revocation lists are not implemented); remove it',
+    }
   }
-  if (retired.has(name)) return { harmless: true, message: 'is gone since Kafka 4.0 and has no effect; take it out' }
+  if (retired.has(name)) return { harmless: true, message: 'was removed in Kafka 4.0 and has no effect; remove it' }
   if (topicConfigs.has(name)) {
     const server = serverSynonym(name)
-    const instead = server === undefined ? 'set it on topics' : `the default for all topics is ${server}`
-    return { harmless: false, message: `is a configuration of topics; ${instead}` }
+    const instead = server === undefined ? 'set it on each topic' : `the default for all topics is ${server}`
+    return { harmless: false, message: `is a topic-level configuration; ${instead}` }
   }
   const close = closest(name)
   return {
     harmless: false,
-    message:
-      close === undefined ? 'is not a configuration of Kafka; take it out' : `is not a configuration of Kafka; did you mean ${close}?`,
+    message: close === undefined ? 'is not a known configuration; remove it' : `is not a known configuration; did you mean ${close}?`,
   }
 }
 
@@ -72,7 +74,7 @@ function closest(name: string): string | undefined {
 
 const nameLengthMax = 200
 
-/** Levenshtein's, one row at a time. */
+/** Levenshtein distance, computed row by row. */
 function editDistance(a: string, b: string): number {
   if (a.length > nameLengthMax) return a.length
   let previous = Array.from({ length: b.length + 1 }, (_, i) => i)

@@ -14,7 +14,7 @@ describe('values', () => {
     assert.equal(asNumber(parsed.value), Number.MAX_SAFE_INTEGER)
   })
 
-  test('a number out of the range of its type is not a number of that type', () => {
+  test('a number outside the range of its type is rejected', () => {
     assert.equal(
       validateValue(topic('segment.bytes'), '2147483648'),
       'Invalid value 2147483648 for configuration segment.bytes: Not a number of type INT',
@@ -22,19 +22,19 @@ describe('values', () => {
     assert.equal(validateValue(topic('retention.ms'), '1'.repeat(100_000))?.endsWith('Not a number of type LONG'), true)
   })
 
-  test('doubles are told as Java tells them', () => {
+  test('doubles are formatted as in Java', () => {
     const told = [0, 1, 0.5, 0.001, 0.0001, 9_999_999, 10_000_000, 1.7976931348623157e308].map(javaDouble)
     assert.deepEqual(told, ['0.0', '1.0', '0.5', '0.001', '1.0E-4', '9999999.0', '1.0E7', '1.7976931348623157E308'])
   })
 
-  test('the value of a password is never in a problem', () => {
+  test('a problem never contains a password', () => {
     const key = keyOf(brokerConfigs, 'ssl.key.password')
     assert.equal(validateValue(key, 'secret'), null)
     const strict = { ...key, validator: { kind: 'nonEmpty' } as const }
     assert.equal(validateValue(strict, 'secret'), null)
   })
 
-  test('an item that a list holds twice counts once', () => {
+  test('duplicate list items are dropped', () => {
     assert.deepEqual(parseValue(topic('cleanup.policy'), 'delete, compact,delete'), { value: ['delete', 'compact'] })
   })
 })

@@ -2,14 +2,14 @@ import { unreachable } from '../base/assert.ts'
 import type { ConfigKey, ConfigType, Validator } from './config-key.ts'
 
 /**
- * Reading values as Kafka's ConfigDef does: blanks around a value do not count, numbers are Java's, a list is cut at commas. A long is a
- * bigint here so that nothing is rounded; `asNumber` turns it into the nearest safe integer.
+ * Values are parsed as in Kafka's ConfigDef: whitespace is trimmed, numbers have Java syntax, and lists are split at commas. A long is a
+ * bigint to avoid rounding; `asNumber` clamps it to a safe integer.
  */
 export type ConfigValue = boolean | number | bigint | string | readonly string[]
 
 export type Parsed = { readonly value: ConfigValue } | { readonly problem: string }
 
-/** Reads and validates. The problem is Kafka's sentence, which names the configuration and the value (never a password's). */
+/** Parses and validates a value. A problem is Kafka's message, which includes the key and the value, except for passwords. */
 export function parseValue(key: ConfigKey, text: string): Parsed {
   const parsed = parseType(key.type, text)
   if ('expected' in parsed) {
@@ -21,7 +21,7 @@ export function parseValue(key: ConfigKey, text: string): Parsed {
   return verdict(key, validator, value) ?? { value }
 }
 
-/** Null when the value may stand. */
+/** Returns null if the value is valid. */
 export function validateValue(key: ConfigKey, text: string): string | null {
   const parsed = parseValue(key, text)
   return 'problem' in parsed ? parsed.problem : null
@@ -76,7 +76,7 @@ function parseWhole(text: string, type: 'INT' | 'SHORT' | 'LONG', bits: bigint):
   return { value: type === 'LONG' ? value : Number(value) }
 }
 
-/** Java's Double.parseDouble takes a trailing `d` or `f`. */
+/** Java's Double.parseDouble accepts a trailing `d` or `f`. */
 function parseDouble(text: string): Typed {
   if (!/^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?[dDfF]?$/.test(text)) return { expected: 'Not a number of type DOUBLE' }
   return { value: Number(text.replace(/[dDfF]$/, '')) }
@@ -160,7 +160,7 @@ function offsetResetVerdict(key: ConfigKey, value: string): Problem {
   return wrong(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
 }
 
-/** The text in which Kafka returns a value (ConfigDef.convertToString). */
+/** Formats a value as Kafka returns it (ConfigDef.convertToString). */
 export function canonical(value: ConfigValue, type: ConfigType): string {
   if (Array.isArray(value)) return value.join(',')
   return type === 'double' && typeof value === 'number' ? javaDouble(value) : String(value)
@@ -174,7 +174,7 @@ export function javaDouble(value: number): string {
   return `${digits.includes('.') ? digits : `${digits}.0`}E${Number(exponent)}`
 }
 
-/** A long beyond the safe integers becomes the nearest safe one: 285 thousand years, or 8 PiB, are as good as for ever. */
+/** Clamps a long to the safe integers. The limit, 285,000 years in milliseconds or 8 PiB, is effectively unlimited. */
 export function asNumber(value: ConfigValue): number {
   if (typeof value === 'bigint') {
     if (value > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER
@@ -184,7 +184,7 @@ export function asNumber(value: ConfigValue): number {
   return Number(value)
 }
 
-/** A list without its repeats, as Kafka stores lists that are sets. */
+/** Drops duplicates, as Kafka does for lists that represent sets. */
 export function asList(value: ConfigValue): readonly string[] {
   return Array.isArray(value) ? [...new Set<string>(value)] : [String(value)]
 }

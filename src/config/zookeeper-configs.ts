@@ -46,12 +46,12 @@ function storeOf(values: ServerValues, kind: 'keystore' | 'truststore'): TlsStor
   return { type, location, password: values.text(`zookeeper.ssl.${kind}.password`) }
 }
 
-/** As ZooKeeper does: without a type the file's name tells it (org.apache.zookeeper.common.KeyStoreFileType). */
+/** Without an explicit type, the file extension decides, as in ZooKeeper's KeyStoreFileType. */
 function typeOf(values: ServerValues, kind: 'keystore' | 'truststore', location: string): string | undefined {
   return values.text(`zookeeper.ssl.${kind}.type`)?.toUpperCase() ?? typesByEnding.get(location.split('.').at(-1)?.toLowerCase() ?? '')
 }
 
-/** Without a list the one protocol, as with Kafka. */
+/** Falls back to `zookeeper.ssl.protocol`, as Kafka does. */
 function protocolsOf(values: ServerValues): readonly string[] {
   const listed = values.list('zookeeper.ssl.enabled.protocols')
   return listed.length > 0 ? listed : [values.text('zookeeper.ssl.protocol') ?? '']
@@ -60,30 +60,29 @@ function protocolsOf(values: ServerValues): readonly string[] {
 export function checkZooKeeper(values: ServerValues, complain: Complain): void {
   if (values.text('zookeeper.connect') === null) {
     const given = names.find((name) => values.has(name))
-    if (given !== undefined) complain(given, 'goes with zookeeper.connect, which is not given')
+    if (given !== undefined) complain(given, 'requires zookeeper.connect, which is not set')
     return
   }
   const [user, password] = ['odradek.zookeeper.digest.username', 'odradek.zookeeper.digest.password'] as const
-  if ((values.text(user) === null) !== (values.text(password) === null)) complain(user, `and ${password} go together; give both`)
+  if ((values.text(user) === null) !== (values.text(password) === null)) complain(user, `and ${password} must be set together`)
   if ((values.text(user) !== null) !== values.boolean('zookeeper.set.acl')) {
-    complain('zookeeper.set.acl', `is to be true when ${user} is given, and false when it is not`)
+    complain('zookeeper.set.acl', `must be true if ${user} is set, and false otherwise`)
   }
   if (values.boolean(enable)) checkTls(values, complain)
   else {
     const given = names.find((name) => name.startsWith('zookeeper.ssl.') && name !== enable && values.has(name))
-    if (given !== undefined)
-      complain(given, `would have no effect: ${enable} is false, so what is said to the ensemble can be read on the way`)
+    if (given !== undefined) complain(given, `would have no effect: ${enable} is false, so ZooKeeper traffic is not encrypted`)
   }
 }
 
 function checkTls(values: ServerValues, complain: Complain): void {
-  if (values.text(socketName) === plainSocket) complain(socketName, `is the one without TLS, and ${enable} is true; take it out`)
+  if (values.text(socketName) === plainSocket) complain(socketName, `selects the socket without TLS, but ${enable} is true; remove it`)
   checkStore(values, 'keystore', complain)
   checkStore(values, 'truststore', complain)
   const unknown = protocolsOf(values).find((it) => it !== 'TLSv1.2' && it !== 'TLSv1.3')
   if (unknown !== undefined) {
     const name = values.list('zookeeper.ssl.enabled.protocols').length > 0 ? 'zookeeper.ssl.enabled.protocols' : 'zookeeper.ssl.protocol'
-    complain(name, `has ${unknown || 'nothing'}; TLSv1.2 and TLSv1.3 are spoken here`)
+    complain(name, `contains ${unknown || 'an empty value'}; only TLSv1.2 and TLSv1.3 are supported`)
   }
 }
 
@@ -93,10 +92,10 @@ function checkStore(values: ServerValues, kind: 'keystore' | 'truststore', compl
   const name = `zookeeper.ssl.${kind}.type`
   const type = typeOf(values, kind, location)
   if (type === 'PEM' || (type === 'PKCS12' && kind === 'keystore')) return
-  if (type === undefined) return complain(name, `is not given, and the name of ${location} does not tell it; give PEM`)
+  if (type === undefined) return complain(name, `is not set and cannot be inferred from the extension of ${location}; set it to PEM`)
   if (kind === 'keystore') {
     const convert = `keytool -importkeystore -srckeystore ${location} -destkeystore keystore.p12 -deststoretype PKCS12`
-    return complain(name, `is ${type}, which Java alone reads; PEM and PKCS12 are read here (${convert})`)
+    return complain(name, `is ${type}, which only Java can read; convert the keystore to PEM or PKCS12 (${convert})`)
   }
-  complain(name, `is ${type}; PEM is read here (keytool -exportcert -rfc -keystore ${location} -alias … > truststore.pem)`)
+  complain(name, `is ${type}; only PEM is supported (keytool -exportcert -rfc -keystore ${location} -alias … > truststore.pem)`)
 }

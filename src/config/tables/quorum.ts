@@ -12,15 +12,15 @@ export const quorumRows: readonly ConfigKey[] = [
   list('controller.quorum.bootstrap.servers', '', 'high'),
   int('controller.quorum.election.backoff.max.ms', 1000, 'high', {
     valid: atLeast(0),
-    does: 'The longest random wait after a lost election.',
+    does: 'Maximum random backoff after a failed election.',
     ours: 500,
-    because: 'Goes with the shorter `controller.quorum.election.timeout.ms`.',
+    because: 'Matches the shorter `controller.quorum.election.timeout.ms`.',
   }),
   int('controller.quorum.election.timeout.ms', 1000, 'high', {
     valid: atLeast(0),
-    does: 'How long a candidate waits for votes.',
+    does: 'Time a candidate waits for votes.',
     ours: 500,
-    because: 'Goes with the shorter `controller.quorum.fetch.timeout.ms`.',
+    because: 'Matches the shorter `controller.quorum.fetch.timeout.ms`.',
   }),
   int('controller.quorum.fetch.max.bytes', 1048576, 'low', {
     valid: atLeast(1),
@@ -30,33 +30,33 @@ export const quorumRows: readonly ConfigKey[] = [
   }),
   int('controller.quorum.fetch.timeout.ms', 2000, 'high', {
     valid: atLeast(0),
-    does: 'A voter that has not heard of the leader for this long starts an election; a leader that a majority has left alone for this long resigns.',
+    does: 'Time without a successful fetch after which a voter starts an election. A leader resigns if a majority has not fetched for 1.5 times this long.',
     ours: 700,
-    because: 'A controller that stops dead is replaced well within a second; pre-vote makes a shorter stall harmless.',
+    because: 'A hung controller is replaced in under a second. Pre-vote makes shorter stalls harmless.',
   }),
   int('controller.quorum.request.timeout.ms', 2000, 'medium', {
     valid: atLeast(0),
-    does: 'How long a voter waits for the answer of another.',
+    does: 'Time a voter waits for a response from another voter.',
   }),
   int('controller.quorum.retry.backoff.ms', 20, 'low', {
     valid: atLeast(0),
   }),
   list('controller.quorum.voters', '', 'high', {
-    does: 'The controllers, as `id@host:port`, separated by commas.',
+    does: 'The voters of the metadata quorum, as a comma-separated list of `id@host:port`.',
   }),
   long('internal.metadata.delete.delay.millis', 60000, 'low', { internal: true }),
   int('internal.metadata.log.segment.bytes', null, 'low', { internal: true }),
   int('internal.metadata.max.batch.size.in.bytes', 8388608, 'low', { internal: true }),
-  string('metadata.log.dir', null, 'high', { does: 'The directory of the metadata log; the first of `log.dirs` when it is not given.' }),
+  string('metadata.log.dir', null, 'high', { does: 'Directory of the metadata log. Defaults to the first entry of `log.dirs`.' }),
   long('metadata.log.max.record.bytes.between.snapshots', 20971520, 'high', {
     valid: atLeast(1),
-    does: 'Bytes of metadata records after which a snapshot is made.',
+    does: 'Bytes of new metadata records that trigger a snapshot.',
   }),
   long('metadata.log.max.snapshot.interval.ms', 3600000, 'high', {
     valid: atLeast(0),
-    does: 'Time after which a snapshot is made; 0 is never.',
+    does: 'Maximum time between metadata snapshots. 0 disables time-based snapshots.',
   }),
-  int('metadata.log.segment.bytes', 1073741824, 'high', { valid: atLeast(8388608), does: 'The size of a segment of the metadata log.' }),
+  int('metadata.log.segment.bytes', 1073741824, 'high', { valid: atLeast(8388608), does: 'Maximum size of a metadata log segment.' }),
   long('metadata.log.segment.ms', 604800000, 'high'),
   int('metadata.max.idle.interval.ms', 500, 'low', {
     valid: atLeast(0),

@@ -14,7 +14,7 @@ export const quotasAndMetricsRows: readonly ConfigKey[] = [
     valid: anyList({ empty: true }),
     mode: 'cluster-wide',
     ours: '',
-    because: 'There is no JMX here.',
+    because: 'JMX is not supported.',
   }),
   int('metrics.num.samples', 2, 'low', { valid: atLeast(1) }),
   string('metrics.recording.level', 'INFO', 'low'),

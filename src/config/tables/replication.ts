@@ -3,23 +3,26 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** Replication and leader election. */
 export const replicationRows: readonly ConfigKey[] = [
-  boolean('auto.leader.rebalance.enable', true, 'high', { does: 'The controller gives partitions back to their preferred leaders.' }),
-  int('default.replication.factor', 1, 'medium', { does: 'Copies of each partition of a topic that is created without saying how many.' }),
+  boolean('auto.leader.rebalance.enable', true, 'high', { does: 'Enables periodic election of preferred leaders.' }),
+  int('default.replication.factor', 1, 'medium', { does: 'Default replication factor for a new topic.' }),
   int('delete.records.purgatory.purge.interval.requests', 1, 'medium'),
   int('fetch.max.bytes', 57671680, 'medium', {
     valid: atLeast(1024),
-    does: 'The longest answer to a fetch; the first batch is always whole.',
+    does: 'Maximum size of a fetch response. The first batch is returned even if it is larger.',
   }),
   int('fetch.purgatory.purge.interval.requests', 1000, 'medium'),
   long('leader.imbalance.check.interval.seconds', 300, 'high', {
     valid: atLeast(1),
-    does: 'How often the controller looks for partitions that are not led by their preferred leader.',
+    does: "Interval between the controller's checks for partitions whose leader is not the preferred replica.",
   }),
-  int('max.incremental.fetch.session.cache.slots', 1000, 'medium', { valid: atLeast(0), does: 'Fetch sessions that are kept.' }),
+  int('max.incremental.fetch.session.cache.slots', 1000, 'medium', {
+    valid: atLeast(0),
+    does: 'Maximum number of cached incremental fetch sessions.',
+  }),
   int('min.insync.replicas', 1, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(1),
-    does: 'In-sync copies without which a write with acks=all is refused.',
+    does: 'Minimum ISR size for a write with acks=all to succeed. With eligible leader replicas enabled, it can be updated only cluster-wide.',
   }),
   int('num.replica.fetchers', 1, 'high', {
     mode: 'cluster-wide',
@@ -31,32 +34,34 @@ export const replicationRows: readonly ConfigKey[] = [
   }),
   int('replica.fetch.max.bytes', 1048576, 'medium', {
     valid: atLeast(0),
-    does: 'Bytes that a follower asks for of one partition; the first batch is always whole.',
+    does: 'Bytes a follower fetches per partition. The first batch is returned even if it is larger.',
   }),
-  int('replica.fetch.min.bytes', 1, 'high', { does: 'Bytes for which the leader lets a follower wait.' }),
+  int('replica.fetch.min.bytes', 1, 'high', {
+    does: 'Minimum bytes in a response to a follower. The leader waits up to `replica.fetch.wait.max.ms` for them.',
+  }),
   int('replica.fetch.response.max.bytes', 10485760, 'medium', {
     valid: atLeast(0),
-    does: 'Bytes that a follower asks for in one answer; the first batch is always whole.',
+    does: 'Maximum size of a fetch response to a follower. The first batch is returned even if it is larger.',
   }),
   int('replica.fetch.wait.max.ms', 500, 'high', {
-    does: 'How long the leader lets a follower wait for them. Where nothing happens, a follower asks for up to four times as long.',
+    does: "Maximum time the leader holds a follower's fetch while it waits for data. An idle follower requests up to four times this value.",
   }),
-  long('replica.high.watermark.checkpoint.interval.ms', 5000, 'high', { does: 'How often high watermarks are written down.' }),
+  long('replica.high.watermark.checkpoint.interval.ms', 5000, 'high', { does: 'Interval between high watermark checkpoints.' }),
   long('replica.lag.time.max.ms', 30000, 'high', {
-    does: 'A follower that has not caught up for this long leaves the in-sync replicas.',
+    does: 'The leader removes a follower from the ISR if it has not caught up for this long.',
     ours: 10000,
-    because: 'A slow follower holds back acks=all for a third of the time.',
+    because: 'A slow follower delays acks=all writes for a third as long.',
   }),
   string('replica.selector.class', null, 'medium'),
   int('replica.socket.receive.buffer.bytes', 65536, 'high'),
   int('replica.socket.timeout.ms', 30000, 'high'),
   boolean('unclean.leader.election.enable', false, 'high', {
     mode: 'cluster-wide',
-    does: 'Whether a copy that is not in sync may lead when there is no other: records may be lost.',
+    does: 'Allows a replica outside the ISR to become leader as a last resort. This can lose data.',
   }),
   long('unclean.leader.election.interval.ms', 300000, 'medium', {
     valid: atLeast(1),
     internal: true,
-    does: 'How often the controller looks for partitions that need an unclean election.',
+    does: "Interval between the controller's checks for partitions that need an unclean election.",
   }),
 ]

@@ -8,12 +8,12 @@ export const transactionsRows: readonly ConfigKey[] = [
   int('producer.id.expiration.check.interval.ms', 600000, 'low', {
     valid: atLeast(1),
     internal: true,
-    does: 'How often silent producers are looked for.',
+    does: 'Interval between checks for expired producer IDs.',
   }),
   int('producer.id.expiration.ms', 86400000, 'low', {
     mode: 'cluster-wide',
     valid: atLeast(1),
-    does: 'A producer that has been silent for this long is forgotten by its partitions.',
+    does: 'Time without a write after which a partition expires a producer ID.',
   }),
   int('transaction.abort.timed.out.transaction.cleanup.interval.ms', 10000, 'low', { valid: atLeast(1) }),
   int('transaction.max.timeout.ms', 900000, 'high', { valid: atLeast(1) }),
