@@ -4,7 +4,10 @@ import type { SilentNode } from './brokers/sessions.ts'
 import type { apis } from '../protocol/apis.ts'
 import type { Draft, Message } from '../protocol/schema.ts'
 
-/** The APIs that the controller answers, by their name in `apis`. Raft's own, ApiVersions, DescribeConfigs and Envelope are the node's business. */
+/**
+ * The APIs that the state machine handles, by their name in `apis`. The controller node handles the Raft APIs, ApiVersions, DescribeConfigs
+ * and Envelope.
+ */
 export type ControllerApi =
   | 'createTopics'
   | 'deleteTopics'
@@ -25,9 +28,9 @@ export type ControllerApi =
   | 'assignReplicasToDirs'
 
 export interface RequestContext {
-  /** Of the request: some rules differ between versions. */
+  /** The request's API version. Some rules differ between versions. */
   readonly version: number
-  /** Name of the listener it came by; of the controllers' endpoints those of the same name are given. */
+  /** The listener that received the request. DescribeCluster returns the controller endpoints with this name. */
   readonly listener: string
 }
 
@@ -38,15 +41,19 @@ export type ApiCommand = {
   [K in ControllerApi]: { readonly api: K; readonly request: ControllerRequest<K>; readonly context: RequestContext }
 }[ControllerApi]
 
-/** This node has become the active controller: the first command after `lead`. `bootstrap`: records for an empty log, from the formatted directory. */
+/**
+ * The first command after this node becomes the active controller. `bootstrap` holds the formatted directory's records for an empty log.
+ */
 export interface ActivateCommand {
   readonly api: 'activate'
   readonly bootstrap: readonly MetadataRecord[] | null
-  /** The node whose controller led before and was deposed for its silence; a broker of the same id is taken to be as silent. */
+  /**
+   * The previous controller's node, if it lost leadership by being unresponsive. The broker with the same id is assumed unresponsive too.
+   */
   readonly silent?: SilentNode | null
 }
 
-/** Proof that the process of a broker is gone (its listeners refuse connections): it need not be waited for. No effect in another epoch. */
+/** Fences a broker whose listeners refuse connections, without waiting for its session to expire. Ignored if the broker epoch differs. */
 export interface FenceCommand {
   readonly api: 'fence'
   readonly brokerId: NodeId
@@ -54,7 +61,7 @@ export interface FenceCommand {
   readonly why: string
 }
 
-/** The connection over which a broker sent heartbeats is closed. Proves nothing, but a new incarnation need not wait for the old one's session. */
+/** A broker's heartbeat connection closed. This does not fence it, but lets a new incarnation register before the old session expires. */
 export interface BrokerConnectionLostCommand {
   readonly api: 'brokerConnectionLost'
   readonly brokerId: NodeId
@@ -68,7 +75,10 @@ export type ApiReply = {
   [K in ControllerApi]: {
     readonly api: K
     readonly response: ControllerResponse<K>
-    /** The node is not the active controller, or stopped being it before the outcome was known: an Envelope says so at its own level. */
+    /**
+     * The node is not the active controller, or resigned before the outcome was known. An Envelope response reports this in its own error
+     * code.
+     */
     readonly notController?: true
   }
 }[ControllerApi]
@@ -76,7 +86,7 @@ export type ApiReply = {
 export interface InternalReply {
   readonly api: InternalCommand['api']
   readonly response: {
-    /** Whether it had an effect. */
+    /** Whether the command had an effect. */
     readonly done: boolean
   }
   readonly notController?: true

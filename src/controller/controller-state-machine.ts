@@ -30,7 +30,7 @@ import { createPartitions } from './topics/create-partitions.ts'
 import { createTopics } from './topics/create-topics.ts'
 import { deleteTopics } from './topics/delete-topics.ts'
 
-/** What a heartbeat's answer depends on. */
+/** The record types that can affect a heartbeat response. */
 const brokerRecords: ReadonlySet<RecordType> = new Set([
   'registerBroker',
   'unregisterBroker',
@@ -39,20 +39,22 @@ const brokerRecords: ReadonlySet<RecordType> = new Set([
   'brokerRegistrationChange',
 ])
 
-/** Wakes that are later than this by more than timers are: the node itself stood still, and could hear nobody. */
+/** A wake-up later than this means that the controller itself stalled and could not receive heartbeats. */
 const lateWakeMsMin: Millis = 100
 
 /**
- * The controller.
+ * The controller's state machine, like Kafka's QuorumController. Invariants:
  *
- *  1. `replay` alone changes image and index. `decide` writes nothing but what no log holds: sessions.
- *  2. Standby until the command `activate`; then `wakeAt` counts. It never goes back: who resigns makes a new one (or activates this one again).
- *  3. One decision never changes a partition twice: the second change would be made from the state before the first. So one broker at a time is fenced.
- *  4. A partition's leader is in its ISR and active. Members of an ISR are not fenced, but, without eligible leader replicas, the last one, which never
- *     leaves it: see partition-change.ts.
+ *  1. Only `replay` changes the image and the index. `decide` changes only the sessions, which are not in the log.
+ *  2. The controller is a standby, with no deadlines, until the `activate` command. There is no command to deactivate it: after a
+ *     resignation the host creates a new instance, or later activates this one again.
+ *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
+ *     one at a time.
+ *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
+ *     ISR (see partition-change.ts).
  *
- * Kafka's active controller also writes a NoOpRecord every 500 ms, to let its metrics see that the quorum commits; nothing here needs it, and it would
- * wake every node of an idle cluster twice a second.
+ * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
+ * would wake every node of an idle cluster twice a second.
  */
 export class ControllerStateMachine implements HostedLedger<ControllerCommand, MetadataRecord, ControllerReply> {
   readonly image = new ClusterImage()
@@ -61,11 +63,11 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
 
-  /** What to answer when this node does not lead (any more). */
+  /** Builds the response to a command when this node is not the active controller. */
   static readonly refuse = notController
 
   constructor(settings: ControllerSettings, rules: ConfigRules, entropy: Entropy) {
-    assert(settings.sessionTimeoutMs > settings.heartbeatIntervalMs, 'a broker session shorter than the interval of its heartbeats')
+    assert(settings.sessionTimeoutMs > settings.heartbeatIntervalMs, 'the broker session timeout must exceed the heartbeat interval')
     const { image } = this
     const index = new PartitionIndex()
     this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), topicRules: new Map(), nextOffset: 0 }
@@ -86,7 +88,10 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
     return { records: out.records, answers: [{ to: ticket, reply }] }
   }
 
-  /** A broker that is in service and has nothing but that to say is answered whatever goes on, or it would take this controller for dead, and be taken for dead. */
+  /**
+   * Responds to an active broker's routine heartbeat during a large decision. Otherwise broker and controller would each consider the other
+   * dead.
+   */
   meanwhile(now: Millis, command: ControllerCommand, pending: readonly MetadataRecord[]): ControllerReply | null {
     if (command.api !== 'brokerHeartbeat' || pending.some(({ type }) => brokerRecords.has(type))) return null
     const { brokerId, wantFence, wantShutDown } = command.request
@@ -97,7 +102,10 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
     return out.size === 0 ? reply : null
   }
 
-  /** A broker sends its next heartbeat when it has this one's answer: that it is in service as before must not wait for a slow disk and records of other things. */
+  /**
+   * A broker sends its next heartbeat only after this response. A response that keeps it unfenced must therefore not wait for unrelated
+   * records on a slow disk.
+   */
   restsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
     if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || reply.response.isFenced !== false) return null
     return this.state.sessions.decidedTo(command.request.brokerId)
@@ -162,7 +170,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
     const late = now - due
     const expired = this.nextExpiry()
     if (expired !== null && expired.at <= now) {
-      // Heartbeats that came meanwhile are still to be read: time for them too
+      // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       if (late > lateWakeMsMin) sessions.forgive(late + 2 * settings.heartbeatIntervalMs)
       else this.fenceSilent(expired.id, out)
     } else if (this.nextRebalance <= now) {
@@ -177,7 +185,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
 
   private fenceSilent(id: NodeId, out: RecordBatch): void {
     const broker = this.image.brokers.byId(id)
-    assert(broker !== undefined && !broker.fenced, `broker ${id} has a session to lose`)
+    assert(broker !== undefined && !broker.fenced, `the session of broker ${id} expired, but it is fenced or not registered`)
     fenceBroker(this.state, broker, out)
   }
 }

@@ -22,8 +22,8 @@ type Response<K extends ControllerApi> = Message<(typeof apis)[K]['response']>
 export const clusterId = 'AAAAAAAAAAAAAAAAAAAAeA'
 
 /**
- * A controller over a log in memory. Requests and responses go through their bytes, records too; a second image follows the bytes as a standby does.
- * Nothing here depends on real time.
+ * A controller with an in-memory log and a fake clock. Requests, responses and records are encoded and decoded. A second image replays the
+ * decoded records, as a standby does.
  */
 export class TestController {
   now = 1_000_000
@@ -39,7 +39,7 @@ export class TestController {
       readonly seed?: number
       readonly settings?: Partial<ControllerSettings>
       readonly given?: ReadonlyMap<string, string>
-      /** The cluster begins with eligible leader replicas. */
+      /** Bootstraps the cluster with ELR enabled. */
       readonly elr?: boolean
     } = {},
   ) {
@@ -76,7 +76,7 @@ export class TestController {
   private append(facts: readonly MetadataRecord[]): number {
     for (const fact of facts) {
       const read = decodeRecord(encodeRecord(fact))
-      assert.deepEqual(JSON.stringify(read), JSON.stringify(fact), 'what is replayed here is what others will read')
+      assert.deepEqual(JSON.stringify(read), JSON.stringify(fact), 'a record must survive encoding unchanged')
       this.log.push(read)
       this.follower.apply(read)
     }
@@ -87,7 +87,7 @@ export class TestController {
     let reply: ControllerReply | undefined
     this.host.submit(this.now, command, (given) => (reply = given))
     this.commit()
-    assert.ok(reply !== undefined, 'answered once everything is committed')
+    assert.ok(reply !== undefined, 'no response after everything was committed')
     return reply
   }
 
@@ -120,7 +120,7 @@ export class TestController {
     this.now = until
   }
 
-  /** As `pass`, while these brokers send their heartbeats. */
+  /** Advances time while the listed brokers send heartbeats. */
   passHearing(ms: number, ...ids: readonly number[]): void {
     for (const until = this.now + ms; this.now < until; this.pass(Math.min(until - this.now, this.settings.heartbeatIntervalMs)))
       for (const id of ids) this.heartbeat(id)
@@ -133,9 +133,9 @@ export class TestController {
       readonly incarnation?: string
       readonly dirs?: readonly string[]
       readonly cluster?: string
-      /** The highest level of `group.version`; null: of a release that does not know it. */
+      /** The highest supported `group.version`; null for a release without that feature. */
       readonly groupVersion?: number | null
-      /** Under which epoch it had all that is on its disk: what a broker says whose restart is not lossy. */
+      /** The previous broker epoch, which a broker sends if it lost no data in the restart. */
       readonly previousEpoch?: number
     } = {},
   ) {
@@ -181,7 +181,7 @@ export class TestController {
     })
   }
 
-  /** Registered and unfenced. */
+  /** Registers and unfences the brokers. */
   up(...ids: readonly number[]): this {
     for (const id of ids) {
       assert.equal(this.register(id).errorCode, 0)
@@ -211,7 +211,7 @@ export class TestController {
     return found
   }
 
-  /** The ISR that the leader of a partition proposes. */
+  /** Sends AlterPartition as the partition's leader. */
   alterIsr(topic: string, isr: readonly number[], options: AlterIsr = {}) {
     const partition = this.partition(topic, options.partition)
     const id = this.image.topics.byName(topic)?.id ?? ''
@@ -259,7 +259,7 @@ export function directory(broker: number, at = 0): string {
   return bytes.toString('base64url')
 }
 
-/** `leader/epoch [isr] {elr} (replicas)`, with what is being added and removed; `{}` is left out. */
+/** Formats a partition as `leader/epoch [isr] {elr} (replicas) +adding -removing`. An empty ELR is omitted. */
 export function shown(partition: PartitionImage): string {
   const { leader, leaderEpoch, isr, replicas, addingReplicas: adding, removingReplicas: removing, eligibleLeaderReplicas } = partition
   const elr = eligibleLeaderReplicas.length === 0 ? '' : ` {${[...eligibleLeaderReplicas].sort((a, b) => a - b).join(',')}}`

@@ -1,6 +1,6 @@
 import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 
-/** What became of one item of a request: a value, never an exception. */
+/** The result of one item of a request. Errors are values, not exceptions. */
 export interface Outcome {
   readonly errorCode: number
   readonly errorMessage: string | null
@@ -8,7 +8,7 @@ export interface Outcome {
 
 export const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
-/** Characters. A message may repeat what was asked, and one of more than 32,767 bytes cannot be sent: it would cost the connection. */
+/** In characters. A message may quote the request, and one over 32,767 bytes cannot be encoded, which would close the connection. */
 const messageLengthMax = 1_000
 
 export function refused(error: ErrorName, message: string | null = null): Outcome {

@@ -3,7 +3,7 @@ import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, ControllerResponse } from './commands.ts'
 import { type Outcome, refused } from './outcome.ts'
 
-/** The answer of a node that is not the active controller (any more): the outcome of what was sent is unknown to it. */
+/** The response of a node that is not, or has stopped being, the active controller. The command's outcome is unknown. */
 export function notController(command: ControllerCommand): ControllerReply {
   switch (command.api) {
     case 'activate':
@@ -15,7 +15,7 @@ export function notController(command: ControllerCommand): ControllerReply {
   }
 }
 
-/** A whole request refused: the error where the API has a place for it, which for some is at each of its items. */
+/** Fails a whole request. APIs without a top-level error code get the error on each item. */
 export function failedReply(command: ApiCommand, error: ErrorName, message: string): ApiReply {
   const outcome = refused(error, message)
   const code = { throttleTimeMs: 0, errorCode: ErrorCode[error] }
@@ -65,7 +65,7 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
   }
 }
 
-/** v0 has no place for an error but at each partition. */
+/** ElectLeaders v0 has only per-partition error codes. */
 function electionsRefused(
   { request, context }: ApiCommand & { readonly api: 'electLeaders' },
   outcome: Outcome,

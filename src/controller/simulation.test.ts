@@ -8,10 +8,11 @@ import { BothWays, canonical } from '../znodes/fixture.test.ts'
 import { directory, shown, TestController } from './fixture.test.ts'
 
 /**
- * A random cluster life: brokers come, go, fall silent and come back, topics are made, grow, move and go, leaders propose ISRs with epochs that are
- * right or stale, the controller resigns. After every command the state of every partition is held against the rules; now and then the image against
- * the fold of the log, of its own snapshot, and of its znodes. Half of the clusters have eligible leader replicas: there is held against what is trusted who can have
- * what was acknowledged. The seed says it all.
+ * A random, seeded sequence of controller commands. Brokers register, go silent and return. Topics are created, expanded, reassigned and
+ * deleted. Leaders propose ISRs with current or stale epochs, and the controller resigns.
+ *
+ * Partition invariants are checked after every command. Periodically the image is compared with a replay of the log, its own snapshot and
+ * its znodes. Half of the runs enable ELR, and also check that ISR and ELR members have all acknowledged records.
  */
 class Life {
   readonly controller: TestController
@@ -97,7 +98,7 @@ class Life {
     })
   }
 
-  /** Now and then with another disk. */
+  /** Sometimes registers with a replaced disk. */
   private register(): void {
     const id = this.broker()
     const disk = this.prng.chance(0.1) ? this.prng.between(1, 9) : 0
@@ -141,7 +142,7 @@ class Life {
     if (name !== undefined && this.prng.chance(0.4)) this.controller.call('deleteTopics', { topics: [{ name }], timeoutMs: 1 })
   }
 
-  /** Where it is, in a directory that the broker does not have, or lost. */
+  /** Assigns a replica to its own directory, an unknown one, or LOST. */
   private assignDirectory(): void {
     const some = this.somePartition()
     if (some === undefined) return
@@ -179,7 +180,7 @@ class Life {
     assert.deepEqual(
       [answer.isr, answer.partitionEpoch, answer.leaderEpoch],
       [now.isr, now.partitionEpoch, now.leaderEpoch],
-      'the answer is the state',
+      'the response matches the image',
     )
   }
 
@@ -257,10 +258,13 @@ class Life {
       const dirs = this.controller.image.brokers.byId(id)?.logDirs ?? []
       return dirs.includes(where) || where === DIRECTORY_UNASSIGNED || where === DIRECTORY_MIGRATING
     }
-    assert.ok(leader === -1 || hasReplica(leader), `${why}: the leader has what it leads`)
+    assert.ok(leader === -1 || hasReplica(leader), `${why}: the leader's directory is online`)
     const trusted = [...isr, ...partition.eligibleLeaderReplicas]
-    assert.ok(leader !== -1 || !trusted.some((id) => active(id) && hasReplica(id)), `${why}: who can lead leads`)
-    assert.ok(new Set(trusted).size === trusted.length && trusted.every((id) => replicas.includes(id)), `${why}: trusted once`)
+    assert.ok(leader !== -1 || !trusted.some((id) => active(id) && hasReplica(id)), `${why}: leaderless although a replica can lead`)
+    assert.ok(
+      new Set(trusted).size === trusted.length && trusted.every((id) => replicas.includes(id)),
+      `${why}: ISR and ELR are disjoint subsets of the replicas`,
+    )
     assert.ok([...adding, ...removing].every((id) => replicas.includes(id)) && !adding.some((id) => removing.includes(id)), why)
     assert.equal(directories.length, replicas.length, why)
   }
@@ -268,10 +272,10 @@ class Life {
   private checkChange(before: PartitionImage, after: PartitionImage, unclean: boolean, why: string): void {
     assert.ok(after.partitionEpoch > before.partitionEpoch, why)
     assert.ok(after.leaderEpoch >= before.leaderEpoch, why)
-    if (after.leader !== before.leader) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: a new leader, a new epoch`)
+    if (after.leader !== before.leader) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: a leader change bumps the epoch`)
     const gone = before.replicas.some((id) => !after.replicas.includes(id))
-    if (gone) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: a replica went, a new epoch`)
-    // Time may pass several changes, of which one may be unclean
+    if (gone) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: removing a replica bumps the epoch`)
+    // Advancing time can cause several changes, and one may be an unclean election.
     if (unclean || after.leaderRecoveryState === 1) return
     const trusted = [...before.isr, ...before.eligibleLeaderReplicas]
     const allowed = this.mayAddTo ? after.replicas : trusted
@@ -284,27 +288,27 @@ class Life {
     if (!this.mayAddTo && gone)
       assert.ok(
         [...after.isr, ...after.eligibleLeaderReplicas].some((id) => trusted.includes(id)) || trusted.length === 0,
-        `${why}: what was acknowledged stays`,
+        `${why}: a replica with the acknowledged records remains`,
       )
   }
 
   checkFold(): void {
     const { image, follower } = this.controller
     const records = JSON.stringify([...image.toRecords()])
-    assert.equal(JSON.stringify([...follower.toRecords()]), records, 'what a standby has folded is what the active controller has')
+    assert.equal(JSON.stringify([...follower.toRecords()]), records, "a standby's image equals the active controller's")
     const copy = new ClusterImage()
     for (const record of image.toRecords()) copy.apply(record)
-    assert.equal(JSON.stringify([...copy.toRecords()]), records, 'a snapshot says it all')
+    assert.equal(JSON.stringify([...copy.toRecords()]), records, 'a snapshot reproduces the image')
     this.znodes.apply(this.controller.log.slice(this.inZnodes))
     this.inZnodes = this.controller.log.length
     this.znodes.check()
-    assert.deepEqual(canonical(this.znodes.image.toRecords()), canonical(image.toRecords()), 'so do the znodes')
+    assert.deepEqual(canonical(this.znodes.image.toRecords()), canonical(image.toRecords()), 'the znodes reproduce the image')
   }
 }
 
 /**
- * Who has all that was acknowledged of each partition, if its leader acknowledges something whenever it may: while the ISR is large enough. Whoever is not
- * in the ISR then has not got it, until a leader takes it in.
+ * Models which replicas have all acknowledged records. It assumes that a leader acknowledges a write whenever the ISR reaches min ISR.
+ * Replicas outside the ISR then lack that write until the leader adds them.
  */
 class Copies {
   private readonly holders = new Map<string, Set<number>>()
@@ -317,11 +321,11 @@ class Copies {
     const { isr, leader, replicas, eligibleLeaderReplicas: elr } = partition
     const before = this.holders.get(key)
     const holders = new Set(before ?? [...isr, ...elr])
-    // A leader took them in, or what they have counts from now on
+    // The leader added these replicas, or an unclean election made their data authoritative.
     const counts = partition.leaderRecoveryState === 1 ? [...isr, ...elr] : mayAdd ? isr : []
     counts.forEach((id) => holders.add(id))
     for (const id of [...isr, ...elr])
-      assert.ok(holders.has(id), `${why}: ${id} is trusted, but ${[...holders].join()} have what was acknowledged`)
+      assert.ok(holders.has(id), `${why}: ${id} is in the ISR or ELR, but only ${[...holders].join()} have the acknowledged records`)
     this.holders.set(key, leader !== -1 && isr.length >= Math.min(minIsr, replicas.length) ? new Set(isr) : holders)
   }
 }
@@ -329,7 +333,7 @@ class Copies {
 const seeds = Number(process.env['CONTROLLER_SEEDS'] ?? 40)
 const steps = 250
 
-test(`${seeds} lives of a cluster break no rule`, () => {
+test(`${seeds} random runs violate no invariant`, () => {
   const counts = new Map<string, number>()
   for (let seed = 1; seed <= seeds; seed += 1) {
     const life = new Life(seed)
@@ -347,7 +351,7 @@ test(`${seeds} lives of a cluster break no rule`, () => {
   for (const [name, count] of counts) assert.ok(count > seeds, `${name} was tried ${count} times`)
 })
 
-test('the same seed is the same life', () => {
+test('the same seed produces the same log', () => {
   const story = (): string => {
     const life = new Life(4711)
     for (let at = 0; at < 100; at += 1) life.step()

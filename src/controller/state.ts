@@ -12,7 +12,7 @@ import type { ChangeSetting } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
 
-/** What every subject of the controller reads. Only replay changes image and index. */
+/** The state that all controller handlers read. Only replay changes the image and the index. */
 export interface ControllerState {
   readonly settings: ControllerSettings
   readonly rules: ConfigRules
@@ -20,18 +20,18 @@ export interface ControllerState {
   readonly image: ClusterImage
   readonly index: PartitionIndex
   readonly sessions: Sessions
-  /** What the present decision has looked up of topics, by name. */
+  /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
-  /** Where the first record of the present decision will stand. */
+  /** The offset that the first record of the current decision will get. */
   readonly nextOffset: Offset
 }
 
 export interface TopicRules {
-  /** `min.insync.replicas` in force. */
+  /** The effective `min.insync.replicas`. */
   readonly minIsr: number
-  /** `unclean.leader.election.enable` in force. */
+  /** The effective `unclean.leader.election.enable`. */
   readonly uncleanElection: boolean
-  /** `flush.messages` in force is 1: what is acknowledged is on the disks of all in-sync replicas. */
+  /** `flush.messages` is 1, so acknowledged records are on the disks of all in-sync replicas. */
   readonly durable: boolean
 }
 
@@ -53,7 +53,7 @@ export class RecordBatch {
   }
 }
 
-/** What partition changes of a topic have to know; `isActive` narrows or widens who may lead. */
+/** Builds the context for `partitionChange`. Pass `isActive` to override which brokers may lead. */
 export function changeSetting(
   state: ControllerState,
   topic: TopicImage,
@@ -70,7 +70,10 @@ export function changeSetting(
   }
 }
 
-/** A directory that is unknown or still to be told counts as online; one that its broker no longer names does not (BrokerRegistration.hasOnlineDir). */
+/**
+ * An unknown or unassigned directory counts as online. One missing from the broker's registration does not
+ * (BrokerRegistration.hasOnlineDir).
+ */
 function hasOnlineDirectory(state: ControllerState, partition: PartitionImage, broker: NodeId): boolean {
   const directory = directoryOf(partition, broker)
   return directory === undefined || isOnlineDirectory(state, broker, directory)
@@ -83,7 +86,7 @@ export function isOnlineDirectory(state: ControllerState, broker: NodeId, direct
   return registered.length === 0 || registered.includes(directory)
 }
 
-/** Where a broker will put a new replica: known when it has one directory, else told by the broker later. */
+/** The directory of a new replica. It is known if the broker has only one; otherwise the broker assigns it later. */
 export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
   const registered = state.image.brokers.byId(broker)
   if (registered === undefined) return DIRECTORY_MIGRATING
@@ -91,7 +94,7 @@ export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
   return only !== undefined && another === undefined ? only : DIRECTORY_UNASSIGNED
 }
 
-/** Whether the cluster works with eligible leader replicas (KIP-966). */
+/** Whether eligible leader replicas (ELR, KIP-966) are enabled. */
 export function isElrEnabled({ image }: ControllerState): boolean {
   return image.features.level(ELR_VERSION) >= 1
 }
@@ -100,7 +103,7 @@ export function uncleanElectionAllowed(state: ControllerState, topic: TopicImage
   return topicRules(state, topic).uncleanElection
 }
 
-/** Whether what was acknowledged of a partition survives the loss of power (`flush.messages` 1). */
+/** Whether the partition's acknowledged records survive a power loss (`flush.messages=1`). */
 export function isDurable(state: ControllerState, { topicId }: PartitionKey): boolean {
   const topic = state.image.topics.byId(topicId)
   return topic !== undefined && topicRules(state, topic).durable

@@ -12,11 +12,16 @@ type Request = ControllerRequest<'brokerHeartbeat'>
 type Response = ControllerResponse<'brokerHeartbeat'>
 
 /**
- * The life of a registered broker (BrokerHeartbeatManager.calculateNextBrokerState):
+ * The states of a registered broker (BrokerHeartbeatManager.calculateNextBrokerState):
  *
- *   fenced --caught up--> unfenced --wants to shut down--> controlled shutdown --leads nothing, others know--> shut down (fenced)
- *     ^  \--wants to shut down--> shut down        \--leads nothing, wants to shut down--> shut down
- *     \--wants a fence, or its session ends (not here)
+ *   fenced              -> unfenced             it has caught up
+ *   fenced              -> shut down            it wants to shut down
+ *   unfenced            -> fenced               it wants to be fenced, or its session expires (handled in `wake`)
+ *   unfenced            -> controlled shutdown  it wants to shut down and is in an ISR
+ *   unfenced            -> shut down            it wants to shut down and is in no ISR, or also wants to be fenced
+ *   controlled shutdown -> shut down            it has no leader partitions, and all active brokers have seen that
+ *
+ * A broker that has shut down is fenced.
  */
 type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 
@@ -28,7 +33,7 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   state.sessions.heard(now, broker.id, broker.epoch, request.currentMetadataOffset)
   const from = phaseOf(broker)
   onDirectories(state, broker, request, out)
-  // Two changes of one partition must not be made from the same state: what failed first, the rest with the next heartbeat
+  // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.
   const to = out.size > 0 ? from : nextPhase(state, broker, from, request)
   if (to !== from) enter(state, broker, to, out)
   if (out.size > 0) state.sessions.setDecidedTo(broker.id, state.nextOffset + out.size)
@@ -52,7 +57,7 @@ function nextPhase(state: ControllerState, broker: BrokerImage, from: BrokerPhas
   switch (from) {
     case 'fenced':
       if (request.wantShutDown) return 'shut down'
-      // Who was on its way out when it was fenced does not come back but as a new incarnation
+      // A broker that was fenced during controlled shutdown can return only as a new incarnation.
       return !request.wantFence && !broker.inControlledShutdown && isCaughtUp(state, broker, request) ? 'unfenced' : 'fenced'
     case 'unfenced':
       if (request.wantFence) return request.wantShutDown ? 'shut down' : 'fenced'
@@ -68,14 +73,14 @@ function nextPhase(state: ControllerState, broker: BrokerImage, from: BrokerPhas
 }
 
 /**
- * It has seen its own registration, and so all that was there before; and who leads in its place since it was fenced. (Kafka asks for the first only: a broker that is
- * heard again before it hears is in service there while it still takes itself for a leader, and answers as one.)
+ * A broker is caught up when it has replayed its own registration and the records that last fenced it. Kafka requires only the
+ * registration, so it can unfence a broker that still acts as leader of partitions it has lost.
  */
 function isCaughtUp(state: ControllerState, broker: BrokerImage, request: Request): boolean {
   return request.currentMetadataOffset >= (broker.fenced ? Math.max(broker.epoch, state.sessions.fenceOffset(broker.id)) : broker.epoch)
 }
 
-/** It leads nothing, and every broker that goes on has seen who does. */
+/** True when the broker has no leader partitions and every active broker has replayed the leader changes. */
 function mayStop(state: ControllerState, broker: BrokerImage): boolean {
   const shutdownOffset = state.sessions.shutdownOffset(broker.id)
   return state.index.leaderships(broker.id) === 0 && shutdownOffset !== null && shutdownOffset <= lowestActiveOffset(state)
@@ -106,16 +111,16 @@ function enter(state: ControllerState, broker: BrokerImage, phase: BrokerPhase, 
   }
 }
 
-/** The place of the last record that moved something away from it; a controller that took over later takes the end of the log for that. */
+/** Remembers the offset of the last record that moved leadership off the broker. After a failover, the new controller uses its log end. */
 function noteShutdownOffset(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   if (state.sessions.shutdownOffset(broker.id) === null) state.sessions.setShutdownOffset(broker.id, state.nextOffset + out.size - 1)
 }
 
-/** Replicas in directories that failed lose their place in ISRs and their eligibility; directories that take no new replicas are noted. */
+/** Removes replicas in failed directories from the ISR and ELR, and records cordoned directories. */
 function onDirectories(state: ControllerState, broker: BrokerImage, request: Request, out: RecordBatch): void {
   const failed = broker.logDirs.filter((directory) => request.offlineLogDirs.includes(directory))
   if (failed.length > 0) removeFromDirectories(state, broker.id, failed, out)
-  // When none is left the broker stops by itself; an empty list in the record would mean "no change"
+  // A broker with no directory left shuts itself down. An empty list in the record would mean "no change".
   if (failed.length > 0 && failed.length < broker.logDirs.length) {
     const logDirs = broker.logDirs.filter((directory) => !failed.includes(directory))
     out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, logDirs })

@@ -17,10 +17,10 @@ type Response = ControllerResponse<'brokerRegistration'>
 /**
  * BrokerRegistration (62) v0–4, ClusterControlManager.registerBroker.
  *
- * A new incarnation starts fenced, with the offset of its RegisterBrokerRecord as epoch (the record is the first of the decision), and whatever the
- * old one still held in ISRs and leaderships is taken away in the same batch. The same incarnation again (an answer was lost) keeps its epoch.
+ * A new incarnation starts fenced. Its epoch is the offset of its RegisterBrokerRecord, the first record of the decision. The same batch
+ * removes the previous incarnation from all ISRs and leaderships. A retry by the same incarnation, after a lost response, keeps its epoch.
  *
- * A broker that cannot show that it kept all that it had (see `keptAll`) restarts *lossily*: it is not eligible to lead any more, either.
+ * A broker that cannot prove that it kept its data (see `keptAllData`) is treated as after an unclean shutdown: it also leaves the ELR.
  */
 export function registerBroker(state: ControllerState, now: Millis, request: Request, context: RequestContext, out: RecordBatch): Response {
   const existing = state.image.brokers.byId(request.brokerId)
@@ -56,8 +56,8 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
 }
 
 /**
- * Of which partitions a broker still has all that it had: of those in directories that it names again, and after a loss of power of the durable ones only,
- * for what was acknowledged was on its disks (Kafka trusts it with none then).
+ * Returns a test for whether the broker still has a partition's data. The replica's directory must be registered again. After a power loss,
+ * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case.
  */
 function keptBy(
   state: ControllerState,
@@ -78,8 +78,8 @@ function hasPlaceOf(state: ControllerState, { logDirs }: Request, existing: Brok
 }
 
 /**
- * Since version 3 a broker says under which epoch it had all that is on its disk now: that of its last registration, if nothing was lost since. Beyond Kafka
- * it may be of the same lineage as that registration, whose epoch it then has not learned.
+ * From v3, a broker that lost no data sends the epoch of its previous registration. Unlike Kafka, an incarnation of the same lineage also
+ * qualifies: it covers a broker that never learned that epoch.
  */
 function keptAll(existing: BrokerImage, request: Request, context: RequestContext): boolean {
   if (isSameLineage(existing.incarnationId, request.incarnationId)) return true
@@ -88,7 +88,8 @@ function keptAll(existing: BrokerImage, request: Request, context: RequestContex
 
 function refusal(state: ControllerState, now: Millis, request: Request, existing: BrokerImage | undefined): ErrorName | null {
   if (request.clusterId !== state.settings.clusterId) return 'INCONSISTENT_CLUSTER_ID'
-  // It was given that epoch by a log that went further than this one: these metadata are old, or of a cluster that began anew. That stays so when this log has grown
+  // The broker got this epoch from a longer metadata log, so this log is stale or the cluster was re-created. Comparing with the existing
+  // registration keeps the check valid after this log grows.
   if (request.previousBrokerEpoch > (existing?.epoch ?? state.nextOffset - 1)) return 'INCONSISTENT_CLUSTER_ID'
   if (request.brokerId < 0) return 'INVALID_REGISTRATION'
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
@@ -100,7 +101,9 @@ function refusal(state: ControllerState, now: Millis, request: Request, existing
   return supportsFinalized(state, request) ? null : 'UNSUPPORTED_VERSION'
 }
 
-/** There are some, none is reserved or named twice, and no other broker has one of them: a copied data directory would come up as a second owner. */
+/**
+ * The list must be non-empty, with no reserved or duplicate ids. An id that another broker registered indicates a copied data directory.
+ */
 function directoriesAreGood(state: ControllerState, brokerId: number, directories: readonly Uuid[]): boolean {
   if (directories.length === 0 || new Set(directories).size !== directories.length) return false
   if (directories.some(isReservedDirectory)) return false
@@ -110,7 +113,7 @@ function directoriesAreGood(state: ControllerState, brokerId: number, directorie
   return true
 }
 
-/** A feature that it does not name it supports at level 0 only. */
+/** A feature that the broker does not list is supported only at level 0. */
 function supportsFinalized(state: ControllerState, request: Request): boolean {
   const levels = new Map(state.image.features.finalized).set(METADATA_VERSION, state.image.metadataVersion)
   for (const [name, level] of levels) {

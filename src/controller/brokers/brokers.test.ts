@@ -17,7 +17,7 @@ test('an empty log is bootstrapped with the metadata version, once', () => {
   assert.equal(controller.log.length, 1)
 })
 
-test('a broker starts fenced, with the offset of its registration as epoch, and is unfenced when it has seen that', () => {
+test('a broker starts fenced, with its registration offset as epoch, and is unfenced once it has replayed that offset', () => {
   const controller = new TestController()
   const { brokerEpoch } = controller.register(1)
   assert.equal(brokerEpoch, 1)
@@ -29,7 +29,7 @@ test('a broker starts fenced, with the offset of its registration as epoch, and 
   assert.deepEqual([there.isCaughtUp, there.isFenced], [true, false])
 })
 
-test('registrations that cannot stand are refused', () => {
+test('invalid registrations are rejected', () => {
   const controller = new TestController()
   controller.up(2)
   const cases: readonly (readonly [keyof typeof ErrorCode, Parameters<TestController['register']>[1]])[] = [
@@ -51,7 +51,7 @@ test('registrations that cannot stand are refused', () => {
   assert.equal(controller.call('brokerRegistration', { ...request, features: features(31) }).errorCode, ErrorCode.NONE)
 })
 
-test('a broker of later metadata is not let in, however these grow meanwhile', () => {
+test('a broker with an epoch from a longer metadata log is rejected, even after this log grows', () => {
   const controller = new TestController().up(1, 2)
   const known = controller.epochs.get(1) ?? -1
   const late = controller.log.length + 3
@@ -66,7 +66,7 @@ test('a broker of later metadata is not let in, however these grow meanwhile', (
   assert.equal(controller.register(1, { previousEpoch: known }).errorCode, ErrorCode.NONE)
 })
 
-test('the same incarnation may register again and keeps its epoch and its place', () => {
+test('an incarnation that registers again keeps its epoch and stays unfenced', () => {
   const controller = new TestController()
   const incarnation = controller.prng.uuid()
   const first = controller.register(1, { incarnation })
@@ -76,7 +76,7 @@ test('the same incarnation may register again and keeps its epoch and its place'
   assert.equal(controller.image.brokers.byId(1)?.fenced, false)
 })
 
-test('a silent broker is fenced when its session ends: out of every ISR, its leaderships to others with a new epoch', () => {
+test('session expiry fences a broker, removes it from every ISR, and elects new leaders with a new epoch', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [
     [1, 2, 3],
@@ -90,11 +90,11 @@ test('a silent broker is fenced when its session ends: out of every ISR, its lea
   assert.equal(shown(controller.partition('t', 1)), '2/0 [2,3] (2,3,1)')
   assert.equal(shown(controller.partition('t', 2)), '3/0 [3,2] (3,1,2)')
   assert.equal(controller.image.brokers.byId(1)?.fenced, true)
-  assert.equal(controller.heartbeat(1).isFenced, false, 'it is back, with the same epoch')
-  assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)', 'and has to earn its place in the ISR')
+  assert.equal(controller.heartbeat(1).isFenced, false, 'the broker is unfenced with the same epoch')
+  assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)', 'unfencing does not add the broker to the ISR')
 })
 
-test('a fenced broker is back when it has seen who leads in its place, whichever controller it asks', () => {
+test('a fenced broker is unfenced only after replaying the leader changes, also after a controller failover', () => {
   for (const isAnother of [false, true]) {
     const controller = new TestController().up(1, 2, 3)
     controller.createTopic('t', [[1, 2, 3]])
@@ -109,13 +109,13 @@ test('a fenced broker is back when it has seen who leads in its place, whichever
     const last = controller.log.length - 1
     for (let offset = before; offset < last; offset += 1) {
       const { isCaughtUp, isFenced } = controller.heartbeat(1, { offset })
-      assert.deepEqual([isCaughtUp, isFenced], [false, true], `with all up to ${offset} of ${last}`)
+      assert.deepEqual([isCaughtUp, isFenced], [false, true], `replayed up to ${offset} of ${last}`)
     }
     assert.equal(controller.heartbeat(1, { offset: last }).isFenced, false)
   }
 })
 
-test('the last member of an ISR stays in it, without leading, and leads again when it is back', () => {
+test('the last ISR member stays in the ISR while fenced, and becomes leader when it returns', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   const fence = (id: number) =>
@@ -130,7 +130,7 @@ test('the last member of an ISR stays in it, without leading, and leads again wh
   assert.equal(shown(controller.partition('t')), '2/3 [2] (1,2)')
 })
 
-test('a leader that lost data is elected only where the topic says so', () => {
+test('an unclean election happens only if the topic enables it', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]], { 'unclean.leader.election.enable': 'true' })
   assert.equal(controller.alterIsr('t', [1]).errorCode, 0)
@@ -139,7 +139,7 @@ test('a leader that lost data is elected only where the topic says so', () => {
   assert.equal(controller.partition('t').leaderRecoveryState, 1)
 })
 
-test('a fast fence hits one epoch only, and a broker only so often', () => {
+test('fast fencing applies to one broker epoch and is rate-limited per broker', () => {
   const controller = new TestController().up(1, 2)
   const fence = () => controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, why: 'gone' })
   const old = controller.epochs.get(1) ?? -1
@@ -148,8 +148,8 @@ test('a fast fence hits one epoch only, and a broker only so often', () => {
     assert.equal(fence(), false, 'it is fenced already')
     controller.up(1)
   }
-  assert.equal(controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: old, why: 'late news' }), false)
-  assert.equal(fence(), false, 'one more within a minute: only its session counts')
+  assert.equal(controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: old, why: 'stale report' }), false)
+  assert.equal(fence(), false, 'over the limit for one minute: only session expiry can fence')
   for (let second = 0; second < 61; second += 1) {
     controller.pass(1000)
     controller.heartbeat(1)
@@ -158,23 +158,23 @@ test('a fast fence hits one epoch only, and a broker only so often', () => {
   assert.equal(fence(), true)
 })
 
-test('a broker that was killed and is back does not wait for the session of its old incarnation', () => {
+test('a restarted broker does not wait for the session of its old incarnation to expire', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
-  assert.equal(controller.register(1).errorCode, ErrorCode.DUPLICATE_BROKER_REGISTRATION, 'the old one is alive as far as one can see')
+  assert.equal(controller.register(1).errorCode, ErrorCode.DUPLICATE_BROKER_REGISTRATION, 'the old incarnation still appears alive')
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.up(1)
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2)', 'what the old incarnation held was taken away with the registration')
+  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2)', 'the registration removed the old incarnation from the ISR')
 })
 
-test('an old incarnation that is heard again after its connection broke keeps the id', () => {
+test('an old incarnation that sends a heartbeat after losing its connection keeps the id', () => {
   const controller = new TestController().up(1)
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.heartbeat(1)
   assert.equal(controller.register(1).errorCode, ErrorCode.DUPLICATE_BROKER_REGISTRATION)
 })
 
-test('silence for a few heartbeats is enough for a new incarnation', () => {
+test('a new incarnation can register after a few missed heartbeats', () => {
   const controller = new TestController().up(1)
   controller.pass(749)
   assert.equal(controller.register(1).errorCode, ErrorCode.DUPLICATE_BROKER_REGISTRATION)
@@ -188,31 +188,35 @@ test('heartbeats of another incarnation are stale', () => {
   assert.equal(controller.heartbeat(9).errorCode, ErrorCode.STALE_BROKER_EPOCH)
 })
 
-test('a broker that shuts down hands its leaderships over, and may stop when the others have seen it', () => {
+test('controlled shutdown moves leadership, and completes when the other brokers have seen the change', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   const asked = controller.heartbeat(1, { wantShutDown: true })
   assert.deepEqual([asked.isFenced, asked.shouldShutDown], [false, false])
   assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)')
   assert.equal(controller.image.brokers.byId(1)?.inControlledShutdown, true)
-  assert.equal(controller.alterIsr('t', [2, 3, 1]).errorCode, ErrorCode.INELIGIBLE_REPLICA, 'it does not come back in (KIP-841)')
+  assert.equal(
+    controller.alterIsr('t', [2, 3, 1]).errorCode,
+    ErrorCode.INELIGIBLE_REPLICA,
+    'a broker in controlled shutdown cannot rejoin the ISR (KIP-841)',
+  )
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, false)
   controller.heartbeat(2)
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, false, 'broker 3 may not have seen it')
   controller.heartbeat(3)
   const granted = controller.heartbeat(1, { wantShutDown: true })
   assert.deepEqual([granted.isFenced, granted.shouldShutDown], [true, true])
-  assert.equal(controller.register(1).errorCode, ErrorCode.NONE, 'its next incarnation is welcome at once')
+  assert.equal(controller.register(1).errorCode, ErrorCode.NONE, 'the next incarnation can register immediately')
 })
 
-test('a broker without a place in any ISR, or a fenced one, may stop at once', () => {
+test('a broker that is fenced or in no ISR can shut down immediately', () => {
   const controller = new TestController().up(1)
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, true)
   controller.register(2)
   assert.equal(controller.heartbeat(2, { wantShutDown: true }).shouldShutDown, true)
 })
 
-test('a controlled shutdown goes on under the next controller', () => {
+test('a controlled shutdown continues after a controller failover', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   controller.heartbeat(1, { wantShutDown: true })
@@ -223,7 +227,7 @@ test('a controlled shutdown goes on under the next controller', () => {
   assert.equal(controller.heartbeat(1, { wantShutDown: true }).shouldShutDown, true)
 })
 
-test('after an upgrade a broker says its log directories by registering again, in service and with its epoch', () => {
+test('after an upgrade, a broker registers again to report its log directories, and stays unfenced with the same epoch', () => {
   const controller = new TestController({ settings: { bootstrapMetadataVersion: 14 } }).up(2)
   const again = { dirs: [directory(1), directory(1, 1)], incarnation: controller.prng.uuid() }
   controller.register(1, again)
@@ -240,7 +244,7 @@ test('after an upgrade a broker says its log directories by registering again, i
   assert.equal(controller.partition('t').leader, 2)
 })
 
-test('a log directory that failed loses its place in ISRs, the others keep theirs', () => {
+test('only replicas in a failed log directory leave the ISR', () => {
   const controller = new TestController().up(2, 3)
   const dirs = [directory(1), directory(1, 1)]
   controller.register(1, { dirs })
@@ -249,12 +253,12 @@ test('a log directory that failed loses its place in ISRs, the others keep their
   assert.deepEqual(controller.partition('t').directories, ['AAAAAAAAAAAAAAAAAAAAAQ', directory(2), directory(3)])
   controller.heartbeat(1, { offlineLogDirs: [directory(1)] })
   assert.deepEqual(controller.image.brokers.byId(1)?.logDirs, [directory(1, 1)])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)', 'nobody knows which directory it is in')
+  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)', 'the replica has no assigned directory yet')
   controller.up(5)
   controller.createTopic('u', [[5, 2]])
   assert.deepEqual(controller.partition('u').directories, [directory(5), directory(2)])
   assert.deepEqual(assignTo(controller, 1, directory(1), 't'), [0, [0]])
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'it is in the one that has failed')
+  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'the replica is in the failed directory')
 })
 
 function assignTo(controller: TestController, brokerId: number, id: string, ...topics: readonly string[]) {
@@ -274,7 +278,7 @@ function assignTo(controller: TestController, brokerId: number, id: string, ...t
   return [response.errorCode, response.directories.flatMap((it) => it.topics.flatMap((topic) => topic.partitions.map((p) => p.errorCode)))]
 }
 
-test('a broker says where its replicas are, and that changes nothing else', () => {
+test('AssignReplicasToDirs changes only the directories', () => {
   const controller = new TestController().up(2, 3)
   controller.register(1, { dirs: [directory(1), directory(1, 1)] })
   controller.heartbeat(1)
@@ -288,13 +292,13 @@ test('a broker says where its replicas are, and that changes nothing else', () =
   assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
   const written = controller.log.length
   assert.deepEqual(assignTo(controller, 1, directory(1, 1), 't'), [0, [0]])
-  assert.equal(controller.log.length, written, 'what is known is not written again')
+  assert.equal(controller.log.length, written, 'an unchanged assignment writes no record')
   controller.epochs.set(1, 0)
   assert.deepEqual(assignTo(controller, 1, directory(1), 't'), [ErrorCode.STALE_BROKER_EPOCH, []])
   assert.deepEqual(assignTo(controller, 9, directory(1), 't'), [ErrorCode.BROKER_ID_NOT_REGISTERED, []])
 })
 
-test('a replica that is told to be lost leaves the ISR and leads no more; the last one keeps its place until it is somewhere again', () => {
+test('a replica reported as lost leaves the ISR; the last ISR member stays, and leads again once it has a directory', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.deepEqual(assignTo(controller, 1, DIRECTORY_LOST, 't'), [0, [0]])
@@ -303,7 +307,7 @@ test('a replica that is told to be lost leaves the ISR and leads no more; the la
   controller.call('electLeaders', { electionType: 0, topicPartitions: [{ topic: 't', partitions: [0] }] })
   assert.equal(controller.partition('t').leader, 2, 'the preferred replica is not in sync')
   assert.equal(controller.alterIsr('t', [2, 3, 1]).errorCode, 0)
-  assert.deepEqual(controller.partition('t').directories, [directory(1), directory(2), directory(3)], 'it has fetched everything again')
+  assert.deepEqual(controller.partition('t').directories, [directory(1), directory(2), directory(3)], 'the replica has caught up again')
   for (const id of [1, 3]) controller.internal({ api: 'fence', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1, why: 'gone' })
   assert.deepEqual(assignTo(controller, 2, DIRECTORY_LOST, 't'), [0, [0]])
   assert.match(shown(controller.partition('t')), /^-1.* \[2\] /)
@@ -321,7 +325,7 @@ test('brokers whose directories are all cordoned are given no replicas', () => {
   assert.equal(tooMany?.errorCode, ErrorCode.INVALID_REPLICATION_FACTOR)
 })
 
-test('an unregistered broker leaves the ISRs and is forgotten', () => {
+test('an unregistered broker is removed from the ISRs and the image', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   assert.equal(controller.call('unregisterBroker', { brokerId: 1 }).errorCode, 0)
@@ -331,14 +335,14 @@ test('an unregistered broker leaves the ISRs and is forgotten', () => {
   assert.deepEqual([again.errorCode, again.errorMessage], [ErrorCode.BROKER_ID_NOT_REGISTERED, 'Broker ID 1 is not currently registered'])
 })
 
-test('a broker that is back with another disk does not lead what it lost, and learns its place again when it has fetched it', () => {
+test('a broker with a replaced disk does not lead the partitions it lost, and gets a new directory when it rejoins the ISR', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('alone', [[1]])
   controller.createTopic('t', [[1, 2]])
   controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, why: 'gone' })
   controller.register(1, { dirs: [directory(1, 7)] })
   controller.heartbeat(1)
-  assert.equal(shown(controller.partition('alone')), '-1/1 [1] (1)', 'nothing acknowledged is given up without somebody saying so')
+  assert.equal(shown(controller.partition('alone')), '-1/1 [1] (1)', 'losing acknowledged records requires an explicit unclean election')
   assert.equal(controller.alterIsr('t', [2, 1]).errorCode, 0)
   assert.deepEqual(controller.partition('t').directories, [directory(1, 7), directory(2)])
   controller.call('electLeaders', { electionType: 0, topicPartitions: [{ topic: 't', partitions: [0] }] })

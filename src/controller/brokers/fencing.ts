@@ -7,8 +7,8 @@ import type { PartitionKey } from '../partitions/partition-index.ts'
 import { changeSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 
 /**
- * Fencing is safe even when the broker is alive: whoever leads next was in the committed ISR and so has all that was acknowledged, and the old leader
- * can no longer change the ISR, because that is a compare-and-set here on an epoch that has moved on. It is back when it has seen all of this.
+ * Fencing is safe even if the broker is alive. The next leader comes from the committed ISR, so it has all acknowledged records. The old
+ * leader cannot change the ISR, because AlterPartition checks the epoch. The broker is unfenced only after it replays these records.
  */
 export function fenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   removeFromIsrs(state, broker.id, state.index.inIsrOf(broker.id), out)
@@ -16,22 +16,23 @@ export function fenceBroker(state: ControllerState, broker: BrokerImage, out: Re
   state.sessions.setFenceOffset(broker.id, state.nextOffset + out.size - 1)
 }
 
-/** Partitions that nobody leads get the broker as leader where it is in the ISR. */
+/** Unfences the broker and retries the election of every leaderless partition. */
 export function unfenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, fenced: -1 })
   const isActive = (id: NodeId): boolean => id === broker.id || state.image.brokers.isActive(id)
   for (const key of state.index.leaderless.all()) change(state, key, isActive, () => ({}), out)
 }
 
-/** Leaders move away first; the broker goes on answering until the others have seen it. */
+/** Moves leadership first. The broker keeps serving requests until the other brokers have seen the change. */
 export function beginControlledShutdown(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   removeFromIsrs(state, broker.id, state.index.inIsrOf(broker.id), out)
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, inControlledShutdown: 1 })
 }
 
 /**
- * Takes a broker out of ISRs and leadership. Where eligible leader replicas are enabled it stays eligible as long as the rest of the ISR commits nothing;
- * where they are not, the last member of an ISR stays in it. In either case the partition has no leader until it, or another that has all, is back.
+ * Removes a broker from the ISR and leadership of the partitions. With ELR enabled, it joins the ELR if the ISR falls below min ISR.
+ * Without ELR, the last ISR member stays in the ISR. Either way, a partition with no other candidate is leaderless until a replica with all
+ * acknowledged records returns.
  */
 export function removeFromIsrs(state: ControllerState, broker: NodeId, partitions: Iterable<PartitionKey>, out: RecordBatch): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
@@ -39,8 +40,9 @@ export function removeFromIsrs(state: ControllerState, broker: NodeId, partition
 }
 
 /**
- * Takes a broker out of ISRs, leadership and eligibility: what it had may be gone. (ReplicationControlManager.handleBrokerShutdown after an unclean
- * one.) Without eligible leader replicas as `removeFromIsrs`: the last member of an ISR leads again with what it has.
+ * Removes a broker that may have lost data from the ISR, the ELR and leadership (the unclean case of
+ * ReplicationControlManager.handleBrokerShutdown). Without ELR this equals `removeFromIsrs`: the last ISR member leads again with the data
+ * it has.
  */
 export function removeLossy(state: ControllerState, broker: NodeId, partitions: readonly PartitionKey[], out: RecordBatch): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
@@ -48,16 +50,15 @@ export function removeLossy(state: ControllerState, broker: NodeId, partitions: 
   for (const key of partitions) change(state, key, isActive, target, out)
 }
 
-/** Partitions of which the broker is said to have all that was acknowledged, in sync or eligible. */
+/** The partitions that have the broker in their ISR or ELR. */
 export function trustedOn(state: ControllerState, broker: NodeId): readonly PartitionKey[] {
   return [...state.index.inIsrOf(broker), ...state.index.inElrOf(broker)]
 }
 
 /**
- * What was in directories of the broker that have failed is gone (ReplicationControlManager.handleDirectoriesOffline): it leaves the ISRs, leads no more,
- * and is not eligible.
- * The leader epoch rises with that, also where another broker leads on: what a replica had fetched before, and may be saying still, proves
- * nothing of what the broker has now. (Kafka does not do this; a fetch on its way can bring such a replica back into the ISR there.)
+ * Removes the replicas in failed directories from the ISR, the ELR and leadership (ReplicationControlManager.handleDirectoriesOffline).
+ * The leader epoch is bumped even if the leader stays, because earlier fetches say nothing about the data the replica has now. Kafka does
+ * not bump it, so an in-flight fetch can return such a replica to the ISR.
  */
 export function removeFromDirectories(state: ControllerState, broker: NodeId, directories: readonly string[], out: RecordBatch): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
@@ -69,7 +70,7 @@ export function removeFromDirectories(state: ControllerState, broker: NodeId, di
   for (const key of inDirectories(state, broker, directories)) change(state, key, isActive, target, out)
 }
 
-/** Partitions whose replica on the broker is in one of the directories. Looks at all there are: a directory does not fail often. */
+/** The partitions whose replica on the broker is in one of the directories. A full scan is acceptable because directories rarely fail. */
 function* inDirectories(state: ControllerState, broker: NodeId, directories: readonly string[]): Iterable<PartitionKey> {
   for (const topic of state.image.topics.all()) {
     for (const partition of topic.partitions) {

@@ -31,14 +31,14 @@ function setUp() {
   return { controller, pending, beat, heartbeat }
 }
 
-test('the heartbeat of a broker in service is answered while a long decision is carried out', () => {
+test("an active broker's heartbeat gets a response while a large decision is in progress", () => {
   const { beat } = setUp()
   assert.deepEqual(beat(1)?.response, { throttleTimeMs: 0, errorCode: 0, isCaughtUp: true, isFenced: false, shouldShutDown: false })
 })
 
-test('a heartbeat that changes something, or that the decision may touch, waits for the end of it', () => {
+test('a heartbeat waits for a large decision if it changes state or the decision changes a broker', () => {
   const { controller, pending, beat } = setUp()
-  assert.equal(beat(4), null, 'a fenced broker would come into service')
+  assert.equal(beat(4), null, 'the heartbeat would unfence the broker')
   assert.equal(beat(1, { wantShutDown: true }), null)
   assert.equal(beat(1, { wantFence: true }), null)
   assert.equal(beat(9), null)
@@ -46,7 +46,7 @@ test('a heartbeat that changes something, or that the decision may touch, waits 
   assert.equal(beat(1), null)
 })
 
-test('a heartbeat waits for the commit of what has changed for its own broker, and for no other', () => {
+test('a heartbeat waits only for the commit of records about its own broker', () => {
   const { controller, heartbeat } = setUp()
   const { host, now } = controller
   const answered: number[] = []

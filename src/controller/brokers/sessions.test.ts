@@ -4,7 +4,9 @@ import { TestController } from '../fixture.test.ts'
 
 const fenced = ({ image }: TestController) => [...image.brokers.all()].filter((it) => it.fenced).map((it) => it.id)
 
-/** Nobody is fenced before `ms` have passed in which these are heard; returns who is then. */
+/**
+ * Asserts that no broker is fenced before `ms` have passed, while the listed brokers send heartbeats. Returns the brokers fenced at `ms`.
+ */
 function fencedAfterExactly(controller: TestController, ms: number, ...heard: readonly number[]): readonly number[] {
   controller.passHearing(ms - 1, ...heard)
   assert.deepEqual(fenced(controller), [])
@@ -12,7 +14,7 @@ function fencedAfterExactly(controller: TestController, ms: number, ...heard: re
   return fenced(controller)
 }
 
-test('a new controller gives everybody a whole session before it fences', () => {
+test('a new controller gives every broker a full session timeout', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.now += 60_000
   controller.host.resign()
@@ -20,7 +22,7 @@ test('a new controller gives everybody a whole session before it fences', () => 
   assert.deepEqual(fencedAfterExactly(controller, 2000, 3), [1, 2])
 })
 
-test('a controller that was asleep itself does not hold the silence against the brokers', () => {
+test('a controller that stalled does not count the stall against broker sessions', () => {
   const controller = new TestController().up(1, 2)
   controller.now += 50_000
   controller.host.wake(controller.now)
@@ -29,11 +31,11 @@ test('a controller that was asleep itself does not hold the silence against the 
   assert.deepEqual(fencedAfterExactly(controller, 2000, 2), [1])
 })
 
-test('while all brokers are silent none is fenced, for nine seconds at most', () => {
+test('if all brokers stop sending heartbeats, fencing is delayed for up to nine seconds', () => {
   assert.deepEqual(fencedAfterExactly(new TestController().up(1, 2, 3), 9000), [1, 2, 3])
 })
 
-test('after a silence of all, who is not heard within three heartbeats of the first is fenced', () => {
+test('after a cluster-wide pause, a broker is fenced if it stays silent for three heartbeat intervals after the first one resumes', () => {
   for (const silenceMs of [1900, 5000]) {
     const controller = new TestController().up(1, 2, 3)
     controller.pass(silenceMs)
@@ -42,7 +44,7 @@ test('after a silence of all, who is not heard within three heartbeats of the fi
   }
 })
 
-test('a broker that is heard only now and then does not keep a dead one in service for ever', () => {
+test('sporadic heartbeats from one broker do not keep a dead broker unfenced forever', () => {
   const controller = new TestController().up(1, 2)
   for (let second = 0; second < 9; second += 1) {
     controller.heartbeat(1)

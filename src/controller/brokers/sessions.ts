@@ -7,7 +7,7 @@ export interface SessionTimes {
   readonly heartbeatIntervalMs: Millis
 }
 
-/** A node that nothing has been heard of for so long. */
+/** A node that has been unresponsive for `forMs`. */
 export interface SilentNode {
   readonly id: NodeId
   readonly forMs: Millis
@@ -16,37 +16,37 @@ export interface SilentNode {
 interface Session {
   readonly epoch: Offset
   lastContact: Millis
-  /** Up to where the broker has replayed the metadata log. */
+  /** The metadata offset that the broker has replayed. */
   metadataOffset: Offset
-  /** The connection of its heartbeats was closed, and no heartbeat has come since. */
+  /** The heartbeat connection closed, and no heartbeat has arrived since. */
   connectionLost: boolean
-  /** Where the records stand that moved its leaders away; null when it is not in controlled shutdown, as far as this controller knows. */
+  /** Offset of the records that moved its leaders away; null unless this controller has seen the broker in controlled shutdown. */
   shutdownOffset: Offset | null
-  /** Where the records stand that took its leaderships from it when it was last fenced; where it was not, or not by this controller, at the latest. */
+  /** Offset of the records that last fenced this broker; an upper bound if this controller did not fence it. */
   fenceOffset: Offset
-  /** Exclusive: the end of the records that its heartbeats have led to at this controller. */
+  /** Exclusive end offset of the records that this controller wrote for the broker's heartbeats. */
   decidedTo: Offset
 }
 
-/** Heartbeats that may be missing before a new incarnation of the broker is believed rather than the silent old one. */
+/** Missed heartbeats after which a new incarnation may replace the old one. */
 const silentHeartbeatsMin = 3
 
-/** No session lasts longer for the silence of all: Kafka's default of `broker.session.timeout.ms`. */
+/** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
 const sparedMsMax: Millis = 9_000
 
 /**
- * When each broker was last heard. Not in the log and not replayed: each active controller starts with a grace period for everybody, and forgets all
- * of it when it resigns. Being wrong here costs availability, never data: a fence is safe at any moment.
+ * Tracks each broker's last heartbeat, like Kafka's BrokerHeartbeatManager. This state is not in the log: a new active controller gives
+ * every broker a grace period. A mistake here costs availability but never data, because fencing is always safe.
  */
 export class Sessions {
   private readonly times: SessionTimes
-  /** Who has not been heard for so long is silent. */
+  /** Time without a heartbeat after which a broker counts as silent. */
   private readonly silenceMs: Millis
   private readonly sessions = new Map<NodeId, Session>()
   private readonly fastFences = new Map<NodeId, Millis[]>()
-  /** When any broker was last heard. */
+  /** Time of the latest heartbeat from any broker. */
   private lastContact: Millis = -Infinity
-  /** When one was last heard after a silence of all. */
+  /** Time of the first heartbeat after the latest period in which all brokers were silent. */
   private silenceEndedAt: Millis = -Infinity
 
   constructor(times: SessionTimes) {
@@ -55,8 +55,9 @@ export class Sessions {
   }
 
   /**
-   * A new term as the active controller: everybody is taken to have been heard just now, but for a node that is known to have been silent
-   * (its controller led, and was deposed for it): its time runs already, with a few heartbeats left to prove otherwise. `lastOffset`: the last of the log.
+   * Starts a controller term. Every broker gets a fresh session, except on the `silent` node, whose controller lost leadership by being
+   * unresponsive. That silence counts against the broker's session, but leaves it a few heartbeat intervals. `lastOffset` is the last
+   * offset of the metadata log.
    */
   begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
     this.sessions.clear()
@@ -67,7 +68,7 @@ export class Sessions {
     for (const broker of brokers) {
       const silentMs = silent?.id === broker.id ? Math.min(silent.forMs, countedMax) : 0
       this.heard(now - silentMs, broker.id, broker.epoch, NO_OFFSET)
-      // Nobody has a connection to this controller yet: until its first heartbeat, another incarnation is believed rather than a memory
+      // No broker is connected to this controller yet, so a new incarnation may register until the old one sends a heartbeat.
       this.connectionLost(broker.id, broker.epoch)
       this.setFenceOffset(broker.id, lastOffset)
     }
@@ -106,9 +107,9 @@ export class Sessions {
   }
 
   /**
-   * Whether an incarnation is to be taken for alive when another wants its id. Kafka waits for the session to end; a broker that was killed and is
-   * back in a moment would wait with it. Here a closed connection, or silence for a few heartbeats, is enough: of two processes that are both alive
-   * and have the same id by mistake, the first goes on sending over an open connection and keeps the id.
+   * Whether the current incarnation blocks the registration of a new one. Kafka waits for the session to expire, which delays a quick
+   * restart. Here a closed connection or a few missed heartbeats are enough. If two live processes share an id by mistake, the first keeps
+   * sending heartbeats and keeps the id.
    */
   isAlive(now: Millis, broker: NodeId, epoch: Offset): boolean {
     const session = this.sessions.get(broker)
@@ -117,8 +118,8 @@ export class Sessions {
   }
 
   /**
-   * If nothing is heard until then. While all brokers are silent (they share a disk or a host that stands still) nobody could take over from one that is fenced: sessions go on, and
-   * when the first is heard again the others have a few heartbeats' time.
+   * When the session expires if no further heartbeat arrives. If all brokers are silent (a shared disk or host has stalled), none could
+   * take over from a fenced one, so sessions are extended. Once one broker resumes, the others get a few heartbeat intervals.
    */
   expiresAt(broker: NodeId, epoch: Offset): Millis {
     const session = this.sessions.get(broker)
@@ -129,7 +130,7 @@ export class Sessions {
     return due >= this.lastContact + this.silenceMs ? latest : Math.min(due, latest)
   }
 
-  /** The controller itself was asleep: nobody could be heard, so nobody is to be blamed for that time. */
+  /** Extends all sessions after the controller itself stalled and could not receive heartbeats. */
   forgive(sleptMs: Millis): void {
     for (const session of this.sessions.values()) session.lastContact += sleptMs
   }
@@ -165,7 +166,7 @@ export class Sessions {
     if (session !== undefined) session.decidedTo = offset
   }
 
-  /** Takes one of the fast fences that a broker may suffer in a while; false when they are used up. */
+  /** Counts a fast fence against the broker's rate limit. Returns false if the limit is reached. */
   takeFastFence(now: Millis, broker: NodeId): boolean {
     const recent = (this.fastFences.get(broker) ?? []).filter((at) => now - at < fastFenceWindowMs)
     const allowed = recent.length < fastFencesMax

@@ -4,8 +4,8 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 import { removeFromIsrs } from './fencing.ts'
 
 /**
- * UnregisterBroker (64) v0: the cluster forgets a broker. Its data may come back: it stays eligible where it was, or, without
- * eligible leader replicas, as the last member in an ISR.
+ * UnregisterBroker (64) v0. The broker's data may come back, so it stays in the ELR or, without ELR, in any ISR where it is the last
+ * member.
  */
 export function unregisterBroker(
   state: ControllerState,

@@ -4,8 +4,9 @@ import { addMinIsrOfAllBrokers } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 /**
- * What a new active controller writes before anything else (ActivationRecordsGenerator): the bootstrap records into an empty log, an end to a metadata
- * transaction that its predecessor left open, the `min.insync.replicas` that eligible leader replicas go by. One batch, so that it is all there or not at all; a transaction around it is not needed for that.
+ * The first records of a new active controller (ActivationRecordsGenerator). It aborts an open metadata transaction. In an empty log it
+ * writes the bootstrap records and the cluster-level `min.insync.replicas` that ELR needs. The records form one atomic batch, so they need
+ * no transaction.
  */
 export function activate(state: ControllerState, bootstrap: readonly MetadataRecord[] | null, out: RecordBatch): void {
   if (state.image.inTransaction) out.add('abortTransaction', { reason: 'Controller failover' })

@@ -10,7 +10,7 @@ import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import type { Draft, Schema } from '../../protocol/schema.ts'
 
-test('blocks of producer ids are never given twice, and only to who is registered', () => {
+test('producer id blocks never overlap, and require a current broker epoch', () => {
   const controller = new TestController().up(1, 2)
   const take = (id: number, epoch = controller.epochs.get(id) ?? -1) =>
     controller.call('allocateProducerIds', { brokerId: id, brokerEpoch: epoch })
@@ -19,7 +19,7 @@ test('blocks of producer ids are never given twice, and only to who is registere
   assert.equal(errorName(take(1, 0).errorCode), 'STALE_BROKER_EPOCH')
 })
 
-test('controllers say where they are, and tell it to who asks them', () => {
+test('controllers register their endpoints, and DescribeCluster returns them', () => {
   const controller = new TestController()
   const register = (max: number, incarnationId = controller.prng.uuid()) =>
     controller.call('controllerRegistration', {
@@ -55,7 +55,7 @@ function update(controller: TestController, feature: string, level: number, upgr
   return response.errorCode === 0 ? 'NONE' : `${errorName(response.errorCode)}: ${response.errorMessage}`
 }
 
-test('the metadata version goes up as far as everybody can, and down only where no record would lose something', () => {
+test('metadata.version can be upgraded to a level all nodes support, and downgraded only without metadata loss', () => {
   const controller = new TestController({ settings: { bootstrapMetadataVersion: 20 } })
   assert.equal(controller.image.metadataVersion, 20)
   controller.up(1)
@@ -83,7 +83,7 @@ test('the metadata version goes up as far as everybody can, and down only where 
   assert.match(update(controller, 'unheard.of', 1), /does not support this feature/)
 })
 
-test('the consumer protocol is allowed once every broker knows it, and from then on no other may register', () => {
+test('group.version 1 requires support from every broker, and then blocks brokers without it', () => {
   const controller = new TestController()
   controller.register(1)
   const incarnation = controller.prng.uuid()
@@ -112,7 +112,7 @@ test('every level of the metadata version can register, create, fence and snapsh
   }
 })
 
-test('bootstrap records are taken as they are given, and a transaction that was left open is aborted', () => {
+test('a new controller aborts an open metadata transaction', () => {
   const controller = new TestController()
   controller.host.resign()
   controller.host.onCommitted(1, 2, () => [
@@ -127,7 +127,7 @@ test('bootstrap records are taken as they are given, and a transaction that was 
   assert.equal(controller.image.topics.size, 0)
 })
 
-test('every command can be refused in every version of its API', () => {
+test('every command has a NOT_CONTROLLER response in every version of its API', () => {
   const names: readonly ControllerApi[] = [
     'createTopics',
     'deleteTopics',
@@ -160,7 +160,7 @@ test('every command can be refused in every version of its API', () => {
   assert.equal(notController({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: 1 }).notController, true)
 })
 
-/** A value for every field of the requests that has no default. */
+/** Values for the request fields that have no default. */
 const emptyRequest = {
   topics: [],
   topicNames: [],

@@ -6,7 +6,9 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 
 const CONTROLLERS = 2
 
-/** ControllerRegistration (70) v0 (KIP-919): where a controller is and what it supports. The same incarnation again changes nothing. */
+/**
+ * ControllerRegistration (70) v0 (KIP-919) records a controller's endpoints and features. A retry by the same incarnation writes nothing.
+ */
 export function registerController(
   state: ControllerState,
   request: ControllerRequest<'controllerRegistration'>,
@@ -40,7 +42,7 @@ export function registerController(
   return { throttleTimeMs: 0, ...done }
 }
 
-/** DescribeCluster (60) v0–2 as a controller answers it (`bootstrap.controllers`): its "brokers" are the controllers. */
+/** DescribeCluster (60) v0–2 on a controller listener (`bootstrap.controllers`). The `brokers` field lists the controllers. */
 export function describeCluster(
   state: ControllerState,
   request: ControllerRequest<'describeCluster'>,

@@ -15,7 +15,7 @@ const SAFE_DOWNGRADE = 2
 const UNSAFE_DOWNGRADE = 3
 const KRAFT_VERSION = 'kraft.version'
 
-/** UpdateFeatures (57) v0–2, FeatureControlManager. All features of a request or none. */
+/** UpdateFeatures (57) v0–2, FeatureControlManager. The updates of a request are atomic. */
 export function updateFeatures(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const named = request.featureUpdates.map((update) => update.feature)
   if (new Set(named).size !== named.length) return failed(refused('INVALID_REQUEST', 'A feature is named more than once.'))
@@ -68,7 +68,7 @@ function check(state: ControllerState, { feature, maxVersionLevel: wanted }: Upd
   return feature === METADATA_VERSION && wanted < current ? checkMetadataDowngrade(current, wanted, upgradeType) : done
 }
 
-/** Eligible leader replicas need records that can name them, and cannot be given up where nobody else can lead. */
+/** Enabling ELR needs a metadata version whose records can hold it. Disabling it is rejected while a partition has an empty ISR. */
 function checkElr(state: ControllerState, { featureUpdates }: Request): Outcome {
   const levelAfter = (name: string): number =>
     featureUpdates.find(({ feature }) => feature === name)?.maxVersionLevel ?? levelOf(state, name)
@@ -86,13 +86,13 @@ function checkElr(state: ControllerState, { featureUpdates }: Request): Outcome 
   return done
 }
 
-/** What comes with a new level: one `min.insync.replicas` for all, or the end of what was eligible. */
+/** Enabling ELR sets a cluster-level `min.insync.replicas`. Disabling it clears every ELR. */
 function followElr(state: ControllerState, level: number, out: RecordBatch): void {
   if (level > 0) addMinIsrOfAllBrokers(state, out)
   else out.add('clearElr', { topicName: '' })
 }
 
-/** Records may say what older ones cannot: a downgrade across such a change would lose it. */
+/** A downgrade across a change of record format could lose metadata. */
 function checkMetadataDowngrade(current: number, wanted: number, upgradeType: number): Outcome {
   const between = metadataVersions.filter(({ level }) => level > wanted && level <= current)
   if (!between.some(({ recordsChanged }) => recordsChanged)) return done
@@ -104,7 +104,7 @@ function checkMetadataDowngrade(current: number, wanted: number, upgradeType: nu
   return refused('INVALID_UPDATE_VERSION', `Unsupported metadata.version downgrade ${names}. ${why}`)
 }
 
-/** The first node of the cluster that could not work at the level; null when all can. */
+/** Returns a message about the first node that does not support the level, or null if all do. */
 function whoCannot(state: ControllerState, feature: string, wanted: number): string | null {
   const own = state.settings.supportedFeatures.find(({ name }) => name === feature)
   const mine = problemWith(`Local controller ${state.settings.nodeId}`, own === undefined ? undefined : [own.min, own.max], feature, wanted)
@@ -126,7 +126,7 @@ function whoCannot(state: ControllerState, feature: string, wanted: number): str
 type Range = readonly [min: number, max: number]
 
 function problemWith(who: string, range: Range | undefined, feature: string, wanted: number): string | null {
-  // Level 0 of anything but metadata.version is its absence, which everybody supports
+  // Except for metadata.version, level 0 means disabled, which every node supports.
   if (wanted === 0 && feature !== METADATA_VERSION) return null
   if (range === undefined || range[1] === 0) return `${who} does not support this feature.`
   const min = feature === METADATA_VERSION ? Math.max(range[0], METADATA_VERSION_MIN) : range[0]

@@ -3,7 +3,7 @@ import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { producerIdBlockSize } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
-/** AllocateProducerIds (67) v0: a block of ids for one broker, never given again. */
+/** AllocateProducerIds (67) v0 gives a broker a block of producer ids. Blocks are never reused. */
 export function allocateProducerIds(
   state: ControllerState,
   request: ControllerRequest<'allocateProducerIds'>,

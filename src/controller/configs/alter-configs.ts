@@ -14,7 +14,7 @@ type Values = ReadonlyMap<string, string>
 const OPERATIONS: ReadonlySet<number> = new Set([0, 1, 2, 3])
 const SET = 0
 
-/** IncrementalAlterConfigs (44) v0–1, ConfigurationControlManager. Each resource all or nothing. */
+/** IncrementalAlterConfigs (44) v0–1, ConfigurationControlManager. The changes to each resource are atomic. */
 export function incrementalAlterConfigs(state: ControllerState, request: IncrementalRequest, out: RecordBatch): IncrementalResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alter(state, resource, (before) => operated(state, resource, before, configs), request.validateOnly, out),
@@ -22,7 +22,7 @@ export function incrementalAlterConfigs(state: ControllerState, request: Increme
   return { throttleTimeMs: 0, responses }
 }
 
-/** AlterConfigs (33) v0–2: what is not named is taken away. */
+/** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alter(state, resource, () => replaced(configs), request.validateOnly, out),
@@ -87,7 +87,7 @@ function alter(
   return done
 }
 
-/** Whether there is such a resource, as far as the controller is to know of it (its own kind of check for each type). */
+/** Checks that the resource exists. Groups and client metrics subscriptions only need a name. */
 function existence(state: ControllerState, { type, name }: ConfigResource): Outcome {
   switch (type) {
     case ResourceType.TOPIC:

@@ -24,7 +24,7 @@ function alter(controller: TestController, type: number, name: string, changes: 
   return response.errorCode === 0 ? 'NONE' : `${errorName(response.errorCode)}: ${response.errorMessage}`
 }
 
-test('values are set, changed, extended, cut and taken away', () => {
+test('SET, APPEND, SUBTRACT and DELETE change topic configs', () => {
   const controller = new TestController().up(1)
   controller.createTopic('t', [[1]])
   const values = () => Object.fromEntries(controller.image.configs.ofTopic('t'))
@@ -46,12 +46,12 @@ test('values are set, changed, extended, cut and taken away', () => {
   assert.deepEqual(values(), { 'cleanup.policy': 'compact' })
   const before = controller.log.length
   assert.equal(alter(controller, TOPIC, 't', [['cleanup.policy', SET, 'compact']]), 'NONE')
-  assert.equal(controller.log.length, before, 'what is so already needs no record')
+  assert.equal(controller.log.length, before, 'an unchanged value writes no record')
   assert.equal(alter(controller, TOPIC, 't', [['retention.ms', SET, '5']], true), 'NONE')
   assert.equal(controller.log.length, before)
 })
 
-test('what cannot stand is refused, and nothing of its resource is changed', () => {
+test('an invalid change is rejected and leaves its resource unchanged', () => {
   const controller = new TestController().up(1)
   controller.createTopic('t', [[1]])
   const before = controller.log.length
@@ -90,14 +90,14 @@ test('what cannot stand is refused, and nothing of its resource is changed', () 
   assert.equal(controller.log.length, before)
 })
 
-test('brokers are configured each by itself, or all at once', () => {
+test('broker configs are set per broker or cluster-wide', () => {
   const controller = new TestController().up(1)
   assert.equal(alter(controller, BROKER, '', [['log.retention.ms', SET, '7000']]), 'NONE')
   assert.equal(controller.image.configs.ofAllBrokers().get('log.retention.ms'), '7000')
   assert.match(alter(controller, BROKER, '1', [['node.id', SET, '7']]), /^INVALID_REQUEST: Cannot update these configs dynamically/)
 })
 
-test('a resource that is named twice is refused both times, others are not touched by that', () => {
+test('a duplicate resource is rejected both times, without affecting other resources', () => {
   const controller = new TestController().up(1)
   controller.createTopic('t', [[1]])
   controller.createTopic('u', [[1]])
@@ -116,7 +116,7 @@ test('a resource that is named twice is refused both times, others are not touch
   )
 })
 
-test('AlterConfigs takes away what it does not name', () => {
+test('AlterConfigs removes keys that the request omits', () => {
   const controller = new TestController().up(1)
   controller.createTopic('t', [[1]], { 'retention.ms': '1', 'segment.ms': '2' })
   const { responses } = controller.call('alterConfigs', {
@@ -127,7 +127,7 @@ test('AlterConfigs takes away what it does not name', () => {
   assert.deepEqual(Object.fromEntries(controller.image.configs.ofTopic('t')), { 'segment.ms': '3' })
 })
 
-test('the smallest ISR that a reassignment is content with follows the configuration in force', () => {
+test('completing a reassignment uses the effective min.insync.replicas', () => {
   const controller = new TestController({ given: new Map([['min.insync.replicas', '2']]) }).up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   controller.alterIsr('t', [1, 2])
@@ -138,7 +138,7 @@ test('the smallest ISR that a reassignment is content with follows the configura
   assert.deepEqual(controller.partition('t').replicas, [2, 3])
 })
 
-test('a group is configured within the bounds of the brokers, whether or not it is there yet', () => {
+test("group configs must be within the broker's bounds, and the group need not exist", () => {
   const controller = new TestController().up(1)
   const own = () => Object.fromEntries(controller.image.configs.of(GROUP, 'g'))
   assert.equal(alter(controller, GROUP, 'g', [['consumer.session.timeout.ms', SET, '50000']]), 'NONE')

@@ -26,13 +26,13 @@ function levels(controller: TestController, level: number, upgradeType = 1) {
   return controller.call('updateFeatures', { featureUpdates })
 }
 
-test('a new cluster with eligible leader replicas has one min.insync.replicas in its metadata', () => {
+test('a new cluster with ELR stores a cluster-level min.insync.replicas', () => {
   const controller = new TestController({ elr: true, given })
-  assert.equal(controller.image.configs.ofAllBrokers().get(MIN_ISR), '2', 'what the controller was configured with')
+  assert.equal(controller.image.configs.ofAllBrokers().get(MIN_ISR), '2', "the controller's static value")
   assert.equal(new TestController({ given }).image.configs.ofAllBrokers().get(MIN_ISR), undefined)
 })
 
-test('it can be changed, but not be taken away nor set for one broker', () => {
+test('with ELR, the cluster-level min.insync.replicas can be changed, but not removed or overridden per broker', () => {
   const controller = new TestController({ elr: true, given }).up(1)
   assert.deepEqual(configure(controller, BROKER, '', null), [
     40,
@@ -43,7 +43,7 @@ test('it can be changed, but not be taken away nor set for one broker', () => {
   assert.deepEqual(configure(controller, BROKER, '', '1'), [0, null])
 })
 
-test('a change ends what was eligible under the old value', () => {
+test('changing min.insync.replicas clears the ELR', () => {
   const controller = new TestController({ elr: true, given }).up(1, 2)
   controller.createTopic('t', [[1, 2]])
   controller.createTopic('u', [[1, 2]])
@@ -58,7 +58,7 @@ test('a change ends what was eligible under the old value', () => {
   assert.equal(shown(controller.partition('u')), '1/0 [1] (1,2)')
 })
 
-test('a partition without anybody in sync keeps who is eligible, and nobody but the leader once the new value is met', () => {
+test('a partition with an empty ISR keeps its ELR until the ISR reaches the new minimum', () => {
   const controller = new TestController({ elr: true, given }).up(1, 2)
   controller.createTopic('t', [
     [1, 2],
@@ -73,10 +73,10 @@ test('a partition without anybody in sync keeps who is eligible, and nobody but 
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.register(1, { previousEpoch: controller.epochs.get(1) ?? -1 })
   controller.heartbeat(1)
-  assert.equal(shown(controller.partition('t')), '1/2 [1] (1,2)', 'alone it commits now, so 2 is not eligible')
+  assert.equal(shown(controller.partition('t')), '1/2 [1] (1,2)', 'broker 1 now commits alone, so broker 2 is not eligible')
 })
 
-test('the feature comes with its configuration, needs records that can name it, and may go', () => {
+test('enabling ELR needs metadata.version 4.0-IV1 and sets min.insync.replicas; disabling it clears the ELR', () => {
   const controller = new TestController({ given, settings: { bootstrapMetadataVersion: 22 } }).up(1, 2)
   const refused = levels(controller, 1)
   assert.deepEqual(
@@ -92,16 +92,16 @@ test('the feature comes with its configuration, needs records that can name it, 
   configure(controller, BROKER, '1', '1')
   assert.equal(controller.call('updateFeatures', { featureUpdates: both }).errorCode, 0)
   assert.equal(controller.image.configs.ofAllBrokers().get(MIN_ISR), '2')
-  assert.equal(controller.image.configs.of(BROKER, '1').get(MIN_ISR), undefined, 'one value for all')
+  assert.equal(controller.image.configs.of(BROKER, '1').get(MIN_ISR), undefined, 'per-broker values are removed')
   controller.createTopic('t', [[1, 2]])
   dies(controller, 2)
   assert.equal(shown(controller.partition('t')), '1/0 [1] {2} (1,2)')
-  assert.equal(levels(controller, 0).errorCode, 95, 'a downgrade has to be called one')
+  assert.equal(levels(controller, 0).errorCode, 95, 'a downgrade needs a downgrade type')
   assert.equal(levels(controller, 0, 2).errorCode, 0)
   assert.equal(shown(controller.partition('t')), '1/0 [1] (1,2)')
 })
 
-test('the feature does not go while a partition has nobody in sync', () => {
+test('ELR cannot be disabled while a partition has an empty ISR', () => {
   const controller = new TestController({ elr: true, given }).up(1)
   controller.createTopic('t', [[1]])
   dies(controller, 1)

@@ -7,9 +7,9 @@ import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.t
 export const MIN_ISR = 'min.insync.replicas'
 
 /**
- * `min.insync.replicas` says from which size on an ISR commits, and so who is eligible to lead outside of it (KIP-966, ConfigurationControlManager).
- * With eligible leader replicas enabled there is one value for all brokers in the metadata, which can be changed but not taken away, and none for
- * a single broker: controller and leaders always mean the same.
+ * `min.insync.replicas` is the ISR size needed to commit, so it determines the ELR (KIP-966, ConfigurationControlManager). The controller
+ * and the leaders must use the same value. With ELR enabled, the cluster-level value therefore cannot be removed, and per-broker values are
+ * not allowed.
  */
 export function minIsrRefusal(state: ControllerState, { type, name }: ConfigResource, config: string, value: string | null): Outcome {
   if (config !== MIN_ISR || type !== ResourceType.BROKER || !isElrEnabled(state)) return done
@@ -19,8 +19,8 @@ export function minIsrRefusal(state: ControllerState, { type, name }: ConfigReso
 }
 
 /**
- * After a change of `min.insync.replicas` an ISR that committed nothing may commit: who is eligible in its stead is so no longer. A partition whose ISR
- * is empty commits nothing whatever the value, and keeps its eligible replicas: without them it could not be led again. (Kafka clears those too.)
+ * Clears the ELR after `min.insync.replicas` changes, because an ISR that was too small may now commit records that ELR members lack. A
+ * partition with an empty ISR cannot commit, so it keeps its ELR, which it needs for a clean election. Kafka clears those too.
  */
 export function clearElr(state: ControllerState, { type, name }: ConfigResource, out: RecordBatch): void {
   const topicName = type === ResourceType.TOPIC ? name : ''
@@ -38,7 +38,7 @@ function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
   return partitions.flatMap((it) => (it === undefined || it.eligibleLeaderReplicas.length === 0 ? [] : [it]))
 }
 
-/** What has to be in the metadata before eligible leader replicas can be (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
+/** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
 export function addMinIsrOfAllBrokers(state: ControllerState, out: RecordBatch): void {
   const { configs } = state.image
   const record = { resourceType: ResourceType.BROKER, name: MIN_ISR }

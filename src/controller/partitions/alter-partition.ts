@@ -16,16 +16,16 @@ type Result = Response['topics'][number]['partitions'][number]
 
 interface Member {
   readonly brokerId: NodeId
-  /** -1: not said (v2). */
+  /** -1 in v2, which has no broker epochs. */
   readonly brokerEpoch: Offset
 }
 
 /**
- * AlterPartition (56) v2–3: the leader of a partition proposes an ISR (KIP-497). A compare-and-set on leader, leader epoch and partition epoch; the
- * checks and their order are those of ReplicationControlManager.validateAlterPartitionData.
+ * AlterPartition (56) v2–3: the leader of a partition proposes an ISR (KIP-497). It is a compare-and-set on leader, leader epoch and
+ * partition epoch. The checks and their order follow ReplicationControlManager.validateAlterPartitionData.
  *
- * Beyond Kafka, which answers INVALID_REQUEST: a replica, leading or not, may take itself (and nobody else) out of the ISR, as long as somebody stays
- * who can lead. So a broker hands over what it has no room for, partition by partition, and without being fenced.
+ * As an extension, any replica may remove itself, and only itself, from the ISR if a remaining member can lead. Kafka returns
+ * INVALID_REQUEST. This lets a broker with a full disk give up individual partitions without being fenced.
  */
 export function alterPartition(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
@@ -40,7 +40,7 @@ export function alterPartition(state: ControllerState, request: Request, context
       partitions: partitions.map((asked) => {
         if (topic === undefined) return failed(asked, 'UNKNOWN_TOPIC_ID')
         const key = `${topicId}:${asked.partitionIndex}`
-        // The second would be made from the same state as the first
+        // Both changes would start from the same state.
         if (seen.has(key)) return failed(asked, 'INVALID_REQUEST')
         seen.add(key)
         return alterOne(state, request.brokerId, topic, asked, context, out)
@@ -77,7 +77,7 @@ function alterOne(
   const after = draft === null ? partition : merged(state, partition, draft)
   if (after.leader === NO_NODE && partition.leader !== NO_NODE) return failed(asked, 'INELIGIBLE_REPLICA')
   if (draft !== null) out.add('partitionChange', draft)
-  // It left, or the change completed a reassignment that takes it away: that stands, and the leader is told that it is none any more
+  // The leader removed itself, or completed a reassignment that removes it. The change is applied, and the error reports the new election.
   if (after.leader !== partition.leader) return failed(asked, 'NEW_LEADER_ELECTED')
   return {
     partitionIndex: asked.partitionIndex,
@@ -102,7 +102,7 @@ function refusal(
   asked: Asked,
   isr: readonly Member[],
 ): ErrorName | null {
-  // Ahead of us: another controller has been active, and this one does not know yet
+  // A newer epoch means that another controller has taken over and this one has not noticed.
   if (asked.leaderEpoch > partition.leaderEpoch || asked.partitionEpoch > partition.partitionEpoch) return 'NOT_CONTROLLER'
   if (asked.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'
   const members = isr.map((member) => member.brokerId)
@@ -118,7 +118,7 @@ function refusal(
   return isr.every((member) => isEligible(state, member)) ? null : 'INELIGIBLE_REPLICA'
 }
 
-/** The ISR as it is without the one who asks. */
+/** Whether `members` is the current ISR minus the requesting broker. */
 function leaves({ isr }: PartitionImage, asking: NodeId, members: readonly NodeId[]): boolean {
   return isr.includes(asking) && members.length === isr.length - 1 && isr.every((id) => id === asking || members.includes(id))
 }
@@ -126,7 +126,7 @@ function leaves({ isr }: PartitionImage, asking: NodeId, members: readonly NodeI
 /** Registered, not fenced, not shutting down (KIP-841), and still the incarnation that the leader saw fetching (KIP-903). */
 function isEligible(state: ControllerState, { brokerId, brokerEpoch }: Member): boolean {
   const broker = state.image.brokers.byId(brokerId)
-  assert(broker === undefined || broker.id === brokerId, `broker ${brokerId} under another id`)
+  assert(broker === undefined || broker.id === brokerId, `broker ${brokerId} is stored under a different id`)
   if (broker === undefined || broker.fenced || broker.inControlledShutdown) return false
   return brokerEpoch === -1 || brokerEpoch === broker.epoch
 }

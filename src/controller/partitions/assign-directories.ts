@@ -11,13 +11,15 @@ type Request = ControllerRequest<'assignReplicasToDirs'>
 type Response = ControllerResponse<'assignReplicasToDirs'>
 
 /**
- * AssignReplicasToDirs (73) v0 (KIP-858): a broker says which of its log directories holds which of its replicas
+ * AssignReplicasToDirs (73) v0 (KIP-858): a broker reports the log directory of each replica
  * (ReplicationControlManager.handleAssignReplicasToDirs).
  *
- * A replica that is told to be in a directory that its broker does not have, or in LOST, has nothing that may be led: with the same record
- * it leaves the ISR and is not eligible, another in-sync replica leads, and the leader epoch rises, so that no fetch of before brings it back. The last
- * one who is trusted stays in the ISR, and the partition is without a leader until the broker says that the replica is somewhere after all. (Kafka writes two records for this; here a decision changes a partition once.)
- * A replica that a request names twice is where it was named first, and the second is refused (INVALID_REQUEST).
+ * A replica assigned to an offline directory or to LOST has no usable data. One record removes it from the ISR and ELR, elects another
+ * leader if needed, and bumps the leader epoch so that an earlier fetch cannot return it to the ISR. Kafka writes two records; here a
+ * decision changes a partition only once.
+ *
+ * The last replica in the ISR and ELR stays in the ISR. The partition is then leaderless until the broker assigns it an online directory.
+ * If a request lists a replica twice, the second entry gets INVALID_REQUEST.
  */
 export function assignReplicasToDirs(state: ControllerState, request: Request, out: RecordBatch): Response {
   if (!hasDirectories(state.image.metadataVersion)) return refusedWhole(ErrorCode.UNSUPPORTED_VERSION)
@@ -60,13 +62,14 @@ function assign(
   if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (!partition.replicas.includes(broker)) return ErrorCode.NOT_LEADER_OR_FOLLOWER
   const online = isOnlineDirectory(state, broker, directory)
-  // Given up by its broker because others have everything; if nobody has it is taken back (`placeToTell`)
+  // A broker reports LOST on the assumption that other replicas have all the data. If none does, the broker assigns the replica a directory
+  // again.
   const isLast = directory === DIRECTORY_LOST && ![...partition.isr, ...partition.eligibleLeaderReplicas].some((id) => id !== broker)
   const isr = online || isLast ? partition.isr : partition.isr.filter((id) => id !== broker)
   const base = changeSetting(state, topic, partition, (id) => state.image.brokers.isActive(id) && (online || id !== broker))
   const setting = { ...base, hasReplica: (id: NodeId) => (id === broker ? online : base.hasReplica(id)) }
   const election = uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  // Told again that it is lost: it has another log than the one of the time before
+  // A repeated LOST also bumps the epoch, because the replica has replaced its log again.
   const bumpEpoch = !online && (directory === DIRECTORY_LOST || directoryOf(partition, broker) !== directory)
   const lossy = online || isLast ? [] : [broker]
   const draft = partitionChange(partition, { isr, lossy, election, bumpEpoch, directory: { broker, id: directory } }, setting)

@@ -15,7 +15,7 @@ type Kind = 'preferred' | 'any'
 const PREFERRED = 0
 const UNCLEAN = 1
 
-/** ElectLeaders (43) v0–2; v0 knows preferred elections only. null topics: all partitions that need one, and those only are answered. */
+/** ElectLeaders (43) v0–2; v0 has only preferred elections. Null topics select, and return, only the partitions that need an election. */
 export function electLeaders(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const type = context.version === 0 ? PREFERRED : request.electionType
   if (type !== PREFERRED && type !== UNCLEAN) return { throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, replicaElectionResults: [] }
@@ -61,7 +61,7 @@ function electOne(state: ControllerState, kind: Kind, name: string, partitionId:
   return elect(state, topic, partitionId, kind, out)
 }
 
-/** Moves the leader where it should be; refused when nothing there is can lead. */
+/** Runs one election. Returns an error if no suitable replica is available. */
 function elect(state: ControllerState, topic: TopicImage, partitionId: number, kind: Kind | 'unclean', out: RecordBatch): Outcome {
   const partition = topic.partitions[partitionId]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
@@ -75,7 +75,7 @@ function elect(state: ControllerState, topic: TopicImage, partitionId: number, k
     : refused('ELIGIBLE_LEADERS_NOT_AVAILABLE', 'Eligible topic partition leaders are not available.')
 }
 
-/** One round of `auto.leader.rebalance.enable`. Returns whether there may be more to move. */
+/** One round of `auto.leader.rebalance.enable`. Returns true if it stopped at the limit. */
 export function rebalanceLeaders(state: ControllerState, out: RecordBatch): boolean {
   for (const { topicId, partition } of state.index.imbalanced.all()) {
     if (out.size >= electionsPerRoundMax) return true
@@ -85,7 +85,7 @@ export function rebalanceLeaders(state: ControllerState, out: RecordBatch): bool
   return false
 }
 
-/** One round for partitions without a leader whose topics allow an unclean election. Returns whether there may be more. */
+/** One round of elections for leaderless partitions whose topics allow unclean elections. Returns true if it stopped at the limit. */
 export function electUncleanLeaders(state: ControllerState, out: RecordBatch): boolean {
   for (const { topicId, partition } of state.index.leaderless.all()) {
     if (out.size >= electionsPerRoundMax) return true

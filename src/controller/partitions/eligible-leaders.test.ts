@@ -4,7 +4,7 @@ import { incarnationAfter } from '../../metadata/incarnation.ts'
 import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { directory, shown, TestController } from '../fixture.test.ts'
 
-/** Three brokers, one partition on all of them that asks for two in sync; eligible leader replicas are enabled. */
+/** Three brokers and one partition with three replicas. By default min ISR is 2 and ELR is enabled. */
 function cluster(options: { readonly minIsr?: string; readonly elr?: boolean; readonly durable?: boolean } = {}): TestController {
   const controller = new TestController({ elr: options.elr ?? true }).up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]], {
@@ -22,14 +22,14 @@ function dies(controller: TestController, ...ids: readonly number[]): void {
   }
 }
 
-/** Back with all that it had. */
+/** Restarts the broker without data loss. */
 function returns(controller: TestController, id: number): void {
   controller.internal({ api: 'brokerConnectionLost', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1 })
   assert.equal(controller.register(id, { previousEpoch: controller.epochs.get(id) ?? -1 }).errorCode, 0)
   assert.equal(controller.heartbeat(id).isFenced, false)
 }
 
-/** Back after a loss of power. */
+/** Restarts the broker after a power loss. */
 function returnsLossily(controller: TestController, id: number): void {
   controller.internal({ api: 'brokerConnectionLost', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1 })
   controller.up(id)
@@ -37,10 +37,10 @@ function returnsLossily(controller: TestController, id: number): void {
 
 const lastKnown = (controller: TestController): readonly number[] => controller.partition('t').lastKnownElr
 
-test('who leaves an ISR that is too small to commit stays eligible, and the ISR may become empty', () => {
+test('a replica joins the ELR if its removal leaves the ISR below min ISR, and the ISR can become empty', () => {
   const controller = cluster()
   dies(controller, 1)
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'two in sync still commit: 1 will miss what they do')
+  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'the ISR can still commit, so broker 1 is not eligible')
   dies(controller, 2)
   assert.equal(shown(controller.partition('t')), '3/2 [3] {2} (1,2,3)')
   assert.deepEqual(lastKnown(controller), [])
@@ -49,18 +49,18 @@ test('who leaves an ISR that is too small to commit stays eligible, and the ISR 
   assert.deepEqual(lastKnown(controller), [3])
 })
 
-test('with an empty ISR the first eligible replica that is back leads, and is the ISR', () => {
+test('with an empty ISR, the first ELR member to return becomes leader and the only ISR member', () => {
   const controller = cluster()
   dies(controller, 1, 2, 3)
   returns(controller, 1)
-  assert.equal(shown(controller.partition('t')), '-1/3 [] {2,3} (1,2,3)', '1 was not in sync when the others still committed')
+  assert.equal(shown(controller.partition('t')), '-1/3 [] {2,3} (1,2,3)', 'broker 1 left the ISR while it could still commit')
   returns(controller, 2)
   assert.equal(shown(controller.partition('t')), '2/4 [2] {3} (1,2,3)')
   assert.equal(controller.partition('t').leaderRecoveryState, 0, 'a clean election')
-  assert.deepEqual(lastKnown(controller), [], 'forgotten as soon as somebody leads')
+  assert.deepEqual(lastKnown(controller), [], 'cleared when a leader is elected')
 })
 
-test('an ISR that is large enough again ends the eligibility of the others', () => {
+test('the ELR is cleared when the ISR reaches min ISR again', () => {
   const controller = cluster()
   dies(controller, 1, 2, 3)
   returns(controller, 2)
@@ -69,7 +69,7 @@ test('an ISR that is large enough again ends the eligibility of the others', () 
   assert.equal(shown(controller.partition('t')), '2/4 [2,1] (1,2,3)')
 })
 
-test('a replica that joins the ISR while it is too small is no longer in the other list', () => {
+test('a replica that joins an undersized ISR leaves the ELR', () => {
   const controller = cluster({ minIsr: '3' })
   dies(controller, 3)
   dies(controller, 2)
@@ -79,7 +79,7 @@ test('a replica that joins the ISR while it is too small is no longer in the oth
   assert.equal(shown(controller.partition('t')), '1/0 [1,2] {3} (1,2,3)')
 })
 
-test('more than the replicas there are cannot be asked for', () => {
+test('min ISR is capped at the replication factor', () => {
   const controller = new TestController({ elr: true }).up(1, 2)
   controller.createTopic('t', [[1, 2]], { 'min.insync.replicas': '5' })
   dies(controller, 1)
@@ -89,36 +89,36 @@ test('more than the replicas there are cannot be asked for', () => {
   assert.equal(shown(controller.partition('t')), '2/1 [2,1] (1,2)')
 })
 
-test('a lossy restart ends eligibility, and the place in the ISR of the last member too', () => {
+test('an unclean restart removes a replica from the ELR and the ISR, even as the last member', () => {
   const controller = cluster()
   dies(controller, 1, 2)
   returnsLossily(controller, 3)
-  assert.equal(shown(controller.partition('t')), '-1/3 [] {2} (1,2,3)', '3 led alone, and may have lost what it had')
+  assert.equal(shown(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'broker 3 was the only ISR member and may have lost data')
   returnsLossily(controller, 2)
-  assert.equal(shown(controller.partition('t')), '-1/3 [] (1,2,3)', 'nobody is left who can be trusted')
+  assert.equal(shown(controller.partition('t')), '-1/3 [] (1,2,3)', 'no replica is known to have all acknowledged records')
   assert.deepEqual(lastKnown(controller), [3])
 })
 
-test('a durable topic has lost nothing by a loss of power: who comes back from one may lead', () => {
+test('a replica of a durable topic can lead after a power loss', () => {
   const controller = cluster({ durable: true })
   dies(controller, 1, 2)
   returnsLossily(controller, 3)
-  assert.equal(shown(controller.partition('t')), '3/4 [3] {2} (1,2,3)', 'it led alone, and leads again')
+  assert.equal(shown(controller.partition('t')), '3/4 [3] {2} (1,2,3)', 'the last leader is elected again')
   dies(controller, 3)
   returnsLossily(controller, 2)
   assert.equal(shown(controller.partition('t')), '2/6 [2] {3} (1,2,3)')
 })
 
-test('a durable topic has lost what was in a directory that was replaced', () => {
+test('a replica of a durable topic leaves the ELR if its directory was replaced', () => {
   const controller = cluster({ durable: true })
   dies(controller, 1, 2, 3)
   assert.equal(shown(controller.partition('t')), '-1/3 [] {2,3} (1,2,3)')
   controller.register(3, { dirs: [directory(3, 7)] })
   controller.heartbeat(3)
-  assert.equal(shown(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'that it had synced all says nothing about the new one')
+  assert.equal(shown(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'the flushed data is not in the new directory')
 })
 
-test('after the loss of power of one, whatever died beside it, another that has all leads', () => {
+test('after one broker loses power and the others crash, a replica with all acknowledged records leads', () => {
   const controller = cluster()
   dies(controller, 2, 1)
   returnsLossily(controller, 3)
@@ -126,18 +126,18 @@ test('after the loss of power of one, whatever died beside it, another that has 
   assert.equal(shown(controller.partition('t')), '1/3 [1] (1,2,3)')
 })
 
-test('a restart is lossy when the broker does not say under which epoch it had all', () => {
+test('a restart is unclean unless the broker sends its previous epoch', () => {
   const [old, gone] = [cluster(), cluster()]
   for (const controller of [old, gone]) dies(controller, 1, 2, 3)
   old.register(3, { previousEpoch: (old.epochs.get(3) ?? 0) - 1 })
-  assert.deepEqual(old.partition('t').eligibleLeaderReplicas, [2], 'another epoch: it has run in between')
+  assert.deepEqual(old.partition('t').eligibleLeaderReplicas, [2], 'the epoch is stale, so the broker ran again in between')
   gone.call('unregisterBroker', { brokerId: 3 })
   assert.deepEqual(gone.partition('t').eligibleLeaderReplicas, [2, 3], 'its data may come back')
   gone.register(3, { previousEpoch: gone.epochs.get(3) ?? -1 })
-  assert.deepEqual(gone.partition('t').eligibleLeaderReplicas, [2], 'of an unknown broker nothing is known')
+  assert.deepEqual(gone.partition('t').eligibleLeaderReplicas, [2], 'an unregistered broker cannot prove a clean restart')
 })
 
-test('a broker that never heard of its last registration shows by its lineage that it lost nothing', () => {
+test('a broker that never learned its last epoch proves by its lineage that it lost no data', () => {
   const controller = cluster()
   dies(controller, 1, 2, 3)
   const heard = controller.epochs.get(3) ?? -1
@@ -150,10 +150,10 @@ test('a broker that never heard of its last registration shows by its lineage th
     gone()
   }
   again('b')
-  assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [2], 'another run of the machine')
+  assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [2], 'the machine rebooted')
 })
 
-test('before version 3 of BrokerRegistration every restart is lossy', () => {
+test('before BrokerRegistration v3, every restart is unclean', () => {
   const controller = cluster()
   dies(controller, 1, 2, 3)
   const features = [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 30 }].concat(
@@ -176,13 +176,13 @@ test('before version 3 of BrokerRegistration every restart is lossy', () => {
   assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [2])
 })
 
-test('the last known leader is elected by the wish of an operator only, and before any other', () => {
+test("the last known leader is elected only on an operator's request, and is then the first choice", () => {
   const controller = cluster()
   dies(controller, 1, 2)
   returnsLossily(controller, 3)
   returnsLossily(controller, 2)
   returns(controller, 1)
-  assert.equal(controller.partition('t').leader, -1, 'nobody by itself')
+  assert.equal(controller.partition('t').leader, -1, 'no automatic election')
   const elect = (electionType: number) =>
     controller.call('electLeaders', { electionType, topicPartitions: [{ topic: 't', partitions: [0] }] }).replicaElectionResults[0]
   assert.equal(elect(0)?.partitionResult[0]?.errorCode, 80, 'PREFERRED_LEADER_NOT_AVAILABLE')
@@ -193,7 +193,7 @@ test('the last known leader is elected by the wish of an operator only, and befo
   assert.deepEqual(lastKnown(controller), [])
 })
 
-test('a topic that allows unclean elections takes the last known leader by itself', () => {
+test('a topic that allows unclean elections elects the last known leader automatically', () => {
   const controller = new TestController({ elr: true }).up(1, 2)
   controller.createTopic('t', [[1, 2]], { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
   dies(controller, 1)
@@ -204,7 +204,7 @@ test('a topic that allows unclean elections takes the last known leader by itsel
   assert.equal(shown(controller.partition('t')), '2/3 [2] (1,2)')
 })
 
-test('the only replica leads again after a lossy restart, marked as recovering, but not with another disk', () => {
+test('a sole replica leads again as RECOVERING after an unclean restart, unless its disk was replaced', () => {
   const alone = () => {
     const controller = new TestController({ elr: true }).up(1)
     controller.createTopic('t', [[1]])
@@ -222,7 +222,7 @@ test('the only replica leads again after a lossy restart, marked as recovering, 
   assert.equal(shown(replaced.partition('t')), '-1/1 [] (1)')
 })
 
-test('a log directory that failed ends eligibility for what is in it', () => {
+test('replicas in a failed log directory leave the ELR', () => {
   const controller = new TestController({ elr: true }).up(1, 2, 3)
   controller.createTopic('t', [[3, 1]], { 'min.insync.replicas': '2' })
   controller.createTopic('u', [[2, 1]], { 'min.insync.replicas': '2' })
@@ -232,11 +232,11 @@ test('a log directory that failed ends eligibility for what is in it', () => {
   controller.heartbeat(3)
   assert.equal(shown(controller.partition('t')), '1/1 [1] {3} (3,1)')
   controller.heartbeat(3, { offlineLogDirs: [directory(3)] })
-  assert.equal(shown(controller.partition('t')), '1/2 [1] (3,1)', 'and what it had fetched proves nothing any more')
+  assert.equal(shown(controller.partition('t')), '1/2 [1] (3,1)', 'the epoch bump invalidates earlier fetches')
   assert.equal(shown(controller.partition('u')), '2/0 [2,1] (2,1)')
 })
 
-test('a replica that is told to be lost is not given up while nobody else has everything', () => {
+test('a replica reported as lost stays in the ISR if no other replica has all acknowledged records', () => {
   const controller = cluster({ minIsr: '1' })
   dies(controller, 1, 2)
   const tell = (id: string): void => {
@@ -260,23 +260,27 @@ test('a controlled shutdown leaves the last replica eligible', () => {
   assert.equal(shown(controller.partition('t')), '3/4 [3] {2} (1,2,3)')
 })
 
-test('a reassignment does not end while the acknowledged records hang on a replica that goes', () => {
+test('a reassignment does not complete while min ISR depends on a replica being removed', () => {
   const controller = cluster().up(4)
   controller.call('alterPartitionReassignments', { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2, 4] }] }] })
   dies(controller, 1, 2)
   assert.equal(shown(controller.partition('t')), '3/2 [3] {2} (1,2,4,3) +4 -3')
   assert.equal(controller.alterIsr('t', [3, 4]).errorCode, 0)
-  assert.equal(shown(controller.partition('t')), '3/2 [3,4] (1,2,4,3) +4 -3', 'without 3 there would be one copy, and two are asked for')
+  assert.equal(
+    shown(controller.partition('t')),
+    '3/2 [3,4] (1,2,4,3) +4 -3',
+    'removing broker 3 would leave one in-sync replica, and min ISR is 2',
+  )
 })
 
-test('a replica that is eligible does not go at once when it is not wanted any more', () => {
+test('a reassignment does not remove an ELR member immediately', () => {
   const controller = cluster().up(4)
   dies(controller, 1, 2)
   controller.call('alterPartitionReassignments', { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 3, 4] }] }] })
   assert.equal(shown(controller.partition('t')), '3/2 [3] {2} (1,3,4,2) +4 -2')
 })
 
-test('of a partition that is new, and has too few in sync to commit, the others are eligible', () => {
+test('if a new partition starts below min ISR, its other replicas are in the ELR', () => {
   const controller = new TestController({ elr: true }).up(1, 2, 3)
   dies(controller, 2, 3)
   controller.createTopic('t', [[2, 1, 3]], { 'min.insync.replicas': '2' })
@@ -291,7 +295,7 @@ test('of a partition that is new, and has too few in sync to commit, the others 
   assert.equal(shown(controller.partition('t')), '3/2 [3] {2} (2,1,3)')
 })
 
-test('without the feature the last member of an ISR stays in it, and leads again with what it has', () => {
+test('without ELR, the last ISR member stays in the ISR and leads again after an unclean restart', () => {
   const controller = cluster({ elr: false })
   dies(controller, 1, 2)
   returnsLossily(controller, 3)

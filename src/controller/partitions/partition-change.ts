@@ -5,12 +5,14 @@ import { directoryOf, NO_LEADER_CHANGE, type PartitionImage, RECOVERING } from '
 import type { RecordDraft } from '../../metadata/record-types.ts'
 
 /**
- * preferred: move to the preferred replica if it can lead. online: keep a leader that can lead. unclean: as online, and rather one that lost data than none.
- * any: as unclean, and rather one that is only being added, and may have nothing yet, than none.
+ * - `preferred`: elect the preferred replica if it can lead.
+ * - `online`: keep the current leader if it can lead, else elect cleanly.
+ * - `unclean`: like `online`, but elect an out-of-sync replica as a last resort.
+ * - `any`: like `unclean`, but also consider adding replicas, which may have no data yet.
  */
 export type Election = 'preferred' | 'online' | 'unclean' | 'any'
 
-/** What somebody wants of a partition; what is not named stays. */
+/** The requested state of a partition. Omitted fields keep their value. */
 export interface PartitionTarget {
   readonly isr?: readonly NodeId[]
   readonly replicas?: readonly NodeId[]
@@ -18,26 +20,26 @@ export interface PartitionTarget {
   readonly removing?: readonly NodeId[]
   readonly leaderRecoveryState?: number
   readonly election?: Election
-  /** Replicas that may have lost what they had: by a restart after a loss of power, or with their directory. */
+  /** Replicas that may have lost data, through a power loss or a failed directory. */
   readonly lossy?: readonly NodeId[]
-  /** What replicas have said in the present leader epoch is not to count any more, whoever leads on. */
+  /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
   readonly bumpEpoch?: boolean
-  /** Where a broker says that its replica is. */
+  /** The directory that a broker reports for its replica. */
   readonly directory?: { readonly broker: NodeId; readonly id: Uuid }
 }
 
-/** What the rules have to know besides the partition. */
+/** The cluster state that a partition change depends on. */
 export interface ChangeSetting {
   readonly metadataVersion: number
-  /** Whether a broker may lead at all. */
+  /** Whether a broker is allowed to lead. */
   readonly isActive: (broker: NodeId) => boolean
-  /** Whether a broker still has the directory that holds its replica. Who came back with another disk has not. */
+  /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
   readonly hasReplica: (broker: NodeId) => boolean
-  /** `min.insync.replicas` in force for the topic. */
+  /** The topic's effective `min.insync.replicas`. */
   readonly minIsr: number
   /** `eligible.leader.replicas.version` is 1 or higher. */
   readonly elrEnabled: boolean
-  /** The directory in which a broker has a replica that it was just given, or has just fetched. */
+  /** The directory to record for a new or re-replicated replica on the broker. */
   readonly directoryFor: (broker: NodeId) => Uuid
 }
 
@@ -49,33 +51,31 @@ interface Elected {
 interface Goal {
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
-  /** As long as nobody of it is elected. */
+  /** The ELR before the election, which may remove a member. */
   readonly elr: readonly NodeId[]
   readonly adding: readonly NodeId[]
   readonly removing: readonly NodeId[]
 }
 
 /**
- * The one place where a partition's next state is made (org.apache.kafka.controller.PartitionChangeBuilder).
+ * Computes every change to a partition (org.apache.kafka.controller.PartitionChangeBuilder). Returns null if nothing changes.
  *
- *  1. Without eligible leader replicas (`eligible.leader.replicas.version` 0) the ISR is never empty: whoever would take out the last member leaves it
- *     in, and the partition without a leader.
- *  2. With them (KIP-966) the ISR may be empty. While it has fewer than `min.insync.replicas` members no leader moves the high watermark, so whoever
- *     leaves it then still has all that was acknowledged: it is eligible. ISR and ELR have no member in common; the ELR is empty as soon as the ISR is
- *     large enough. Who may have lost what it had (`lossy`) leaves both.
- *  3. The leader is in the ISR, or there is none. A clean election takes a member of the ISR, or, when that is empty, one of the ELR, who then is the
- *     ISR. An unclean one makes the ISR the new leader alone, empties the ELR and marks the partition RECOVERING.
- *  4. Nobody leads uncleanly but by the wish of an operator or of the topic, who get the last known leader if it is there: Kafka elects that one by
- *     itself (REP-11; PartitionChangeBuilder.canElectLastKnownLeader). Only where the replica is the only one there is nobody else to wait for, and it
- *     leads again with what its disk kept.
- *     Who is only being added to the partition leads uncleanly by the wish of an operator alone: the others would cut their logs to what it has.
- *  5. The leader epoch rises exactly when the record names a leader: on a change of leader, when a replica is removed (whoever still follows as that
- *     replica must be fenced) or has lost what it had, and under metadata versions before 3.6-IV0 when the ISR shrinks.
- *  6. A broker whose directory is gone does not lead cleanly, whatever the ISR says: it lost what it had. When it has fetched all again and joins the
- *     ISR, or is elected uncleanly, the partition learns its new directory.
- *  7. A reassignment is completed by the change that makes it complete, whatever the reason for that change was.
- *
- * Returns null when nothing would change.
+ *  1. Without ELR (`eligible.leader.replicas.version` 0) the ISR is never empty. Removing the last member leaves it in the ISR and makes
+ *     the partition leaderless.
+ *  2. With ELR (KIP-966) the ISR may be empty. Below `min.insync.replicas` the high watermark does not advance, so a replica that leaves
+ *     the ISR then has all acknowledged records and joins the ELR. ISR and ELR are disjoint, and the ELR is empty once the ISR reaches
+ *     min ISR. A replica that may have lost data (`lossy`) leaves both.
+ *  3. The leader, if any, is in the ISR. A clean election picks an ISR member or, if the ISR is empty, an ELR member, which becomes the
+ *     only ISR member. An unclean election shrinks the ISR to the new leader, clears the ELR and marks the partition RECOVERING.
+ *  4. An unclean election needs an operator's request or the topic's config, and prefers the last known leader. Kafka elects that
+ *     replica automatically (REP-11; PartitionChangeBuilder.canElectLastKnownLeader). The exception is a sole replica: there is no other
+ *     replica to wait for, so it leads again with the data on its disk. Only an operator can elect an adding replica uncleanly, because
+ *     the other replicas would truncate their logs to match it.
+ *  5. The leader epoch is bumped exactly when the record names a leader: when the leader changes, when a replica is removed (to fence its
+ *     fetches) or has lost its data, and, before metadata version 3.6-IV0, when the ISR shrinks.
+ *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
+ *     recorded when it rejoins the ISR or is elected uncleanly.
+ *  7. Any change that satisfies a reassignment also completes it.
  */
 export function partitionChange(
   partition: PartitionImage,
@@ -103,7 +103,7 @@ export function partitionChange(
   return isNoOp(change) ? null : { topicId: partition.topicId, partitionId: partition.partition, ...change }
 }
 
-/** Who leads without being in sync was elected uncleanly or from the ELR: the new ISR is that one alone. */
+/** A leader from outside the ISR was elected uncleanly or from the ELR, and becomes the only ISR member. */
 function isrAfter(partition: PartitionImage, goal: Goal, { leader, unclean }: Elected, { elrEnabled }: ChangeSetting): readonly NodeId[] {
   if (unclean || (leader !== NO_NODE && !goal.isr.includes(leader))) return [leader]
   return goal.isr.length === 0 && !elrEnabled ? partition.isr : goal.isr
@@ -115,8 +115,8 @@ function isNoOp(change: RecordDraft<'partitionChange'> | Record<string, unknown>
 }
 
 /**
- * What is wanted, with the reassignment finished if it can be: all added replicas are in sync, and what stays in sync without the removed ones is as
- * safe as it was or as the topic asks to be. (Kafka is content with one; then acknowledged records could hang on a single replica.)
+ * Returns the target state, with the reassignment completed if possible. All adding replicas must be in sync, and the remaining ISR must
+ * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
  */
 function completed(partition: PartitionImage, target: PartitionTarget, setting: ChangeSetting): Goal {
   const wanted = {
@@ -136,7 +136,7 @@ function completed(partition: PartitionImage, target: PartitionTarget, setting: 
   return { ...after, elr: eligible(partition, after, target, setting) }
 }
 
-/** Who, outside the ISR, has all that was acknowledged (PartitionChangeBuilder.maybePopulateTargetElr), but only of those that stay replicas. */
+/** The replicas outside the ISR that have all acknowledged records (PartitionChangeBuilder.maybePopulateTargetElr), except removed ones. */
 function eligible(
   partition: PartitionImage,
   { isr, replicas }: Pick<Goal, 'isr' | 'replicas'>,
@@ -148,14 +148,14 @@ function eligible(
   return candidates.filter((replica) => replicas.includes(replica) && !isr.includes(replica) && !lossy.includes(replica))
 }
 
-/** Large enough for a leader to commit: who is not in it may miss what is acknowledged from now on. */
+/** Whether the ISR is large enough to commit. If so, replicas outside it may miss acknowledged records. */
 function isSafe(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr }: ChangeSetting): boolean {
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 
 function elect(partition: PartitionImage, goal: Goal, election: Election, setting: ChangeSetting): Elected {
   const clean = (leader: NodeId) => ({ leader, unclean: false })
-  // Who joins with this very change has all, wherever it was before
+  // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
   const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
   const canLead = (broker: NodeId): boolean => setting.isActive(broker) && (setting.hasReplica(broker) || joins(broker))
   const hasAll = goal.isr.length > 0 ? goal.isr : goal.elr
@@ -182,7 +182,7 @@ function uncleanLeader(
   return there.find(hasReplica) ?? there[0]
 }
 
-/** The only replica is in neither list after a restart that may have lost something: nobody else can ever have more. */
+/** A sole replica is in neither ISR nor ELR after an unclean restart, but no other replica can have more data. */
 function soleReplica({ replicas, isr, elr }: Goal, { isActive, hasReplica }: ChangeSetting): NodeId | undefined {
   const [only, another] = replicas
   if (only === undefined || another !== undefined || isr.length + elr.length > 0) return undefined
@@ -194,7 +194,7 @@ function mustBumpEpoch(partition: PartitionImage, goal: Goal, isr: readonly Node
   return bumpsLeaderEpochOnIsrShrink(setting.metadataVersion) && partition.isr.some((replica) => !isr.includes(replica))
 }
 
-/** Who proves, or is made to be, in sync with this change. */
+/** The replicas that enter the ISR in this change, by catching up or by an unclean election. */
 function joining(partition: PartitionImage, isr: readonly NodeId[], { leader, unclean }: Elected): readonly NodeId[] {
   return unclean ? [leader] : isr.filter((replica) => !partition.isr.includes(replica))
 }
@@ -204,7 +204,7 @@ interface EligibleChange {
   readonly lastKnownElr: readonly NodeId[] | null
 }
 
-/** The last known leader is noted when the partition loses its leader, and forgotten when it has one again. */
+/** Also records the last known leader when the partition loses its leader, and clears it at the next election. */
 function eligibleChange(
   partition: PartitionImage,
   goal: Goal,

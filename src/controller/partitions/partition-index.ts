@@ -8,7 +8,7 @@ export interface PartitionKey {
   readonly partition: number
 }
 
-/** A set of partitions, by topic: one id and some small numbers each, however many partitions there are. */
+/** A set of partitions, grouped by topic so that each topic id is stored once. */
 export class PartitionSet {
   private readonly byTopic = new Map<Uuid, Set<number>>()
   private count = 0
@@ -17,7 +17,7 @@ export class PartitionSet {
     return this.count
   }
 
-  /** In the order in which they came in, by topic. */
+  /** In insertion order, grouped by topic. */
   *all(): Iterable<PartitionKey> {
     for (const [topicId, partitions] of this.byTopic) {
       for (const partition of partitions) yield { topicId, partition }
@@ -47,7 +47,7 @@ export class PartitionSet {
 
 const nobody: readonly NodeId[] = []
 
-/** For each broker the partitions that name it in one of their lists. */
+/** Maps each broker to the partitions that have it in one replica list, such as the ISR. */
 class ReplicaSets {
   private readonly byBroker = new Map<NodeId, PartitionSet>()
 
@@ -68,23 +68,23 @@ class ReplicaSets {
   }
 }
 
-/** Which partitions a broker's fate touches, so that nobody has to look through all of them. Follows the image. */
+/** Indexes partitions by broker and by state, so that fencing and elections need no full scan. Updated from the image's changes. */
 export class PartitionIndex {
   private readonly inIsr = new ReplicaSets()
   private readonly inElr = new ReplicaSets()
   private readonly ledBy = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
-  /** Partitions that another than the preferred replica leads, or nobody. */
+  /** Partitions whose leader is not the preferred replica, including leaderless ones. */
   readonly imbalanced = new PartitionSet()
   readonly reassigning = new PartitionSet()
 
-  /** Partitions that have the broker in their ISR, those that it leads among them. */
+  /** Partitions that have the broker in their ISR, including its leader partitions. */
   inIsrOf(broker: NodeId): Iterable<PartitionKey> {
     return this.inIsr.of(broker)?.all() ?? []
   }
 
-  /** Partitions that have the broker among their eligible leader replicas; none of them is in `inIsrOf`. */
+  /** Partitions that have the broker in their ELR. Disjoint from `inIsrOf`. */
   inElrOf(broker: NodeId): Iterable<PartitionKey> {
     return this.inElr.of(broker)?.all() ?? []
   }

@@ -19,7 +19,7 @@ function reassign(
   return result === undefined ? 'nothing' : errorName(result.errorCode)
 }
 
-test('the leader shrinks and grows its ISR, and each change is one step of the partition epoch', () => {
+test('the leader shrinks and expands the ISR, and each change bumps the partition epoch', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   const shrunk = controller.alterIsr('t', [1, 2])
@@ -30,12 +30,12 @@ test('the leader shrinks and grows its ISR, and each change is one step of the p
   assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
 })
 
-test('a replica takes itself out of the ISR, and with that out of leadership, but not the last one, and nobody else', () => {
+test('a replica can remove only itself from the ISR, giving up leadership, unless it is the last member', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.equal(errorName(controller.alterIsr('t', [2, 3]).errorCode ?? 0), 'NEW_LEADER_ELECTED')
   assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)')
-  assert.equal(errorName(controller.alterIsr('t', [3], { leader: 1 }).errorCode ?? 0), 'INVALID_REQUEST', 'who is not in it')
+  assert.equal(errorName(controller.alterIsr('t', [3], { leader: 1 }).errorCode ?? 0), 'INVALID_REQUEST', 'broker 1 is not in the ISR')
   assert.equal(errorName(controller.alterIsr('t', [2], { leader: 3, partitionEpoch: 0 }).errorCode ?? 0), 'INVALID_UPDATE_VERSION')
   assert.equal(errorName(controller.alterIsr('t', [2], { leader: 3 }).errorCode ?? 0), 'NONE')
   assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2,3)')
@@ -45,7 +45,7 @@ test('a replica takes itself out of the ISR, and with that out of leadership, bu
   assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2,3)')
 })
 
-test('an ISR is changed by compare-and-set; the checks come in their order', () => {
+test("AlterPartition is a compare-and-set, with the checks in Kafka's order", () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   controller.createTopic('lost', [[1, 2, 3]], { 'unclean.leader.election.enable': 'true' })
@@ -92,7 +92,7 @@ test('an ISR is changed by compare-and-set; the checks come in their order', () 
   assert.equal(unknown.topics[0]?.partitions[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_ID)
 })
 
-test('a partition that is named twice in one request is changed once', () => {
+test('a partition listed twice in one request is changed once', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   const asked = (isr: readonly number[]) => ({
@@ -118,7 +118,7 @@ test('a partition that is named twice in one request is changed once', () => {
   assert.equal(shown(controller.partition('t')), '1/0 [1,2] (1,2,3)')
 })
 
-test('a leader that recovered says so, and only then does its ISR grow', () => {
+test('the ISR can expand only after the leader reports RECOVERED', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]], { 'unclean.leader.election.enable': 'true' })
   controller.alterIsr('t', [1])
@@ -130,7 +130,7 @@ test('a leader that recovered says so, and only then does its ISR grow', () => {
   assert.equal(controller.partition('t').leaderRecoveryState, 0)
 })
 
-test('the preferred leader is put back when somebody asks for it', () => {
+test('ElectLeaders restores the preferred leader', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [
     [1, 2],
@@ -155,7 +155,7 @@ test('the preferred leader is put back when somebody asks for it', () => {
   assert.equal(wrong.errorCode, ErrorCode.INVALID_REQUEST)
 })
 
-test('an unclean election happens where somebody asks for it, whatever the topic says', () => {
+test('ElectLeaders runs an unclean election regardless of the topic config', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   controller.alterIsr('t', [1])
@@ -169,7 +169,7 @@ test('an unclean election happens where somebody asks for it, whatever the topic
   assert.equal(shown(controller.partition('t')), '2/2 [2] (1,2)')
 })
 
-test('preferred leaders come back by themselves in time, where that is switched on', () => {
+test('auto.leader.rebalance.enable restores preferred leaders periodically', () => {
   for (const leaderRebalanceEnable of [true, false]) {
     const controller = new TestController({ settings: { leaderRebalanceEnable, leaderRebalanceIntervalMs: 10_000 } }).up(1, 2)
     controller.createTopic('t', [[1, 2]])
@@ -185,7 +185,7 @@ test('preferred leaders come back by themselves in time, where that is switched 
   }
 })
 
-test('partitions without a leader get an unclean one in time, when their topic is told to allow it', () => {
+test('a leaderless partition gets a periodic unclean election after its topic enables them', () => {
   const controller = new TestController({ settings: { uncleanElectionIntervalMs: 5000 } }).up(1, 2)
   controller.createTopic('t', [[1, 2]])
   controller.alterIsr('t', [1])
@@ -204,7 +204,7 @@ test('partitions without a leader get an unclean one in time, when their topic i
   assert.equal(shown(controller.partition('t')), '2/2 [2] (1,2)')
 })
 
-test('an unclean election takes a replica that is only being added last, and then only where somebody asks for it', () => {
+test("an unclean election picks an adding replica last, and only on an operator's request", () => {
   for (const elr of [true, false]) {
     const controller = new TestController({ elr, settings: { uncleanElectionIntervalMs: 1000 } }).up(1, 2, 3)
     const elect = () => controller.call('electLeaders', { electionType: 1, topicPartitions: null })
@@ -216,19 +216,19 @@ test('an unclean election takes a replica that is only being added last, and the
     moves('asked', 'false')
     fence(controller, 1)
     elect()
-    assert.equal(controller.partition('asked').leader, 2, '2 lags, 3 has nothing')
+    assert.equal(controller.partition('asked').leader, 2, 'broker 2 lags, but broker 3 has no data')
     controller.up(1)
     moves('alone', 'true')
     fence(controller, 2)
     fence(controller, 1)
     controller.pass(1500)
-    assert.equal(controller.partition('alone').leader, -1, 'it waits for who has something')
+    assert.equal(controller.partition('alone').leader, -1, 'the partition waits for a replica with data')
     elect()
     assert.equal(controller.partition('alone').leader, 3)
   }
 })
 
-test('to move a partition that has no leader elects none uncleanly', () => {
+test('reassigning a leaderless partition triggers no unclean election', () => {
   const controller = new TestController().up(1, 2, 3, 4)
   controller.createTopic('t', [[1, 2]])
   controller.alterIsr('t', [1])
@@ -239,7 +239,7 @@ test('to move a partition that has no leader elects none uncleanly', () => {
   assert.equal(shown(controller.partition('t')), '-1/1 [1] (3,4,1,2) +3,4 -1,2')
 })
 
-test('a partition moves: new replicas are added, come in sync, and then the old ones go', () => {
+test('a reassignment adds the new replicas, waits until they are in sync, then removes the old ones', () => {
   const controller = new TestController().up(1, 2, 3, 4)
   controller.createTopic('t', [[1, 2]])
   assert.equal(reassign(controller, [3, 4]), 'NONE')
@@ -248,21 +248,21 @@ test('a partition moves: new replicas are added, come in sync, and then the old 
     { name: 't', partitions: [{ partitionIndex: 0, replicas: [3, 4, 1, 2], addingReplicas: [3, 4], removingReplicas: [1, 2] }] },
   ])
   controller.alterIsr('t', [1, 2, 3])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) +3,4 -1,2', 'not before all of them are in sync')
+  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) +3,4 -1,2', 'not all adding replicas are in sync yet')
   assert.equal(errorName(controller.alterIsr('t', [1, 2, 3, 4]).errorCode ?? 0), 'NEW_LEADER_ELECTED')
   assert.equal(shown(controller.partition('t')), '3/1 [3,4] (3,4)')
   assert.deepEqual(controller.call('listPartitionReassignments', { topics: null }).topics, [])
   assert.equal(controller.partition('t').directories.length, 2)
 })
 
-test('a replica that is only taken away goes at once, and whoever still follows as that replica is fenced by the epoch', () => {
+test('a reassignment that only removes a replica completes immediately and bumps the leader epoch', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.equal(reassign(controller, [1, 2]), 'NONE')
   assert.equal(shown(controller.partition('t')), '1/1 [1,2] (1,2)')
 })
 
-test('a move that was never finished can be undone', () => {
+test('an ongoing reassignment can be cancelled', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2]])
   assert.equal(reassign(controller, null), 'NO_REASSIGNMENT_IN_PROGRESS')
@@ -272,7 +272,7 @@ test('a move that was never finished can be undone', () => {
   assert.equal(shown(controller.partition('t')), '1/1 [1,2] (2,1)')
 })
 
-test('replicas that are still being added keep being so when the goal changes (acknowledged records stay on enough replicas)', () => {
+test('adding replicas stay adding when the target changes, so acknowledged records stay on enough replicas', () => {
   const controller = new TestController().up(1, 2, 3, 4, 5)
   controller.createTopic('t', [[1, 2]], { 'min.insync.replicas': '2' })
   reassign(controller, [3, 4])
@@ -284,17 +284,17 @@ test('replicas that are still being added keep being so when the goal changes (a
   assert.equal(shown(controller.partition('t')), '1/1 [1,2,3] (3,4,1,2) +3,4 -1,2')
 })
 
-test('replicas go only when enough others are in sync', () => {
+test('replicas are removed only when enough others are in sync', () => {
   const controller = new TestController().up(1, 2, 3, 4)
   controller.createTopic('t', [[1, 2, 3, 4]], { 'min.insync.replicas': '2' })
   controller.alterIsr('t', [1, 2, 3])
   reassign(controller, [3, 4])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) + -1,2', 'one replica would hold all that was acknowledged')
+  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) + -1,2', 'only one replica would hold the acknowledged records')
   controller.alterIsr('t', [1, 2, 3, 4])
   assert.equal(shown(controller.partition('t')), '3/1 [3,4] (3,4)')
 })
 
-test('moves that make no sense are refused', () => {
+test('invalid reassignments are rejected', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   assert.equal(reassign(controller, []), 'INVALID_REPLICA_ASSIGNMENT')
@@ -305,7 +305,7 @@ test('moves that make no sense are refused', () => {
   assert.equal(shown(controller.partition('t')), '1/0 [1,2] (1,2)')
 })
 
-test('a leader that is fenced in the middle of a move is followed by one in sync, old or new', () => {
+test('a leader fenced during a reassignment is replaced by any in-sync replica, old or new', () => {
   const controller = new TestController().up(1, 2, 3, 4)
   controller.createTopic('t', [[1, 2]])
   reassign(controller, [3, 4])

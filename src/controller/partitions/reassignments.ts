@@ -16,8 +16,8 @@ type ListRequest = ControllerRequest<'listPartitionReassignments'>
 type ListResponse = ControllerResponse<'listPartitionReassignments'>
 
 /**
- * AlterPartitionReassignments (45) v0–1 (KIP-455). While a partition moves, its replicas are the wanted ones followed by those that will go;
- * it is done once all that were added are in sync (partition-change.ts), which is seen by the AlterPartition that brings the last one in.
+ * AlterPartitionReassignments (45) v0–1 (KIP-455). During a reassignment the replica list is the target replicas followed by the removing
+ * ones. The AlterPartition that brings the last adding replica into the ISR completes it (partition-change.ts).
  */
 export function alterPartitionReassignments(state: ControllerState, request: AlterRequest, out: RecordBatch): AlterResponse {
   const seen = new Set<string>()
@@ -51,7 +51,7 @@ function alterOne(
   if (out.size >= recordsPerRequestMax) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
   const target = replicas === null ? cancelled(topic, partition) : wanted(state, partition, replicas, mayChangeFactor)
   if ('errorCode' in target) return target
-  // Who only moves a partition has not asked for a leader that lost something; what is cancelled may take the leader away
+  // Starting a reassignment must not trigger an unclean election. Cancelling one may remove the leader, so the topic config applies.
   const election = replicas === null && uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
   const draft = partitionChange(partition, { ...target, election }, changeSetting(state, topic, partition))
   if (draft !== null) out.add('partitionChange', draft)
@@ -59,9 +59,9 @@ function alterOne(
 }
 
 /**
- * What was there before this reassignment and any earlier one that is not done: replicas still being added to it are not part of it, so naming them
- * again keeps them "adding", and the reassignment is not done before they are in sync. One that is not wanted any more and is neither in sync nor
- * eligible holds nothing that could be missed: it goes at once.
+ * Computes adding and removing replicas relative to the replicas before any ongoing reassignment. A replica that is still being added
+ * therefore stays adding, and must catch up first. If the new target drops such a replica and it is in neither ISR nor ELR, it is removed
+ * immediately.
  */
 function wanted(
   state: ControllerState,
@@ -99,7 +99,7 @@ function cancelled(topic: TopicImage, partition: PartitionImage): PartitionTarge
   return refused('INVALID_REPLICA_ASSIGNMENT', message)
 }
 
-/** ListPartitionReassignments (46) v0; null topics: all that are moving. */
+/** ListPartitionReassignments (46) v0. Null topics select all ongoing reassignments. */
 export function listPartitionReassignments(state: ControllerState, request: ListRequest): ListResponse {
   const asked = request.topics ?? movingByTopic(state)
   const topics = asked.flatMap(({ name, partitionIndexes }) => {

@@ -10,7 +10,7 @@ type Request = ControllerRequest<'createPartitions'>
 type Response = ControllerResponse<'createPartitions'>
 type Topic = Request['topics'][number]
 
-/** CreatePartitions (37) v0–3: a topic may grow, never shrink. */
+/** CreatePartitions (37) v0–3. The partition count can only increase. */
 export function createPartitions(state: ControllerState, request: Request, out: RecordBatch): Response {
   const timesNamed = new Map<string, number>()
   for (const { name } of request.topics) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)

@@ -15,7 +15,7 @@ type Response = ControllerResponse<'createTopics'>
 type Topic = Request['topics'][number]
 type Result = Response['topics'][number]
 
-/** A replica set with those of it that are there to begin with: the first of them leads. */
+/** The replicas and initial ISR of a new partition. The first ISR member is the leader. */
 export interface NewPartition {
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
@@ -23,7 +23,7 @@ export interface NewPartition {
 
 const METADATA_TOPIC = '__cluster_metadata'
 
-/** CreateTopics (19) v2–7, ReplicationControlManager.createTopics. Each topic for itself, but all within one batch of records. */
+/** CreateTopics (19) v2–7, ReplicationControlManager.createTopics. Topics succeed or fail independently, but share one record batch. */
 export function createTopics(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   if (partitionsWanted(state, request) > partitionsPerRequestMax) {
     const error = refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
@@ -53,7 +53,7 @@ function partitionsWanted(state: ControllerState, request: Request): number {
   return wanted
 }
 
-/** Names against the rules, the other names of the request, and the topics that are there. */
+/** Validates topic names, and detects duplicates and collisions within the request and with existing topics. */
 class NameCheck {
   private readonly image: ControllerState['image']
   private readonly timesNamed = new Map<string, number>()
@@ -83,7 +83,7 @@ class NameCheck {
 
 type TopicResult = Omit<Result, 'name'>
 
-/** `out` null: only say what would become of it. */
+/** A null `out` only validates. */
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const configs = configsOf(state, topic)
   if ('errorCode' in configs) return configs
@@ -149,7 +149,7 @@ function assigned(state: ControllerState, topic: Topic): readonly NewPartition[]
   return inOrder.map(([, partition]) => partition)
 }
 
-/** A partition on brokers that somebody chose. */
+/** Validates a manual assignment and builds its partition. */
 export function newPartition(
   state: ControllerState,
   index: number,
@@ -178,7 +178,7 @@ function placed(state: ControllerState, topic: Topic): readonly NewPartition[] |
   return placePartitions(state, partitions, factor)
 }
 
-/** Partitions on brokers that the placement chooses. */
+/** Builds partitions with automatic replica placement. */
 export function placePartitions(state: ControllerState, partitions: number, replicationFactor: number): readonly NewPartition[] | Outcome {
   const failed = (why: string): Outcome =>
     refused('INVALID_REPLICATION_FACTOR', `Unable to replicate the partition ${replicationFactor} time(s): ${why}`)
@@ -189,8 +189,8 @@ export function placePartitions(state: ControllerState, partitions: number, repl
 }
 
 /**
- * A new partition, led by the first of its ISR. Where that is too small to commit whoever is not there yet has all that was acknowledged, which is nothing,
- * and is eligible to lead (Kafka leaves that out).
+ * Writes a new partition, whose leader is the first ISR member. If the ISR is below min ISR, the other replicas join the ELR, because no
+ * record has been acknowledged yet. Kafka leaves the ELR empty.
  */
 export function addPartition(
   state: ControllerState,

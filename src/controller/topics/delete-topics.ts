@@ -32,7 +32,7 @@ function find(state: ControllerState, { name, topicId }: Named): TopicImage | un
   return name === null ? state.image.topics.byId(topicId) : state.image.topics.byName(name)
 }
 
-/** Ids of topics that were named more than once, whether by name or by id. */
+/** The ids of topics that the request lists more than once, by name or by id. */
 function duplicates(state: ControllerState, asked: readonly Named[]): ReadonlySet<Uuid> {
   const seen = new Set<Uuid>()
   const twice = new Set<Uuid>()

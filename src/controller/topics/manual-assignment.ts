@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/units.ts'
 import type { ControllerState } from '../state.ts'
 
-/** What is wrong with replicas that somebody chose, in Kafka's words (ReplicationControlManager.validateManualPartitionAssignment). */
+/** Validates a manual assignment (ReplicationControlManager.validateManualPartitionAssignment). Returns Kafka's message, or null. */
 export function manualAssignmentProblem(
   state: ControllerState,
   brokers: readonly NodeId[],

@@ -17,13 +17,13 @@ function count(values: Iterable<number>): ReadonlyMap<number, number> {
   return counts
 }
 
-test('the same chance places the same, another chance otherwise', () => {
+test('placement depends only on the random seed', () => {
   const brokers = [1, 2, 3, 4, 5].map((id) => broker(id))
   assert.deepEqual(place(brokers, 10, 3, 7), place(brokers, 10, 3, 7))
   assert.notDeepEqual(place(brokers, 10, 3, 7), place(brokers, 10, 3, 8))
 })
 
-test('leaders and replicas are even over brokers, over any number of racks', () => {
+test('leaders and replicas are spread evenly over brokers, for any number of racks', () => {
   for (const racks of [[null], ['a', 'b'], ['a', 'b', 'c']] as const) {
     const brokers = [1, 2, 3, 4, 5, 6].map((id) => broker(id, racks[id % racks.length] ?? null))
     const placed = place(brokers, 60, 3)
@@ -43,20 +43,20 @@ test('the replicas of a partition are on different brokers, and on as many racks
   }
 })
 
-test('a fenced broker never leads, and is used when there is no other', () => {
+test('a fenced broker never leads, and gets a replica only as a last resort', () => {
   const brokers = [broker(1), broker(2), broker(3, null, true)]
   for (const replicas of place(brokers, 20, 2)) assert.ok(!replicas.includes(3))
   for (const replicas of place(brokers, 20, 3)) assert.equal(replicas[2], 3)
 })
 
-test('a rack of fenced brokers only is passed over for leaders', () => {
+test('a rack with only fenced brokers gets no leaders', () => {
   const brokers = [broker(1, 'a', true), broker(2, 'b'), broker(3, 'c')]
   for (let seed = 0; seed < 20; seed += 1) {
     for (const replicas of place(brokers, 6, 3, seed)) assert.notEqual(replicas[0], 1)
   }
 })
 
-test('what cannot be placed is said in the words of Kafka', () => {
+test("impossible placements are rejected with Kafka's messages", () => {
   const problem = (brokers: readonly UsableBroker[], factor: number) => placeReplicas(brokers, 1, factor, new Prng(1))
   assert.deepEqual(problem([broker(1)], 0), { problem: 'Invalid replication factor 0: the replication factor must be positive.' })
   assert.deepEqual(problem([broker(1, null, true)], 1), {

@@ -9,7 +9,7 @@ export interface UsableBroker {
   readonly fenced: boolean
 }
 
-/** Registered brokers that take new replicas: not those all of whose directories are cordoned. */
+/** The registered brokers, except those whose directories are all cordoned. */
 export function usableBrokers(brokers: Iterable<BrokerImage>): UsableBroker[] {
   return [...brokers]
     .filter(({ logDirs, cordonedLogDirs }) => logDirs.length === 0 || !logDirs.every((directory) => cordonedLogDirs?.includes(directory)))
@@ -20,9 +20,9 @@ export function usableBrokers(brokers: Iterable<BrokerImage>): UsableBroker[] {
 export type Placement = { readonly replicas: readonly (readonly NodeId[])[] } | { readonly problem: string }
 
 /**
- * Puts replicas on brokers as org.apache.kafka.metadata.placement.StripedReplicaPlacer does: racks and brokers in a random order that is dealt out
- * round by round, so that leaders spread over all brokers and the replicas of a partition over as many racks as there are; a broker that is fenced
- * never leads, and gets a replica only when no other of its rack is left. The problem is an INVALID_REPLICATION_FACTOR, in Kafka's words.
+ * Places replicas like org.apache.kafka.metadata.placement.StripedReplicaPlacer: round-robin over shuffled racks and brokers. Leaders
+ * spread over all brokers, and a partition's replicas over as many racks as possible. A fenced broker never leads, and gets a replica only
+ * when its rack has no other broker left. A problem is Kafka's message for INVALID_REPLICATION_FACTOR.
  */
 export function placeReplicas(
   brokers: readonly UsableBroker[],
@@ -48,7 +48,7 @@ export function placeReplicas(
 interface Rack {
   readonly active: NodeId[]
   readonly inactive: NodeId[]
-  /** Leaders it has had since the last shuffle. */
+  /** Leaders placed in this rack since the last shuffle. */
   led: number
 }
 
@@ -56,7 +56,7 @@ class Dealer {
   private readonly racks: Rack[]
   private readonly activeCount: number
   private readonly entropy: Entropy
-  /** Partitions dealt since the last shuffle; shifts whose turn it is in the racks that follow. */
+  /** Partitions placed since the last shuffle. Rotates the choice of followers within the other racks. */
   private round = 0
   /** The rack that the next leader comes from. */
   private first = 0
@@ -75,7 +75,7 @@ class Dealer {
   }
 
   deal(replicationFactor: number): NodeId[] {
-    // Every active broker has led once: a new order, so that the same brokers are not always neighbours
+    // Reshuffle once every active broker has been a leader, so that the same brokers do not always share partitions.
     if (this.round === this.activeCount) {
       this.shuffle()
       this.round = 0
@@ -113,7 +113,7 @@ class Dealer {
   }
 }
 
-/** The `n`th broker of a rack whose order begins `shift` further on: the fenced ones after the others; undefined when it has not so many. */
+/** The `n`th broker of a rack, rotated by `shift`, with fenced brokers last. Undefined if the rack has too few brokers. */
 function nthOf({ active, inactive }: Rack, n: number, shift: number): NodeId | undefined {
   if (n < active.length) return active[(n + shift) % active.length]
   const ofInactive = n - active.length

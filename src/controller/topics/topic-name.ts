@@ -1,8 +1,8 @@
-/** Characters (all of them one byte) that a topic's name may have (org.apache.kafka.common.internals.Topic). */
+/** The maximum length of a topic name, in ASCII characters (org.apache.kafka.common.internals.Topic). */
 export const topicNameLengthMax = 249
 const legal = /^[a-zA-Z0-9._-]+$/
 
-/** What is wrong with a name, in Kafka's words; null when nothing is. */
+/** Returns Kafka's message for an invalid name, or null. */
 export function topicNameProblem(name: string): string | null {
   if (name === '') return 'Topic name is invalid: the empty string is not allowed'
   if (name === '.') return "Topic name is invalid: '.' is not allowed"
@@ -15,7 +15,7 @@ export function topicNameProblem(name: string): string | null {
   return null
 }
 
-/** Metric names cannot tell '.' from '_': names that are equal but for that collide. */
+/** Metric names do not distinguish '.' from '_', so topic names that differ only in those characters collide. */
 export function collisionKey(name: string): string {
   return name.replaceAll('.', '_')
 }

@@ -26,7 +26,7 @@ function create(controller: TestController, name: string, asked: Asked = {}) {
   return result
 }
 
-test('a topic is spread over the brokers, each of which leads its share', () => {
+test("a topic's replicas and leaders are spread evenly over the brokers", () => {
   const controller = new TestController().up(1, 2, 3)
   const result = create(controller, 't', { partitions: 6, factor: 3 })
   assert.deepEqual([result.errorCode, result.numPartitions, result.replicationFactor], [0, 6, 3])
@@ -50,7 +50,7 @@ test('a topic is spread over the brokers, each of which leads its share', () => 
   assert.deepEqual([...led.values()], [2, 2, 2])
 })
 
-test('a refusal that repeats what was asked is short enough to be sent', () => {
+test('an error message that quotes the request is short enough to encode', () => {
   const controller = new TestController().up(1)
   const long = 'x'.repeat(32_700)
   const { errorCode, errorMessage } = create(controller, long)
@@ -59,13 +59,13 @@ test('a refusal that repeats what was asked is short enough to be sent', () => {
   assert.equal(errorName(create(controller, 't', { configs: [['cleanup.policy', long]] }).errorCode), 'INVALID_CONFIG')
 })
 
-test('-1 stands for the configured number of partitions and replicas', () => {
+test('-1 selects the default partition count and replication factor', () => {
   const controller = new TestController({ settings: { defaultPartitions: 4, defaultReplicationFactor: 2 } }).up(1, 2)
   const result = create(controller, 't', { partitions: -1, factor: -1 })
   assert.deepEqual([result.numPartitions, result.replicationFactor], [4, 2])
 })
 
-test('names that cannot stand are refused, in the words of Kafka', () => {
+test("invalid names are rejected with Kafka's messages", () => {
   const controller = new TestController().up(1)
   create(controller, 'there')
   create(controller, 'a.b')
@@ -95,7 +95,7 @@ test('names that cannot stand are refused, in the words of Kafka', () => {
   assert.equal(create(controller, 'x'.repeat(249)).errorCode, 0)
 })
 
-test('names that mean something to JavaScript are names like any other', () => {
+test('names of Object.prototype properties are valid topic names', () => {
   const controller = new TestController().up(1)
   for (const name of ['__proto__', 'constructor', 'toString', 'hasOwnProperty']) {
     assert.equal(create(controller, name).errorCode, 0, name)
@@ -103,7 +103,7 @@ test('names that mean something to JavaScript are names like any other', () => {
   }
 })
 
-test('topics of one request are looked at together', () => {
+test('duplicates and collisions within one request are detected', () => {
   const controller = new TestController().up(1)
   const { topics } = controller.call('createTopics', {
     topics: [topic('twice'), topic('twice'), topic('a.b'), topic('a_b'), topic('good')],
@@ -119,7 +119,7 @@ test('topics of one request are looked at together', () => {
   )
 })
 
-test('numbers and assignments that cannot be met are refused', () => {
+test('invalid counts, assignments and configs are rejected', () => {
   const controller = new TestController().up(1, 2)
   const odd = { ...topic('t', { assignments: [[1]] }), replicationFactor: 1 }
   const gap = { ...topic('t'), numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 1, brokerIds: [1] }] }
@@ -177,7 +177,7 @@ test('no topic is created while no broker could lead it, and fenced replicas sta
   assert.equal(create(controller, 'v').errorCode, ErrorCode.INVALID_REPLICATION_FACTOR)
 })
 
-test('to validate only is to say the same and write nothing', () => {
+test('validateOnly returns the same errors and writes nothing', () => {
   const controller = new TestController().up(1)
   const before = controller.log.length
   const { topics } = controller.call('createTopics', { topics: [topic('t'), topic('t2', { factor: 9 })], validateOnly: true })
@@ -189,7 +189,7 @@ test('to validate only is to say the same and write nothing', () => {
   assert.equal(controller.log.length, before)
 })
 
-test('a topic comes with its configuration, and tells it', () => {
+test('a topic is created with its configs, and the response lists them', () => {
   const controller = new TestController().up(1)
   const result = create(controller, 't', { configs: [['retention.ms', '1000']] })
   const told = new Map(result.configs?.map((config) => [config.name, config]))
@@ -200,7 +200,7 @@ test('a topic comes with its configuration, and tells it', () => {
   assert.equal(controller.image.configs.ofTopic('t').size, 0)
 })
 
-test('topics are deleted by name or by id, each for itself', () => {
+test('topics are deleted by name or by id, independently of each other', () => {
   const controller = new TestController().up(1)
   for (const name of ['a', 'b', 'c']) create(controller, name)
   const idOf = (name: string) => controller.image.topics.byName(name)?.id ?? ''
@@ -240,7 +240,7 @@ test('topics are deleted by name or by id, each for itself', () => {
   )
 })
 
-test('topics are not deleted where that is switched off', () => {
+test('delete.topic.enable=false rejects deletion', () => {
   const controller = new TestController({ settings: { deleteTopicEnable: false } }).up(1)
   create(controller, 'a')
   assert.equal(
@@ -249,7 +249,7 @@ test('topics are not deleted where that is switched off', () => {
   )
 })
 
-test('a topic grows, and does not shrink', () => {
+test('the partition count can increase but not decrease', () => {
   const controller = new TestController().up(1, 2)
   create(controller, 't', { partitions: 2, factor: 2 })
   const grow = (name: string, count: number, assignments: readonly (readonly number[])[] | null = null, validateOnly = false) =>
@@ -272,7 +272,7 @@ test('a topic grows, and does not shrink', () => {
   assert.equal(grow('t', 100_000)?.errorCode, ErrorCode.POLICY_VIOLATION)
 })
 
-test('a topic grows as far as the metadata have room for it', () => {
+test('CreatePartitions respects the per-topic partition limit', () => {
   const controller = new TestController({ settings: { partitionsPerTopicMax: 3 } }).up(1)
   create(controller, 't')
   const grow = (count: number) =>
@@ -281,7 +281,7 @@ test('a topic grows as far as the metadata have room for it', () => {
   assert.equal(grow(3)?.errorCode, 0)
 })
 
-test('thousands of partitions are made at once, and lose a broker at once', () => {
+test('one command creates thousands of partitions, and one command fences a broker in all of them', () => {
   const controller = new TestController().up(1, 2, 3)
   create(controller, 't', { partitions: 2000, factor: 3 })
   const before = controller.log.length
