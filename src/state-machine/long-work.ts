@@ -1,6 +1,6 @@
-/** Work that is done in parts, so that a thread can do something else in between, and what has to wait until it is done. */
+/** Runs one long task in slices, so that the thread can do other work in between, and queues the tasks that must wait for it. */
 export class LongWork {
-  /** Each step is a part. */
+  /** Each step of the iterator is one slice. */
   private parts: Iterator<unknown> | null = null
   private readonly behind: (() => void)[] = []
 
@@ -8,35 +8,35 @@ export class LongWork {
     return this.parts !== null
   }
 
-  /** Something waits until it is done. */
+  /** Whether any task is queued behind the current one. */
   get isAwaited(): boolean {
     return this.behind.length > 0
   }
 
-  /** Does the first part. */
+  /** Starts a task and runs its first slice. */
   start(parts: Iterator<unknown>): void {
     this.parts = parts
     this.goOn()
   }
 
-  /** `task` is done when the work is, after those that were told before. */
+  /** Queues `task` to run after the current task and those queued earlier. */
   later(task: () => void): void {
     this.behind.push(task)
   }
 
-  /** The next part; then, if it was the last one, what has waited for it, until that is long work, too. */
+  /** Runs the next slice. After the last one, runs queued tasks until one of them starts another sliced task. */
   goOn(): void {
     if (this.parts?.next().done === false) return
     this.parts = null
     while (this.parts === null && this.behind.length > 0) this.behind.shift()?.()
   }
 
-  /** All of it, and of what has waited. */
+  /** Runs all remaining slices and queued tasks. */
   finish(): void {
     while (this.parts !== null) this.goOn()
   }
 
-  /** Neither the work nor what has waited for it is of interest any more. */
+  /** Discards the current task and the queue. */
   drop(): void {
     this.parts = null
     this.behind.length = 0

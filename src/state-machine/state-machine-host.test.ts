@@ -6,7 +6,7 @@ import { type HostedLedger, StateMachineHost } from './state-machine-host.ts'
 type Command = { readonly add: number } | { readonly read: true } | { readonly park: true } | { readonly releaseParked: true }
 type Reply = number | 'refused' | 'late'
 
-/** Sums numbers; replies with the sum after the command. Odd alarms: due once at `alarm`. */
+/** Sums numbers, and replies with the sum after the command. Setting `alarm` makes it due once at that time. */
 class Sum implements HostedLedger<Command, number, Reply> {
   sum = 0
   next = 0
@@ -81,7 +81,7 @@ test('only the command that wrote a rejected batch gets the rejection', () => {
   assert.deepEqual(replies, [-1, 'refused', 'refused'])
 })
 
-test('an answer leaves when its records are committed, and not before', () => {
+test('a response is sent only after its records are committed', () => {
   const { host, end, submit, replies, current } = setUp()
   host.lead(end)
   submit({ add: 5 })
@@ -91,7 +91,7 @@ test('an answer leaves when its records are committed, and not before', () => {
   assert.deepEqual(replies, [5])
 })
 
-test('a read waits for what it has seen', () => {
+test('a read waits until the state it saw is committed', () => {
   const { host, end, submit, replies } = setUp()
   host.lead(end)
   submit({ read: true })
@@ -105,7 +105,7 @@ test('a read waits for what it has seen', () => {
   assert.deepEqual(replies, [0, 1, 3, 3])
 })
 
-test('a decision may answer nobody, or many', () => {
+test('a decision can respond to no command or to several', () => {
   const { host, end, submit, replies } = setUp()
   host.lead(end)
   submit({ park: true })
@@ -116,7 +116,7 @@ test('a decision may answer nobody, or many', () => {
   assert.equal(host.waiting, 0)
 })
 
-test('who resigns with uncommitted records is folded again from the beginning, and every answer is refused', () => {
+test('resigning with uncommitted records resets the state machine and refuses all pending commands', () => {
   const { host, end, submit, replies, current, ledgers } = setUp()
   host.onCommitted(0, 0, () => [10])
   host.lead({ ...end, nextOffset: () => 1, append: (facts) => facts.length })
@@ -131,7 +131,7 @@ test('who resigns with uncommitted records is folded again from the beginning, a
   assert.equal(current().sum, 17, 'another leader wrote 7 where this one had written 5')
 })
 
-test('who resigns with nothing uncommitted keeps what it has folded', () => {
+test('resigning with everything committed keeps the state machine', () => {
   const { host, end, submit, current, ledgers } = setUp()
   host.lead(end)
   submit({ add: 5 })
@@ -157,14 +157,14 @@ test('nothing is replayed when the records cannot be written', () => {
   host.lead({
     ...end,
     append: () => {
-      throw new RangeError('not sayable')
+      throw new RangeError('cannot encode')
     },
   })
   assert.throws(() => submit({ add: 5 }), RangeError)
   assert.equal(current().sum, 0)
 })
 
-test('a batch that is the log’s own business takes up an offset and nothing else', () => {
+test('a control batch takes an offset but changes no state', () => {
   const { host, end, submit, replies, log } = setUp()
   log.push(0)
   host.lead(end)
@@ -175,7 +175,7 @@ test('a batch that is the log’s own business takes up an offset and nothing el
   assert.deepEqual(replies, [5])
 })
 
-test('what a new leader read from its log is seen at once, and told when it is committed', () => {
+test('a new leader applies its log tail immediately, but responds only once the tail is committed', () => {
   const { host, end, submit, replies, current, log } = setUp()
   log.push(3, 4)
   host.onTail(0, 1, [3, 4])
@@ -189,7 +189,7 @@ test('what a new leader read from its log is seen at once, and told when it is c
   assert.throws(() => host.onTail(2, 2, [5]), /the active node/)
 })
 
-test('who resigns before the tail it read is committed is folded again', () => {
+test('resigning before the loaded tail is committed resets the state machine', () => {
   const { host, end, log } = setUp()
   log.push(3)
   host.onTail(0, 0, [3])
@@ -197,7 +197,7 @@ test('who resigns before the tail it read is committed is folded again', () => {
   assert.deepEqual(host.resign(), { mustRefold: true })
 })
 
-test('an answer is given up when its records take too long, and the next ones are not held up by it', () => {
+test('a command times out if its records commit too slowly, without delaying later responses', () => {
   const { host, end, submit, replies } = setUp({ commitTimeoutMs: 10 })
   host.lead(end)
   submit({ add: 1 })
@@ -209,11 +209,11 @@ test('an answer is given up when its records take too long, and the next ones ar
   assert.deepEqual(replies, ['late'])
   assert.equal(host.wakeAt(), 15)
   host.commitTo(1)
-  assert.deepEqual(replies, ['late', 1], 'the first was written all the same')
+  assert.deepEqual(replies, ['late', 1], 'the command that timed out was still applied')
   assert.equal(host.waiting, 0)
 })
 
-test('a parked command is not given up: only what is decided waits for the log', () => {
+test('the commit timeout does not apply to a parked command', () => {
   const { host, end, submit, replies } = setUp({ commitTimeoutMs: 10 })
   host.lead(end)
   submit({ park: true })
@@ -221,7 +221,7 @@ test('a parked command is not given up: only what is decided waits for the log',
   assert.deepEqual(replies, [])
 })
 
-test('the ledger is woken when it is due, and told where its records will stand', () => {
+test('the state machine is woken at its deadline', () => {
   const { host, end, current, log } = setUp()
   host.lead(end)
   current().alarm = 50
@@ -233,7 +233,7 @@ test('the ledger is woken when it is due, and told where its records will stand'
   assert.equal(host.wakeAt(), NEVER)
 })
 
-test('whoever is answered may submit the next command from within', () => {
+test('a response callback can submit the next command', () => {
   const { host, end } = setUp()
   const replies: Reply[] = []
   host.lead(end)
@@ -247,7 +247,7 @@ test('whoever is answered may submit the next command from within', () => {
   assert.deepEqual(replies, [1, 3])
 })
 
-test('a snapshot takes the place of what was folded before', () => {
+test('a snapshot replaces the replayed state', () => {
   const { host, current } = setUp()
   host.onCommitted(0, 0, () => [1])
   host.onSnapshot(10, [20, 30])
@@ -257,7 +257,7 @@ test('a snapshot takes the place of what was folded before', () => {
   assert.equal(current().sum, 51)
 })
 
-/** A ledger whose commands add several numbers at once, worked through two at a time; `prepared`: what the log was told of ahead. */
+/** A host whose commands write several records, processed two per slice. `prepared` collects the records passed to `prepare`. */
 function setUpLong() {
   class Sums extends Sum {
     override decide(now: number, ticket: number, command: Command) {
@@ -279,7 +279,7 @@ function setUpLong() {
   return { host, log, end, prepared, replies, submit, sum: () => (host.ledger as Sum).sum }
 }
 
-test('a long decision takes several turns, is appended as a whole, and what is asked meanwhile waits for it', () => {
+test('a large decision takes several slices, is appended atomically, and delays later commands', () => {
   const { host, log, end, prepared, replies, submit, sum } = setUpLong()
   host.lead(end)
   submit({ add: 50 })
@@ -290,9 +290,9 @@ test('a long decision takes several turns, is appended as a whole, and what is a
   let turns = 0
   for (; host.wakeAt() === 0; turns += 1) {
     host.wake(0)
-    assert.ok(log.length === 0 || log.length >= 5, 'all of it or none')
+    assert.ok(log.length === 0 || log.length >= 5, 'the append is atomic')
   }
-  assert.ok(turns >= 5, `${turns} turns`)
+  assert.ok(turns >= 5, `${turns} slices`)
   assert.deepEqual(log, [10, 10, 10, 10, 10, 1])
   assert.equal(sum(), 51)
   assert.equal(host.appliedOffset, 6)
@@ -301,7 +301,7 @@ test('a long decision takes several turns, is appended as a whole, and what is a
   assert.deepEqual(replies, [50, 51, 51])
 })
 
-test('a long decision that is committed before it is replayed is answered when it is', () => {
+test('a large decision that commits during replay gets its response after the replay', () => {
   const { host, log, end, replies, submit, sum } = setUpLong()
   host.lead(end)
   submit({ add: 50 })
@@ -312,7 +312,7 @@ test('a long decision that is committed before it is replayed is answered when i
   assert.deepEqual([replies, sum(), host.appliedOffset], [[50], 50, 5])
 })
 
-test('who resigns before a long decision is appended appends nothing of it; who resigns after that folds anew', () => {
+test('resigning before a large decision is appended drops it; resigning afterwards resets the state machine', () => {
   for (const appended of [false, true]) {
     const { host, log, end, replies, submit, sum } = setUpLong()
     host.lead(end)
@@ -325,7 +325,7 @@ test('who resigns before a long decision is appended appends nothing of it; who 
   }
 })
 
-test('a standby replays a long batch in several turns, in order with what follows, and all of it before it leads', () => {
+test('a standby replays a large batch in slices, in order, and finishes before it becomes leader', () => {
   const { host, log, end, sum } = setUpLong()
   host.onCommitted(0, 4, () => [1, 2, 3, 4, 5])
   host.onCommitted(5, 5, () => [6])
@@ -337,7 +337,7 @@ test('a standby replays a long batch in several turns, in order with what follow
   assert.deepEqual([sum(), host.appliedOffset, host.committedOffset], [21, 6, 6])
 })
 
-test('a standby rests once before it goes on with a long batch, but not while the next one waits', () => {
+test('a standby pauses once during a large batch, unless the next batch is waiting', () => {
   const standby = { recordsPerTurn: 2, restMs: 20 }
   const host = new StateMachineHost<Command, number, Reply>({
     make: () => new Sum(),
@@ -358,7 +358,7 @@ test('a standby rests once before it goes on with a long batch, but not while th
   assert.deepEqual(after(201), [11, NEVER])
 })
 
-test('a snapshot takes the place of what a standby was working through', () => {
+test("a snapshot cancels a standby's sliced replay", () => {
   const { host, sum } = setUpLong()
   host.onCommitted(0, 4, () => [1, 2, 3, 4, 5])
   host.onCommitted(5, 5, () => [6])

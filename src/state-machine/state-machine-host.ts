@@ -4,65 +4,71 @@ import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Millis, NEVER, type Offset } from '../base/units.ts'
 import { LongWork } from './long-work.ts'
 
-/** A ledger that may use the place of its records in the log (an offset makes a good epoch: it is never given twice). */
+/** A state machine that can use the log offsets of its records. Offsets are never reused, so they make good epochs. */
 export interface HostedLedger<Command, Fact, Reply> extends StateMachine<Command, Fact, Reply> {
-  /** Told before each `decide` and `wake`: where the first record of the decision will stand, if it has any. */
+  /** Called before each `decide` and `wake` with the offset that the decision's first record will get. */
   expectOffset(next: Offset): void
   /**
-   * The answer to a command that comes while `pending`, a long decision of this ledger, is being carried out: for what needs no records and cannot be touched by any of
-   * these. Null: the command has to wait.
+   * Responds to a command while a large decision, with the records `pending`, is in progress. The command must write no records and be
+   * unaffected by `pending`. Returns null if the command has to wait.
    */
   meanwhile?(now: Millis, command: Command, pending: readonly Fact[]): Reply | null
-  /** Exclusive: this answer is true whatever becomes of the records from here on. Null: it may rest on any that were replayed. */
+  /** The exclusive end offset of the records that this response depends on. Null if it may depend on any replayed record. */
   restsOn?(command: Command, reply: Reply): Offset | null
 }
 
-/** The end of the log that the leader appends to. */
+/** The log that the active node appends to. */
 export interface LedgerLog<Fact> {
-  /** Where the next record will stand. */
+  /** The offset of the next record. */
   nextOffset(): Offset
   /**
-   * Appends all of the facts, or none: as one batch. Returns the offset of the last one; null when this node does not lead any more.
-   * What cannot be written has to throw, before anything is appended.
+   * Appends the records atomically, as one batch. Returns the last offset, or null if this node has lost leadership. If a record cannot be
+   * written, this must throw before appending anything.
    */
   append(facts: readonly Fact[]): Offset | null
   /**
-   * False when this node leads no more, and has not been told yet: not every answer needs records that would be refused, and who may have been replaced says nothing as a
-   * leader.
+   * False if this node has lost leadership and the host has not been notified yet. Commands that write no records never reach `append`, and
+   * a deposed leader must not respond to them either.
    */
   leads?(): boolean
-  /** Told of the facts of a long decision before they are appended, in order and part by part: what can be done ahead is done in several turns. */
+  /**
+   * Receives the records of a large decision in order, one slice at a time, before `append`. This spreads the preparation over several
+   * slices.
+   */
   prepare?(facts: readonly Fact[]): void
 }
 
 export interface LedgerHostOptions<Command, Fact, Reply> {
-  /** A ledger that has seen no record. */
+  /** Creates an empty state machine. */
   readonly make: () => HostedLedger<Command, Fact, Reply>
-  /** The answer to a command that this node cannot take, or cannot say the outcome of, because it does not lead (any more). */
+  /** Builds the response to a command that is rejected, or whose outcome is unknown, because this node is not the leader. */
   readonly refuse: (command: Command) => Reply
   /**
    * Builds the response to a command whose `decide`, `prepare` or `append` threw. No record was replayed, so the host continues. Without this callback
    * the error propagates to the caller.
    */
   readonly onCommandError?: (command: Command, error: unknown) => Reply
-  /** Without it an answer waits for as long as its records do. */
+  /** Without a timeout, a response waits indefinitely for its records to commit. */
   readonly commitTimeout?: CommitTimeout<Command, Reply>
   /**
-   * Decisions and committed batches of more records are worked through in parts of so many: one at once, the others at each `wake`, so that the thread can do something
-   * else in between. What comes meanwhile waits. Without it all is done at once.
+   * Larger decisions and committed batches are processed in slices of this many records: one slice immediately, then one per `wake`. The
+   * thread can do other work in between, but new commands wait. By default there is no slicing.
    */
   readonly recordsPerTurn?: number
-  /** The same for a standby, where that is to differ. */
+  /** Overrides the slicing on a standby. */
   readonly standby?: StandbyPace
 }
 
-/** Nobody waits for a standby, while those that act on the same records want the processors: it rests once, after its first part, unless the next batch is there already. */
+/**
+ * No client waits for a standby, and it competes for CPU with the nodes that act on the same records. It therefore pauses once after its
+ * first slice, unless the next batch has already arrived.
+ */
 export interface StandbyPace {
   readonly recordsPerTurn: number
   readonly restMs: Millis
 }
 
-/** An answer whose records are not committed in time: whoever asked is told so, and does not know whether they will be. */
+/** The response to a command whose records are not committed in time. The records may still commit later. */
 export interface CommitTimeout<Command, Reply> {
   readonly afterMs: Millis
   readonly answer: (command: Command) => Reply
@@ -75,7 +81,7 @@ export interface RejectedBatch<Command, Reply> {
   readonly answer: (command: Command) => Reply
 }
 
-/** Decisions of one wake; what is still due comes with the next. */
+/** The maximum number of decisions per `wake`. The rest wait for the next call. */
 const wakesPerTurnMax = 64
 
 interface Parked<Command, Reply> {
@@ -84,9 +90,9 @@ interface Parked<Command, Reply> {
 }
 
 interface Answered<Command, Reply> extends Parked<Command, Reply> {
-  /** Leaves when everything below is committed. */
+  /** The response is sent when all offsets below this one are committed. */
   readonly after: Offset
-  /** Or is given up then. */
+  /** The time at which the command times out. */
   readonly deadline: Millis
   readonly reply: Reply
   /** The command appended the records that end at `after`. */
@@ -94,22 +100,22 @@ interface Answered<Command, Reply> extends Parked<Command, Reply> {
 }
 
 /**
- * Runs one ledger.
+ * Runs one state machine over a replicated log: decide, append, replay, and respond after the commit.
  *
- *  standby --lead--> active --resign--> standby
+ *   standby --lead--> active --resign--> standby
  *
- *  The log's driver either tells of each committed batch (`onCommitted`: a standby follows the log), or reads the log when this node comes to lead it
- *  (`onTail` for all that is there, committed or not) and from then on says only how far it is committed (`commitTo`).
+ * The driver feeds the log in one of two ways. It reports each committed batch (`onCommitted`), so that a standby follows the log. Or it
+ * loads the whole log on becoming leader (`onTail`) and then reports only the commit offset (`commitTo`).
  *
- *  1. On a standby only committed records are replayed; nothing is decided.
- *  2. On the active node the records of a decision are appended and at once replayed, before the next command is looked at. If the append fails
- *     nothing is replayed.
- *  3. An answer leaves once its decision's records are committed; one without records once all records replayed before it are, so nobody hears of
- *     state that may yet be lost. One that the ledger knows to rest on committed records alone (`restsOn`) leaves at once.
- *  4. While a long decision or batch is worked through, the ledger is that of its middle: commands wait, but for those that it can answer all the same (`meanwhile`), and
- *     nothing else is replayed. Who comes to lead, or resigns, works through the rest first.
- *  5. Who resigns with uncommitted records replayed throws the ledger away, and is given snapshot and log again from the beginning. Every answer
- *     that has not left is refused: its outcome is unknown.
+ *  1. A standby replays only committed records and decides nothing.
+ *  2. The active node appends a decision's records and replays them before it handles the next command. If the append fails, nothing is
+ *     replayed.
+ *  3. A response is sent once its records and all records replayed before it are committed, so no client sees state that can be lost.
+ *     A response that depends only on committed records (`dependsOn`) is sent immediately.
+ *  4. While a large decision or batch is processed in slices, the state is partially updated. Nothing else is replayed, and commands wait
+ *     unless `respondWhileBusy` handles them. `lead` and `resign` finish the remaining slices first.
+ *  5. A node that resigns after replaying uncommitted records discards the state machine, and the driver reloads the snapshot and log.
+ *     On every resignation, all pending commands are refused; their outcome is unknown.
  */
 export class StateMachineHost<Command, Fact, Reply> {
   private readonly options: LedgerHostOptions<Command, Fact, Reply>
@@ -121,16 +127,16 @@ export class StateMachineHost<Command, Fact, Reply> {
   /** Exclusive: all records below it are known to be committed. */
   private committedEnd: Offset = 0
   private nextTicket: Ticket = 1
-  /** Commands that the ledger has not answered. */
+  /** Commands for which the state machine has not produced a response. */
   private readonly parked = new TurnoverMap<Ticket, Parked<Command, Reply>>()
-  /** Answers that wait for the log, in the order of `after`. */
+  /** Responses that wait for the commit, ordered by `after`. */
   private answered: Answered<Command, Reply>[] = []
   private readonly recordsPerTurn: number
   private readonly standby: StandbyPace
-  /** Of a standby with a long batch; null until it is first woken for it. */
+  /** The end of a standby's pause in a large batch; null until the first `wake` for that batch. */
   private restsUntil: Millis | null = null
   private readonly long = new LongWork()
-  /** Records of the long decision that is being carried out. */
+  /** The records of the large decision in progress. */
   private pending: readonly Fact[] = []
 
   constructor(options: LedgerHostOptions<Command, Fact, Reply>) {
@@ -140,7 +146,7 @@ export class StateMachineHost<Command, Fact, Reply> {
     this.standby = options.standby ?? { recordsPerTurn: this.recordsPerTurn, restMs: 0 }
   }
 
-  /** The ledger as it is now; another object after a snapshot or a resignation. */
+  /** The current state machine. A snapshot or a resignation can replace it. */
   get ledger(): HostedLedger<Command, Fact, Reply> {
     return this.current
   }
@@ -149,22 +155,22 @@ export class StateMachineHost<Command, Fact, Reply> {
     return this.log !== null
   }
 
-  /** False while a long decision or batch is worked through: the ledger is then the fold of `appliedOffset` and of some of what follows. */
+  /** False during a large decision or batch, when the state also includes some records beyond `appliedOffset`. */
   get isWhole(): boolean {
     return !this.long.isUnderWay
   }
 
-  /** Exclusive: what the ledger is the fold of. */
+  /** The exclusive end offset of the replayed records. */
   get appliedOffset(): Offset {
     return this.appliedEnd
   }
 
-  /** Exclusive: all below it is known to be committed. */
+  /** The exclusive end offset of the records known to be committed. */
   get committedOffset(): Offset {
     return this.committedEnd
   }
 
-  /** Commands and answers that wait. */
+  /** The number of parked commands and unsent responses. */
   get waiting(): number {
     return this.parked.size + this.answered.length
   }
@@ -181,12 +187,12 @@ export class StateMachineHost<Command, Fact, Reply> {
   }
 
   /**
-   * Records from `baseOffset` to `lastOffset` are committed. `facts` is asked for only if they have not been replayed; it gives none for a batch
-   * that is the log's own business.
+   * Reports that the records from `baseOffset` to `lastOffset` are committed. `records` is called only if they have not been replayed, and
+   * yields nothing for a control batch.
    */
   onCommitted(baseOffset: Offset, lastOffset: Offset, facts: () => Iterable<Fact>): void {
     if (this.long.isUnderWay && this.log === null) return this.long.later(() => this.onCommitted(baseOffset, lastOffset, facts))
-    // What the active node is working through it has written itself
+    // If the active node is busy, it wrote these records itself and is already replaying them.
     if (!this.long.isUnderWay && lastOffset >= this.appliedEnd) {
       assert(baseOffset >= this.appliedEnd, `committed from ${baseOffset} to ${lastOffset}, replayed up to ${this.appliedEnd}`)
       if (lastOffset - baseOffset >= this.standby.recordsPerTurn) return this.long.start(this.follow(lastOffset, facts()))
@@ -211,8 +217,8 @@ export class StateMachineHost<Command, Fact, Reply> {
   }
 
   /**
-   * Records that the next leader, this node, has in its log, and that may not be committed yet: it leads, so they will be or its leadership ends.
-   * Only on a standby, before `lead`. Whoever asks for what they say is answered when they are committed.
+   * Replays possibly uncommitted records from the log of a node that is about to lead. They will commit unless it loses leadership, and
+   * responses that depend on them wait for the commit. Call only on a standby, before `lead`.
    */
   onTail(baseOffset: Offset, lastOffset: Offset, facts: readonly Fact[]): void {
     assert(this.log === null, 'the active node has written the tail itself')
@@ -222,16 +228,16 @@ export class StateMachineHost<Command, Fact, Reply> {
     this.appliedEnd = lastOffset + 1
   }
 
-  /** All below `endOffset` is committed, whoever wrote it. */
+  /** Reports that all offsets below `endOffset` are committed. */
   commitTo(endOffset: Offset): void {
     if (endOffset <= this.committedEnd) return
     this.committedEnd = endOffset
     this.release()
   }
 
-  /** The state after all records below `endOffset`, in place of all that was replayed. Only on a standby. */
+  /** Replaces the state with a snapshot of all records below `endOffset`. Call only on a standby. */
   onSnapshot(endOffset: Offset, facts: Iterable<Fact>): void {
-    assert(this.log === null, 'a snapshot for the active node')
+    assert(this.log === null, 'the active node cannot load a snapshot')
     this.long.drop()
     this.current = this.options.make()
     for (const fact of facts) this.current.replay(fact)
@@ -239,22 +245,22 @@ export class StateMachineHost<Command, Fact, Reply> {
     this.committedEnd = endOffset
   }
 
-  /** What is left of a long decision or batch, and all that waits behind it, in this turn. */
+  /** Synchronously finishes the large decision or batch in progress and everything queued behind it. */
   workThrough(): void {
     this.long.finish()
   }
 
-  /** This node leads, and all that was committed before has been replayed. */
+  /** Makes this node active. All previously committed records must have been replayed. */
   lead(log: LedgerLog<Fact>): void {
-    assert(this.log === null, 'led already')
+    assert(this.log === null, 'the host is already active')
     this.long.finish()
     assert(this.appliedEnd <= log.nextOffset(), `replayed up to ${this.appliedEnd}, the log ends at ${log.nextOffset()}`)
     this.log = log
   }
 
   /**
-   * This node leads no more. Returns whether the ledger had to be thrown away: then the driver has to give snapshot and log from the beginning,
-   * before anything else. With `rejected`, the command that wrote that batch gets a response of its own instead of the usual refusal.
+   * Makes this node a standby. If `mustReload` is true, the state machine was discarded, and the driver must first reload the snapshot and
+   * log. With `rejected`, the command that wrote that batch gets its own response instead of the usual refusal.
    */
   resign(rejected?: RejectedBatch<Command, Reply>): { readonly mustRefold: boolean } {
     if (this.log === null) return { mustRefold: false }
@@ -279,7 +285,7 @@ export class StateMachineHost<Command, Fact, Reply> {
       it.answer(rejected !== undefined && it === author ? rejected.answer(it.command) : this.options.refuse(it.command))
   }
 
-  /** `answer` is called exactly once; within this call if nothing has to be waited for. */
+  /** Calls `respond` exactly once, synchronously if there is nothing to wait for. */
   submit(now: Millis, command: Command, answer: (reply: Reply) => void): void {
     const log = this.log
     if (log === null || log.leads?.() === false) {
@@ -329,13 +335,13 @@ export class StateMachineHost<Command, Fact, Reply> {
     return last
   }
 
-  /** When the ledger has something due, or an answer is given up. */
+  /** The next deadline: a slice, the state machine's own deadline, or a commit timeout. */
   wakeAt(): Millis {
     if (this.long.isUnderWay) return this.log === null && !this.long.isAwaited ? (this.restsUntil ?? 0) : 0
     return this.log === null ? NEVER : Math.min(this.current.wakeAt(), this.answered[0]?.deadline ?? NEVER)
   }
 
-  /** Lets the ledger do what is due: one decision after the other, each from the state that the one before left. */
+  /** Runs the work that is due. Each decision sees the state left by the previous one. */
   wake(now: Millis): void {
     this.giveUp(now)
     if (this.long.isUnderWay) {
@@ -351,7 +357,10 @@ export class StateMachineHost<Command, Fact, Reply> {
     }
   }
 
-  /** Answers whose records took too long. Part of `wake`; on its own for a driver that lets the ledger write nothing at the moment. */
+  /**
+   * Times out commands whose records have not committed. `wake` includes this; a driver that must not write at the moment calls it
+   * directly.
+   */
   giveUp(now: Millis): void {
     const timeout = this.options.commitTimeout
     if (timeout === undefined) return
@@ -360,7 +369,7 @@ export class StateMachineHost<Command, Fact, Reply> {
     for (const { command, answer } of this.answered.splice(0, late)) answer(timeout.answer(command))
   }
 
-  /** False when nothing came of it because this node does not lead any more. */
+  /** Returns false if the records could not be appended. */
   private carryOut(log: LedgerLog<Fact>, now: Millis, decision: Decision<Fact, Reply>): boolean {
     if (decision.records.length > this.recordsPerTurn) {
       this.long.start(this.carryOutInParts(log, now, decision))
@@ -398,7 +407,7 @@ export class StateMachineHost<Command, Fact, Reply> {
     if (last !== null) this.answerOnceCommitted(now, decision)
   }
 
-  /** So many records of this node's own, up to that offset. */
+  /** Advances the applied offset past `count` records that this node appended, ending at `last`. */
   private replayedTo(last: Offset, count: number): void {
     assert(last + 1 >= this.appliedEnd + count, `appended up to ${last} after ${this.appliedEnd}`)
     this.appliedEnd = last + 1
@@ -407,14 +416,14 @@ export class StateMachineHost<Command, Fact, Reply> {
   private answerOnceCommitted(now: Millis, decision: Decision<Fact, Reply>): void {
     for (const { to, reply } of decision.answers) {
       const parked = this.parked.get(to)
-      assert(parked !== undefined, `an answer to ticket ${to}, for which nobody waits`)
+      assert(parked !== undefined, `a response to unknown ticket ${to}`)
       this.parked.delete(to)
       this.keep(now, parked, reply, decision.records.length > 0)
     }
     this.release()
   }
 
-  /** Until all that it may rest on is committed. */
+  /** Holds a response until all records that it may depend on are committed. */
   private keep(now: Millis, parked: Parked<Command, Reply>, reply: Reply, hasRecords: boolean): void {
     const deadline = now + (this.options.commitTimeout?.afterMs ?? NEVER)
     const restsOn = this.current.restsOn?.(parked.command, reply) ?? Infinity
@@ -422,7 +431,7 @@ export class StateMachineHost<Command, Fact, Reply> {
     else this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply, hasRecords })
   }
 
-  /** Leadership is gone, the driver will say so: nothing of this decision came to be. */
+  /** Refuses the commands of a decision that was not appended because leadership was lost. The driver will call `resign`. */
   private refuseAnswers(decision: Decision<Fact, Reply>): void {
     for (const { to } of decision.answers) {
       const parked = this.parked.get(to)
@@ -435,7 +444,7 @@ export class StateMachineHost<Command, Fact, Reply> {
     let ready = 0
     while (ready < this.answered.length && (this.answered[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1
     if (ready === 0) return
-    // Taken out first: whoever is answered may submit the next command from within
+    // Remove the entries first, because a callback may submit the next command.
     for (const { answer, reply } of this.answered.splice(0, ready)) answer(reply)
   }
 }
