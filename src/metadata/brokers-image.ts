@@ -8,7 +8,7 @@ import type { BrokerRegistrationChangeRecord, RegisterBrokerRecord } from './rec
 import type { RegisterControllerRecord } from './records/cluster.ts'
 
 export interface EndpointImage {
-  /** Of the listener: `PLAINTEXT`, `CONTROLLER`, … */
+  /** The listener name, such as `PLAINTEXT` or `CONTROLLER`. */
   readonly name: string
   readonly host: string
   readonly port: number
@@ -22,7 +22,7 @@ export interface SupportedFeature {
   readonly maxSupportedVersion: number
 }
 
-/** The registration of a broker. Immutable: a change makes a new one. */
+/** A broker registration. Immutable: each change creates a new object. */
 export interface BrokerImage {
   readonly id: NodeId
   /** The offset of its RegisterBrokerRecord: a restarted broker has a higher one. */
@@ -31,15 +31,15 @@ export interface BrokerImage {
   readonly endpoints: readonly EndpointImage[]
   readonly features: readonly SupportedFeature[]
   readonly rack: string | null
-  /** It neither leads nor is in an ISR (but as the last member), and clients are not told of it. */
+  /** A fenced broker is not a leader, is in an ISR only as its last member, and is hidden from clients. */
   readonly fenced: boolean
   readonly inControlledShutdown: boolean
   readonly logDirs: readonly Uuid[]
-  /** Directories that take no new replicas; null when the broker has not said. */
+  /** Directories that accept no new replicas; null if the broker has not reported them. */
   readonly cordonedLogDirs: readonly Uuid[] | null
 }
 
-/** Whether it may lead and join an ISR. */
+/** Whether the broker may lead partitions and join an ISR. */
 export function isActive(broker: BrokerImage | undefined): boolean {
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown
 }
@@ -92,7 +92,7 @@ export class BrokersImage {
     this.put(id, { ...this.expect(id, epoch), fenced }, changes)
   }
 
-  /** 1 sets and -1 clears a flag, 0 leaves it; an empty list of directories leaves them. */
+  /** For each flag, 1 sets it, -1 clears it and 0 keeps it. An empty directory list means no change. */
   change(record: BrokerRegistrationChangeRecord, changes: ChangeLog): void {
     const before = this.expect(record.brokerId, record.brokerEpoch)
     this.put(
@@ -110,8 +110,8 @@ export class BrokersImage {
 
   private expect(id: NodeId, epoch: Offset): BrokerImage {
     const broker = this.brokersById.get(id)
-    assert(broker !== undefined, `a record about broker ${id}, which is not registered`)
-    assert(broker.epoch === epoch, `a record about broker ${id} at epoch ${epoch}, which is at ${broker.epoch}`)
+    assert(broker !== undefined, `a record refers to unregistered broker ${id}`)
+    assert(broker.epoch === epoch, `a record refers to broker ${id} at epoch ${epoch}, but its epoch is ${broker.epoch}`)
     return broker
   }
 

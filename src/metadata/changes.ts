@@ -7,7 +7,7 @@ import type { TopicImage } from './topics-image.ts'
 export interface PartitionChange {
   readonly topic: TopicImage
   readonly partition: number
-  /** undefined: it was not there. */
+  /** Undefined for a new partition. */
   readonly before: PartitionImage | undefined
   readonly after: PartitionImage
 }
@@ -15,20 +15,23 @@ export interface PartitionChange {
 export interface BrokerChange {
   readonly id: NodeId
   readonly before: BrokerImage | undefined
-  /** undefined: it was unregistered. */
+  /** Undefined if the broker was unregistered. */
   readonly after: BrokerImage | undefined
 }
 
-/** What is different in an image since its changes were last taken: first and last state of each thing, not the steps between. */
+/**
+ * The changes to an image since the last `takeChanges`, like Kafka's MetadataDelta. It holds the first and last state of each object, not
+ * intermediate ones.
+ */
 export interface ClusterChanges {
-  /** With their partitions, which are in `partitions` too. */
+  /** Their partitions also appear in `partitions`. */
   readonly topicsCreated: ReadonlyMap<Uuid, TopicImage>
-  /** As they were last. A topic that was created and deleted in between is in neither. */
+  /** The final state of each deleted topic. A topic that was both created and deleted appears in neither map. */
   readonly topicsDeleted: ReadonlyMap<Uuid, TopicImage>
-  /** By topic id, then partition. Not those of deleted topics. */
+  /** By topic id, then partition. Excludes deleted topics. */
   readonly partitions: ReadonlyMap<Uuid, ReadonlyMap<number, PartitionChange>>
   readonly brokers: ReadonlyMap<NodeId, BrokerChange>
-  /** Resources whose configuration changed; a deleted topic's too. */
+  /** Resources whose configs changed, including deleted topics. */
   readonly configs: readonly ConfigResource[]
   readonly controllersChanged: boolean
   readonly featuresChanged: boolean
@@ -37,7 +40,7 @@ export interface ClusterChanges {
   readonly producerIdsChanged: boolean
 }
 
-/** Every changed partition, whatever its topic. */
+/** Iterates over the changed partitions of all topics. */
 export function* changedPartitions(changes: ClusterChanges): Iterable<PartitionChange> {
   for (const ofTopic of changes.partitions.values()) yield* ofTopic.values()
 }

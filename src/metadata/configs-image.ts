@@ -7,7 +7,7 @@ import type { ConfigRecord } from './records/configs.ts'
 export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
 export type ResourceType = number
 
-/** Whose configuration: a topic by name, a broker by id, all brokers by the name ''. */
+/** The owner of a config: a topic by name, a broker by id, or the cluster-wide broker default by the name ''. */
 export interface ConfigResource {
   readonly type: ResourceType
   readonly name: string
@@ -15,7 +15,7 @@ export interface ConfigResource {
 
 const NOTHING: ReadonlyMap<string, string> = new Map()
 
-/** Dynamic configuration: what was set, by resource; nothing of defaults. */
+/** Dynamic config overrides by resource. Defaults are not included. */
 export class ConfigsImage {
   private readonly resources = new Map<string, { readonly resource: ConfigResource; readonly values: Map<string, string> }>()
 
@@ -28,12 +28,12 @@ export class ConfigsImage {
     return this.of(ResourceType.TOPIC, name)
   }
 
-  /** What was set for all brokers. */
+  /** The cluster-wide broker defaults. */
   ofAllBrokers(): ReadonlyMap<string, string> {
     return this.of(ResourceType.BROKER, '')
   }
 
-  /** Resources that have something set. */
+  /** Resources with at least one override. */
   *all(): Iterable<ConfigResource> {
     for (const { resource } of this.resources.values()) yield resource
   }
@@ -52,7 +52,7 @@ export class ConfigsImage {
     changes.configChanged({ type, name })
   }
 
-  /** With a topic goes its configuration: there is no record for each of its values. */
+  /** Deleting a topic removes its configs implicitly, without ConfigRecords. */
   removeTopic(name: string, changes: ChangeLog): void {
     if (this.resources.delete(keyOf(ResourceType.TOPIC, name))) changes.configChanged({ type: ResourceType.TOPIC, name })
   }

@@ -4,11 +4,11 @@ import type { MetadataRecord } from './record-types.ts'
 import type { FeatureLevelRecord } from './records/cluster.ts'
 import { METADATA_VERSION } from './supported-features.ts'
 
-/** The levels at which the whole cluster works. */
+/** The cluster's finalized feature levels. */
 export class FeaturesImage {
   private readonly levels = new Map<string, number>()
 
-  /** Finalized levels by name, `metadata.version` included; level 0 is not in it. */
+  /** Levels by feature name, including `metadata.version`. Features at level 0 are omitted. */
   get finalized(): ReadonlyMap<string, number> {
     return this.levels
   }
@@ -17,12 +17,12 @@ export class FeaturesImage {
     return this.levels.get(name) ?? 0
   }
 
-  /** `METADATA_VERSION_MIN` until the log says more. */
+  /** `METADATA_VERSION_MIN` until the log sets a level. */
   get metadataVersion(): number {
     return this.levels.get(METADATA_VERSION) ?? METADATA_VERSION_MIN
   }
 
-  /** Whether the log has named a `metadata.version` yet: without one it has not been bootstrapped. */
+  /** Whether the log has set `metadata.version`. */
   get isBootstrapped(): boolean {
     return this.levels.has(METADATA_VERSION)
   }
@@ -32,7 +32,7 @@ export class FeaturesImage {
     else this.levels.set(record.name, record.featureLevel)
   }
 
-  /** `metadata.version` first: a reader has to know it before the rest. */
+  /** Emits `metadata.version` first, because a reader needs it to interpret the other records. */
   *toRecords(metadataVersion: number): Iterable<MetadataRecord> {
     const names = [...this.levels.keys()].sort((a, b) => Number(b === METADATA_VERSION) - Number(a === METADATA_VERSION))
     for (const name of names) yield newRecord('featureLevel', metadataVersion, { name, featureLevel: this.level(name) })

@@ -60,7 +60,7 @@ test('a partition is found by name, by id and by number', () => {
   assert.deepEqual([image.topics.size, image.topics.partitionCount], [1, 2])
 })
 
-test('a change of a partition raises the partition epoch, and the leader epoch only when it names a leader', () => {
+test('a partition change bumps the partition epoch, and the leader epoch only if it names a leader', () => {
   const image = imageOf(version, topic, partition(0))
   image.apply(record('partitionChange', { partitionId: 0, topicId, isr: [1, 2] }))
   const shrunk = image.partition(topicId, 0)
@@ -72,23 +72,23 @@ test('a change of a partition raises the partition epoch, and the leader epoch o
     [image.partition(topicId, 0)?.leader, image.partition(topicId, 0)?.leaderEpoch, image.partition(topicId, 0)?.partitionEpoch],
     [-1, 2, 3],
   )
-  assert.deepEqual(shrunk?.leaderEpoch, 0, 'what was kept has not changed')
+  assert.deepEqual(shrunk?.leaderEpoch, 0, 'an earlier PartitionImage is unchanged')
 })
 
-test('lists that are equal are one list, however many partitions have them', () => {
+test('partitions share equal replica lists', () => {
   const image = imageOf(version, topic, partition(0), partition(1))
   assert.equal(image.partition(topicId, 0)?.replicas, image.partition(topicId, 1)?.isr)
   assert.equal(image.partition(topicId, 0)?.topicId, image.partition(topicId, 1)?.topicId)
 })
 
-test('records from before there were directories leave them open', () => {
+test('partition records without directories get the MIGRATING directory id', () => {
   const image = imageOf(topic)
   image.apply({ ...newRecord('partition', 7, { ...(partition(0).message as RecordDraft<'partition'>), directories: [] }) })
   assert.deepEqual(image.partition(topicId, 0)?.directories, Array(3).fill('AAAAAAAAAAAAAAAAAAAAAA'))
   assert.deepEqual([isReservedDirectory('AAAAAAAAAAAAAAAAAAAAAg'), isReservedDirectory(directory)], [true, false])
 })
 
-test('a broker is registered, fenced, unfenced, told to go, and forgotten', () => {
+test('a broker is registered, fenced, unfenced, put in controlled shutdown, and unregistered', () => {
   const image = imageOf(version, broker(1), broker(2, { fenced: false }))
   assert.deepEqual([image.brokers.isActive(1), image.brokers.isActive(2), image.brokers.isActive(3)], [false, true, false])
   image.apply(record('brokerRegistrationChange', { brokerId: 1, brokerEpoch: 10, fenced: -1 }))
@@ -103,7 +103,7 @@ test('a broker is registered, fenced, unfenced, told to go, and forgotten', () =
   assert.equal(image.brokers.byId(2), undefined)
 })
 
-test('a record that contradicts the image stops everything', () => {
+test('a record that contradicts the image fails an assertion', () => {
   const image = imageOf(version, topic, broker(1))
   const cases: readonly MetadataRecord[] = [
     topic,
@@ -117,7 +117,7 @@ test('a record that contradicts the image stops everything', () => {
   for (const each of cases) assert.throws(() => image.apply(each), { name: 'AssertionError' }, each.type)
 })
 
-test('with a topic go its partitions and its configuration', () => {
+test('deleting a topic removes its partitions and configs', () => {
   const config = record('config', { resourceType: 2, resourceName: 't', name: 'retention.ms', value: '1' })
   const image = imageOf(version, topic, partition(0), config)
   assert.equal(image.configs.ofTopic('t').get('retention.ms'), '1')
@@ -126,7 +126,7 @@ test('with a topic go its partitions and its configuration', () => {
   assert.equal(image.partition(topicId, 0), undefined)
 })
 
-test('changes are first and last states, and are taken once', () => {
+test('takeChanges returns the first and last states, once', () => {
   const image = imageOf(version, topic, partition(0), broker(1))
   const made = image.takeChanges()
   assert.deepEqual([...made.topicsCreated.keys()], [topicId])
@@ -143,7 +143,7 @@ test('changes are first and last states, and are taken once', () => {
   assert.deepEqual([change?.before?.leader, change?.after.leader], [1, 3])
 })
 
-test('what comes and goes between two looks was never there', () => {
+test('a topic created and deleted between two calls of takeChanges is not reported', () => {
   const image = imageOf(version)
   image.takeChanges()
   for (const each of [topic, partition(0), record('removeTopic', { topicId })]) image.apply(each)
@@ -151,7 +151,7 @@ test('what comes and goes between two looks was never there', () => {
   assert.deepEqual([changes.topicsCreated.size, changes.topicsDeleted.size, changes.partitions.size], [0, 0, 0])
 })
 
-test('a deleted topic is told with its last partitions, and its name may be used again at once', () => {
+test('a deleted topic is reported with its final partitions, and its name can be reused immediately', () => {
   const image = imageOf(version, topic, partition(0))
   image.takeChanges()
   const another = prng.uuid()
@@ -162,7 +162,7 @@ test('a deleted topic is told with its last partitions, and its name may be used
   assert.deepEqual([...changes.topicsCreated.keys()], [another])
 })
 
-test('what stands in a transaction takes effect at its end, or not at all', () => {
+test('records in a transaction take effect when it ends, and never if it is aborted', () => {
   const image = imageOf(version, record('beginTransaction', { name: 'x' }), topic)
   assert.deepEqual([image.topics.size, image.inTransaction], [0, true])
   assert.throws(() => [...image.toRecords()], { name: 'AssertionError' })
@@ -172,7 +172,7 @@ test('what stands in a transaction takes effect at its end, or not at all', () =
   assert.equal(image.topics.partitionCount, 0)
 })
 
-test('a snapshot says all that is there', () => {
+test('a snapshot reproduces the whole image', () => {
   const acl = prng.uuid()
   const records: readonly MetadataRecord[] = [
     version,

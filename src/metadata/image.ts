@@ -12,14 +12,14 @@ import { SecurityImage } from './security-image.ts'
 import { TopicsImage } from './topics-image.ts'
 
 /**
- * The cluster as the metadata log has it so far: the fold of its records, and nothing else.
+ * The cluster state built by replaying the metadata log, like Kafka's MetadataImage. Invariants:
  *
- *  1. `apply` is the only writer. Equal records in equal order make equal images on every node.
- *  2. An image made from `toRecords()` equals the image that gave them.
- *  3. What stands between BeginTransactionRecord and EndTransactionRecord takes effect at the end, or, after AbortTransactionRecord, not at all.
- *  4. A record that contradicts the image (a change of a partition that is not there) is a broken log or a bug: it asserts.
+ *  1. Only `apply` changes the image. The same records in the same order produce the same image on every node.
+ *  2. Replaying `toRecords()` produces an equal image.
+ *  3. Records after a BeginTransactionRecord take effect at the EndTransactionRecord. An AbortTransactionRecord discards them.
+ *  4. A record that contradicts the image, such as a change to a missing partition, means a corrupt log or a bug, and fails an assertion.
  *
- * It is one mutable object; the parts of it that say something about one partition or one broker are immutable values.
+ * The image is mutable, but the objects for individual partitions and brokers are immutable.
  */
 export class ClusterImage {
   readonly features = new FeaturesImage()
@@ -29,7 +29,7 @@ export class ClusterImage {
   readonly configs = new ConfigsImage()
   readonly quotas = new QuotasImage()
   readonly security = new SecurityImage()
-  /** The first producer id that no broker has been given. */
+  /** The first unallocated producer id. */
   nextProducerId = 0
   private producerIdsFrom: { readonly brokerId: number; readonly brokerEpoch: number } | null = null
   private zkMigrationState: number | null = null
@@ -41,23 +41,23 @@ export class ClusterImage {
     return this.features.metadataVersion
   }
 
-  /** Who was given producer ids last, and what is left; null when nobody was. */
+  /** The broker that received the latest producer id block, and the next free id. Null if no block was allocated. */
   get producerIds(): { readonly brokerId: number; readonly brokerEpoch: number; readonly nextProducerId: number } | null {
     const from = this.producerIdsFrom
     return from === null ? null : { brokerId: from.brokerId, brokerEpoch: from.brokerEpoch, nextProducerId: this.nextProducerId }
   }
 
-  /** What ZkMigrationStateRecord said last; null when there was none. */
+  /** The value of the latest ZkMigrationStateRecord, or null. */
   get migrationState(): number | null {
     return this.zkMigrationState
   }
 
-  /** A transaction was begun and has neither ended nor been aborted. */
+  /** Whether a metadata transaction is open. */
   get inTransaction(): boolean {
     return this.transaction !== null
   }
 
-  /** No record has ever been applied that matters. */
+  /** True if the image has no `metadata.version`, topics or brokers. */
   get isEmpty(): boolean {
     return !this.features.isBootstrapped && this.topics.size === 0 && this.brokers.size === 0
   }
@@ -66,7 +66,7 @@ export class ClusterImage {
     return this.topics.partition(topicId, partition)
   }
 
-  /** What changed since the last call. */
+  /** Returns the changes since the last call. */
   takeChanges(): ClusterChanges {
     const taken = this.changes
     this.changes = new ChangeLog()
@@ -76,7 +76,7 @@ export class ClusterImage {
   apply(record: MetadataRecord): void {
     switch (record.type) {
       case 'beginTransaction':
-        assert(this.transaction === null, 'a metadata transaction within another')
+        assert(this.transaction === null, 'nested metadata transaction')
         this.transaction = []
         return
       case 'endTransaction': {
@@ -95,7 +95,7 @@ export class ClusterImage {
 
   private takeTransaction(): readonly MetadataRecord[] {
     const records = this.transaction
-    assert(records !== null, 'the end of a metadata transaction that was not begun')
+    assert(records !== null, 'no metadata transaction is open')
     this.transaction = null
     return records
   }
@@ -206,16 +206,16 @@ export class ClusterImage {
         this.security.removeToken(record.message.tokenId)
         return
       default:
-        assert(false, `no rule for a record of type ${record.type}`)
+        assert(false, `unhandled record type ${record.type}`)
     }
   }
 
   /**
-   * The image as records, for a snapshot: `metadata.version` first, topics before what refers to them. Must be read to its end before the next
-   * `apply`. A snapshot is not taken inside a transaction: what is open would be lost.
+   * The image as snapshot records: `metadata.version` first, and topics before the records that refer to them. Consume the iterator before
+   * the next `apply`. No transaction may be open, because its records would be lost.
    */
   *toRecords(): Iterable<MetadataRecord> {
-    assert(this.transaction === null, 'a snapshot inside a metadata transaction')
+    assert(this.transaction === null, 'cannot snapshot inside a metadata transaction')
     const at = this.metadataVersion
     yield* this.features.toRecords(at)
     yield* this.brokers.toRecords(at)

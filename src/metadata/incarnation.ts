@@ -1,14 +1,14 @@
 import type { Offset, Uuid } from '../base/units.ts'
 import { crc32c } from '../protocol/records/crc32c.ts'
 
-/** Of the 16 bytes of an incarnation id these say what it goes on from, and the rest is random. */
+/** The first 8 of an incarnation id's 16 bytes are its lineage: a boot id checksum and a broker epoch. The rest is random. */
 const lineageBytes = 8
 const bootBytes = 4
 
 /**
- * The incarnation id of a broker that goes on, in one run of the machine, with all that was there when it had registered under `brokerEpoch`. The epoch of a
- * registration whose answer never came, or was not noted, is not known to the next process; but both have the same lineage, and so the controller can tell
- * that nothing was lost between them.
+ * The incarnation id of a broker that restarts within one boot of the machine, with all the data it had at `brokerEpoch`. If the previous
+ * process registered but never received or stored its new epoch, the next process cannot send that epoch. Both have the same lineage, which
+ * shows the controller that no data was lost between them.
  */
 export function incarnationAfter(bootId: string, brokerEpoch: Offset, random: Uuid): Uuid {
   const bytes = Buffer.from(random, 'base64url')
@@ -17,7 +17,7 @@ export function incarnationAfter(bootId: string, brokerEpoch: Offset, random: Uu
   return bytes.toString('base64url')
 }
 
-/** Whether two incarnations of a broker go on from the same state of its disk. Random ones never do. */
+/** Whether two incarnations continue from the same disk state. Random ids do not match. */
 export function isSameLineage(one: Uuid, other: Uuid): boolean {
   const lineage = (id: Uuid): Buffer => Buffer.from(id, 'base64url').subarray(0, lineageBytes)
   return lineage(one).equals(lineage(other))

@@ -1,13 +1,13 @@
 import { type RecordType, recordTypes } from './record-types.ts'
 
 /**
- * What each level of the feature `metadata.version` allows to be written (org.apache.kafka.server.common.MetadataVersion of 4.3.1). The names
- * matter to people (`kafka-features describe`), the levels travel.
+ * One level of the `metadata.version` feature (org.apache.kafka.server.common.MetadataVersion of 4.3.1). Tools such as `kafka-features
+ * describe` show the name; the protocol carries the level.
  */
 export interface MetadataVersion {
   readonly level: number
   readonly name: string
-  /** Whether records changed since the level before: a downgrade across it may lose what only the newer records can say. */
+  /** Whether a record format changed at this level. A downgrade across such a level can lose metadata. */
   readonly recordsChanged: boolean
 }
 
@@ -40,9 +40,9 @@ export const metadataVersions: readonly MetadataVersion[] = [
   level(30, '4.3-IV0', true),
 ]
 
-/** 3.3-IV3: what a cluster is taken to have until its log says otherwise, and the lowest that 4.x speaks. */
+/** 3.3-IV3: the lowest level that Kafka 4.x supports, assumed until the log sets one. */
 export const METADATA_VERSION_MIN = 7
-/** 4.3-IV0: what a new cluster is given. */
+/** 4.3-IV0: the level of a new cluster. */
 export const METADATA_VERSION_LATEST = 30
 
 const CONTROLLED_SHUTDOWN_SINCE = 7
@@ -58,17 +58,17 @@ export function metadataVersionName(at: number): string {
   return metadataVersions.find((version) => version.level === at)?.name ?? String(at)
 }
 
-/** Replicas carry the log directory they are in (KIP-858). */
+/** Partition records carry each replica's log directory (KIP-858). */
 export function hasDirectories(metadataVersion: number): boolean {
   return metadataVersion >= DIRECTORIES_SINCE
 }
 
-/** Controllers say in the log where they are and what they support (KIP-919). */
+/** Controllers register their endpoints and features in the log (KIP-919). */
 export function hasControllerRegistration(metadataVersion: number): boolean {
   return metadataVersion >= CONTROLLER_REGISTRATION_SINCE
 }
 
-/** Records may stand between BeginTransactionRecord and EndTransactionRecord (KIP-868). */
+/** Metadata transactions are available (KIP-868). */
 export function hasTransactions(metadataVersion: number): boolean {
   return metadataVersion >= TRANSACTIONS_SINCE
 }
@@ -78,17 +78,17 @@ export function bumpsLeaderEpochOnIsrShrink(metadataVersion: number): boolean {
   return metadataVersion < EPOCH_STAYS_ON_ISR_SHRINK_SINCE
 }
 
-/** Brokers may name log directories that take no new replicas (KIP-1066). */
+/** Brokers can cordon log directories, which then accept no new replicas (KIP-1066). */
 export function hasCordonedDirectories(metadataVersion: number): boolean {
   return metadataVersion >= CORDONED_SINCE
 }
 
-/** Partitions may carry eligible leader replicas (KIP-966): what `eligible.leader.replicas.version` 1 depends on. */
+/** Partition records can carry an ELR (KIP-966). `eligible.leader.replicas.version` 1 requires this. */
 export function hasEligibleLeaderReplicas(metadataVersion: number): boolean {
   return metadataVersion >= ELR_SINCE
 }
 
-/** The version in which a record is written under a `metadata.version`, so that every node of the cluster can read it. */
+/** The record version to write at a `metadata.version`, so that every node can read the record. */
 export function recordVersion(type: RecordType, metadataVersion: number): number {
   switch (type) {
     case 'registerBroker':

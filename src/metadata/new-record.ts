@@ -8,8 +8,8 @@ type Struct = Record<string, unknown>
 const defaultsByType = new Map<RecordType, Struct>()
 
 /**
- * A record as a reader of the log will see it: the version that the cluster's `metadata.version` allows, and every field that the draft leaves
- * out at its default. Structs inside arrays have to be given whole.
+ * Builds a record as a reader would decode it: in the version for `metadataVersion`, with defaults for omitted fields. Structs inside
+ * arrays must be complete.
  */
 export function newRecord<K extends RecordType>(type: K, metadataVersion: number, draft: RecordDraft<K>): RecordOf<K> & MetadataRecord {
   let defaults = defaultsByType.get(type)

@@ -1,7 +1,7 @@
 import type { Epoch, NodeId, Uuid } from '../base/units.ts'
 import type { PartitionChangeRecord, PartitionRecord } from './records/topics.ts'
 
-/** The state of one partition. Immutable: a change makes a new one, so whoever keeps an old one can hold them side by side. */
+/** The state of one partition, like Kafka's PartitionRegistration. Immutable, so callers can compare old and new states. */
 export interface PartitionImage {
   readonly topicId: Uuid
   readonly partition: number
@@ -10,12 +10,12 @@ export interface PartitionImage {
   readonly isr: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
   readonly addingReplicas: readonly NodeId[]
-  /** NO_NODE when it has none. */
+  /** NO_NODE if the partition has no leader. */
   readonly leader: NodeId
   readonly leaderRecoveryState: number
-  /** Rises with each change of leader (and when a reassignment removes a replica). */
+  /** Incremented on each leader change, and on some other changes, such as the removal of a replica. */
   readonly leaderEpoch: Epoch
-  /** Rises with each change. */
+  /** Incremented on every change. */
   readonly partitionEpoch: Epoch
   /** Log directory ids, one for each of `replicas`. */
   readonly directories: readonly Uuid[]
@@ -23,18 +23,18 @@ export interface PartitionImage {
   readonly lastKnownElr: readonly NodeId[]
 }
 
-/** LeaderRecoveryState: 1 after an unclean election, until the leader has made up its mind about what it lost. */
+/** LeaderRecoveryState. A partition is RECOVERING from an unclean election until the leader reports that it has recovered. */
 export const RECOVERED = 0
 export const RECOVERING = 1
 const NO_RECOVERY_STATE_CHANGE = -1
-/** PartitionChangeRecord.leader when the leader, and its epoch, stay. */
+/** The value of PartitionChangeRecord.leader that keeps the leader and its epoch. */
 export const NO_LEADER_CHANGE = -2
 
 /** Reserved directory ids (org.apache.kafka.common.DirectoryId). */
 export const DIRECTORY_MIGRATING: Uuid = 'AAAAAAAAAAAAAAAAAAAAAA'
 export const DIRECTORY_UNASSIGNED: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const DIRECTORY_LOST: Uuid = 'AAAAAAAAAAAAAAAAAAAAAg'
-/** The ids (0, 0) to (0, 99) name no directory. */
+/** The UUIDs (0, 0) to (0, 99) are reserved. */
 const RESERVED_PREFIX = 'A'.repeat(20)
 const RESERVED_COUNT = 100
 
@@ -44,7 +44,7 @@ export function isReservedDirectory(id: Uuid): boolean {
 
 type Ids = readonly (number | string)[]
 
-/** The list that ends here, and the longer ones by their next id. */
+/** A trie node: the list that ends here, and the children by next id. */
 interface Branch {
   ids: Ids | null
   longer: Map<number | string, Branch> | null
@@ -53,13 +53,13 @@ interface Branch {
 const newBranch = (): Branch => ({ ids: null, longer: null })
 
 /**
- * The same few lists of replicas stand in thousands of partitions: one copy of each is kept. The table is emptied when it has grown beyond
- * `internedListsMax`; what was shared stays shared.
+ * Thousands of partitions share a few replica lists, so the lists are interned. The table is reset at this size; lists that are already
+ * shared stay shared.
  */
 const internedListsMax = 10_000
 let interned = newBranch()
 let internedLists = 0
-/** Four of a partition's seven lists, nearly always. */
+/** Four of a partition's seven lists are nearly always empty. */
 const nobody: Ids = []
 
 export function intern<T extends Ids>(ids: T): T {
@@ -79,7 +79,7 @@ export function intern<T extends Ids>(ids: T): T {
   return (branch.ids ??= ids) as T
 }
 
-/** `topicId` is the record's: the caller's own copy of the string, so that a topic's partitions share one. */
+/** `topicId` equals the record's. The caller passes its own string so that a topic's partitions share one copy. */
 export function partitionFromRecord(record: PartitionRecord, topicId: Uuid): PartitionImage {
   const directories =
     record.directories.length === record.replicas.length ? record.directories : record.replicas.map(() => DIRECTORY_MIGRATING)
@@ -100,7 +100,7 @@ export function partitionFromRecord(record: PartitionRecord, topicId: Uuid): Par
   }
 }
 
-/** What a PartitionChangeRecord makes of a partition (PartitionRegistration.merge). */
+/** Applies a PartitionChangeRecord (PartitionRegistration.merge). */
 export function partitionAfter(before: PartitionImage, change: PartitionChangeRecord): PartitionImage {
   const leaderChanges = change.leader !== NO_LEADER_CHANGE
   return {
@@ -127,12 +127,12 @@ function directoriesAfter(before: PartitionImage, change: PartitionChangeRecord)
   return intern(replicas.map((replica) => directoryOf(before, replica) ?? DIRECTORY_MIGRATING))
 }
 
-/** Counted on for all that was acknowledged: in sync, or eligible to lead (KIP-966). */
+/** Whether the replica is in the ISR or the ELR (KIP-966), and so must have all acknowledged records. */
 export function isTrusted({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
   return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
 }
 
-/** The directory that a replica is in; undefined when the broker is no replica. */
+/** The replica's directory, or undefined if the broker has no replica of the partition. */
 export function directoryOf(partition: PartitionImage, replica: NodeId): Uuid | undefined {
   const at = partition.replicas.indexOf(replica)
   return at < 0 ? undefined : partition.directories[at]

@@ -2,10 +2,10 @@ import { newRecord } from './new-record.ts'
 import type { MetadataRecord } from './record-types.ts'
 import type { ClientQuotaRecord } from './records/configs.ts'
 
-/** Who a quota is for: pairs of a type (`user`, `client-id`, `ip`) and a name, null for the default. */
+/** Pairs of an entity type (`user`, `client-id`, `ip`) and a name. A null name is the default entity. */
 export type QuotaEntity = ClientQuotaRecord['entity']
 
-/** Client quotas as the log has them; whoever enforces them reads them. */
+/** The client quotas in the metadata log. This class only stores them. */
 export class QuotasImage {
   private readonly entities = new Map<string, { readonly entity: QuotaEntity; readonly quotas: Map<string, number> }>()
 

@@ -14,7 +14,7 @@ test('a record is its frame version, type and version as varints, then the messa
   assert.equal(encodeRecord(newRecord('noOp', 30, {})).toString('hex'), '01140000')
 })
 
-test('every type in every version comes back as it was written', () => {
+test('every record type round-trips in every version', () => {
   for (const type of Object.keys(recordTypes) as RecordType[]) {
     const { from, to } = recordTypes[type].validVersions
     for (let version = from; version <= to; version += 1) {
@@ -25,7 +25,7 @@ test('every type in every version comes back as it was written', () => {
 })
 
 const id = 'AAECAwQFBgcICQoLDA0ODw'
-/** Something in the fields that have no default; what not every version can say is left out. */
+/** Values for fields without a default. Fields missing from some versions are omitted. */
 const drafts: { readonly [K in RecordType]?: object } = {
   registerBroker: {
     brokerId: 1,
@@ -41,7 +41,7 @@ const drafts: { readonly [K in RecordType]?: object } = {
   userScramCredential: { name: 'u', mechanism: 1, salt: Buffer.of(1), storedKey: Buffer.of(2), serverKey: Buffer.of(3), iterations: 4096 },
 }
 
-test('a record of a newer release is named, not guessed at', () => {
+test('an unknown record type or version throws an error that names it', () => {
   assert.throws(
     () => decodeRecord(Buffer.from('01630000', 'hex')),
     (error: Error) => {
@@ -58,13 +58,13 @@ test('a record of a newer release is named, not guessed at', () => {
   )
 })
 
-test('bytes that are no record are malformed', () => {
+test('invalid bytes throw MalformedError', () => {
   for (const hex of ['', '01', '02140000', '0114', '0114000000', '010c0001', '01ffffffffffff']) {
     assert.throws(() => decodeRecord(Buffer.from(hex, 'hex')), MalformedError, hex)
   }
 })
 
-test('the version that is written follows the metadata version, and is one that the schema has', () => {
+test('the record version follows the metadata version and exists in the schema', () => {
   for (const { level } of metadataVersions) {
     for (const type of Object.keys(recordTypes) as RecordType[]) {
       const { from, to } = recordTypes[type].validVersions

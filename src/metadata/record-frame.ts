@@ -12,12 +12,12 @@ const FRAME_VERSION = 1
 
 const typeByKey = new Map<number, RecordType>(Object.entries(recordTypes).map(([type, schema]) => [schema.apiKey, type as RecordType]))
 
-/** A record that this release does not know: written by a newer one. The node cannot go on without knowing what it says. */
+/** A newer release wrote this record. The node cannot skip it, so it cannot continue. */
 export class UnsupportedRecordError extends Error {
   override readonly name = 'UnsupportedRecordError'
 }
 
-/** @throws UnsayableError when the message says something that its version cannot. */
+/** Throws if the message uses a field or value that its version cannot encode. */
 export function encodeRecord(record: MetadataRecord): Buffer {
   const writer = new Writer()
   const schema: Schema = recordTypes[record.type]
@@ -28,11 +28,12 @@ export function encodeRecord(record: MetadataRecord): Buffer {
   return writer.toBuffer()
 }
 
-/** @throws MalformedError for bytes that are no record, UnsupportedRecordError for a type or a version that is not known here. */
+/** @throws MalformedError for invalid bytes, UnsupportedRecordError for an unknown type or version. */
 export function decodeRecord(value: Buffer): MetadataRecord {
   const reader = new Reader(value)
   const frameVersion = reader.unsignedVarint()
-  if (frameVersion !== FRAME_VERSION) throw new MalformedError(`a metadata record with frame version ${frameVersion}, not ${FRAME_VERSION}`)
+  if (frameVersion !== FRAME_VERSION)
+    throw new MalformedError(`metadata record has frame version ${frameVersion}, expected ${FRAME_VERSION}`)
   const key = reader.unsignedVarint()
   const version = reader.unsignedVarint()
   const type = typeByKey.get(key)

@@ -27,7 +27,7 @@ import {
 } from './records/security.ts'
 import { clearElrRecord, partitionChangeRecord, partitionRecord, removeTopicRecord, topicRecord } from './records/topics.ts'
 
-/** Every record that may stand in `__cluster_metadata` (org.apache.kafka.common.metadata.MetadataRecordType of 4.3.1). */
+/** Every record type of `__cluster_metadata` (org.apache.kafka.common.metadata.MetadataRecordType of 4.3.1). */
 export const recordTypes = {
   registerBroker: registerBrokerRecord,
   unregisterBroker: unregisterBrokerRecord,
@@ -63,7 +63,7 @@ export type RecordDraft<K extends RecordType> = Draft<(typeof recordTypes)[K]>
 
 export interface RecordOf<K extends RecordType> {
   readonly type: K
-  /** The version in which it is, or was, written. */
+  /** The schema version used to encode the record. */
   readonly version: number
   readonly message: RecordMessage<K>
 }

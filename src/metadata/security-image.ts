@@ -8,7 +8,7 @@ import type {
   UserScramCredentialRecord,
 } from './records/security.ts'
 
-/** SCRAM credentials, access control entries and delegation tokens, as the log has them. */
+/** The SCRAM credentials, ACLs and delegation tokens in the metadata log. */
 export class SecurityImage {
   private readonly scram = new Map<string, UserScramCredentialRecord>()
   private readonly entriesById = new Map<Uuid, AccessControlEntryRecord>()

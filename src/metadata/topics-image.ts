@@ -7,11 +7,11 @@ import { type PartitionImage, partitionAfter, partitionFromRecord } from './part
 import type { MetadataRecord } from './record-types.ts'
 import type { ClearElrRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord } from './records/topics.ts'
 
-/** A topic. The object stays the same while the topic exists; what it says of its partitions follows the log. */
+/** A topic. The object keeps its identity while the topic exists, and `partitions` is updated in place. */
 export interface TopicImage {
   readonly name: string
   readonly id: Uuid
-  /** By partition index. Without holes, but for a moment while a topic is being read from a log. */
+  /** By partition index. It has holes only temporarily, while the topic's records are being replayed. */
   readonly partitions: readonly (PartitionImage | undefined)[]
 }
 
@@ -55,8 +55,8 @@ export class TopicsImage {
   }
 
   create(record: TopicRecord, changes: ChangeLog): void {
-    assert(!this.topicsByName.has(record.name), `topic '${record.name}' is there already`)
-    assert(!this.topicsById.has(record.topicId), `topic id ${record.topicId} is there already`)
+    assert(!this.topicsByName.has(record.name), `topic '${record.name}' already exists`)
+    assert(!this.topicsById.has(record.topicId), `topic id ${record.topicId} already exists`)
     const topic: Topic = { name: record.name, id: record.topicId, partitions: [] }
     this.topicsByName.set(topic.name, topic)
     this.topicsById.set(topic.id, topic)
@@ -65,14 +65,14 @@ export class TopicsImage {
 
   setPartition(record: PartitionRecord, changes: ChangeLog): void {
     const topic = this.topicOf(record.topicId)
-    assert(record.partitionId >= 0, `partition ${record.partitionId} of '${topic.name}'`)
+    assert(record.partitionId >= 0, `invalid partition ${record.partitionId} of '${topic.name}'`)
     this.put(topic, topic.partitions[record.partitionId], partitionFromRecord(record, topic.id), changes)
   }
 
   changePartition(record: PartitionChangeRecord, changes: ChangeLog): void {
     const topic = this.topicOf(record.topicId)
     const before = topic.partitions[record.partitionId]
-    assert(before !== undefined, `a change of partition '${topic.name}-${record.partitionId}', which is not there`)
+    assert(before !== undefined, `PartitionChangeRecord for unknown partition '${topic.name}-${record.partitionId}'`)
     this.put(topic, before, partitionAfter(before, record), changes)
   }
 
@@ -82,7 +82,7 @@ export class TopicsImage {
     changes.partitionChanged(topic, before, after)
   }
 
-  /** Returns the topic that went. */
+  /** Returns the removed topic. */
   remove(record: RemoveTopicRecord, changes: ChangeLog): TopicImage {
     const topic = this.topicOf(record.topicId)
     this.topicsByName.delete(topic.name)
@@ -92,11 +92,11 @@ export class TopicsImage {
     return topic
   }
 
-  /** Who was eligible to lead in a topic (in all topics for an empty name) is so no longer (TopicDelta.maybeClearElr). */
+  /** Clears the ELR of a topic's partitions, or of all topics if the name is empty (TopicDelta.maybeClearElr). */
   clearElr(record: ClearElrRecord, changes: ChangeLog): void {
     const topics = record.topicName === '' ? [...this.topicsByName.values()] : [this.topicsByName.get(record.topicName)]
     for (const topic of topics) {
-      assert(topic !== undefined, `ClearElrRecord for '${record.topicName}', which is not there`)
+      assert(topic !== undefined, `ClearElrRecord for unknown topic '${record.topicName}'`)
       topic.partitions.forEach((partition) => {
         if (partition === undefined || (partition.eligibleLeaderReplicas.length === 0 && partition.lastKnownElr.length === 0)) return
         const partitionEpoch = partition.partitionEpoch + 1
@@ -107,7 +107,7 @@ export class TopicsImage {
 
   private topicOf(id: Uuid): Topic {
     const topic = this.topicsById.get(id)
-    assert(topic !== undefined, `topic ${id} is not there`)
+    assert(topic !== undefined, `unknown topic id ${id}`)
     return topic
   }
 
