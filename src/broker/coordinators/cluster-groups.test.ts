@@ -22,7 +22,7 @@ async function cluster(seed: number): Promise<ClusterWorld> {
   return world
 }
 
-/** As clients do: any node, again until it can say. */
+/** Retries FindCoordinator until it succeeds, as clients do. */
 async function coordinator(world: ClusterWorld, by: NodeId = 1): Promise<NodeId> {
   for (let tries = 0; tries < 100; tries += 1) {
     const answer = await ask(world, by, apis.findCoordinator, { keyType: 0, coordinatorKeys: [groupId] })
@@ -42,16 +42,16 @@ async function untilCoordinated(world: ClusterWorld): Promise<void> {
 async function commit(world: ClusterWorld, node: NodeId, offset: number): Promise<number> {
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: `m${offset}` }] }]
   const answer = await ask(world, node, apis.offsetCommit, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics }, 9)
-  return answer.topics[0]?.partitions[0]?.errorCode ?? assert.fail('no partition in the answer')
+  return answer.topics[0]?.partitions[0]?.errorCode ?? assert.fail('no partition in the response')
 }
 
-/** The committed offset, or the name of the error. */
+/** The committed offset, or the error code. */
 async function committed(world: ClusterWorld, node: NodeId): Promise<number | { readonly error: number }> {
   const groups = [{ groupId, topics: [{ name: 't', partitionIndexes: [0] }] }]
   const answer = await ask(world, node, apis.offsetFetch, { groups, requireStable: true }, 9)
-  const group = answer.groups[0] ?? assert.fail('no group in the answer')
+  const group = answer.groups[0] ?? assert.fail('no group in the response')
   if (group.errorCode !== ErrorCode.NONE) return { error: group.errorCode }
-  const partition = group.topics[0]?.partitions[0] ?? assert.fail('no partition in the answer')
+  const partition = group.topics[0]?.partitions[0] ?? assert.fail('no partition in the response')
   return partition.errorCode === ErrorCode.NONE ? partition.committedOffset : { error: partition.errorCode }
 }
 
@@ -64,7 +64,7 @@ const join = (memberId: string) => ({
   protocols: [{ name: 'range', metadata: Buffer.alloc(6) }],
 })
 
-/** Joins and syncs as the only member. Gives what to send heartbeats with. */
+/** Joins and syncs as the only member. Returns the fields of a heartbeat request. */
 async function joinAlone(world: ClusterWorld, node: NodeId) {
   const first = await ask(world, node, apis.joinGroup, join(''))
   assert.equal(first.errorCode, ErrorCode.MEMBER_ID_REQUIRED)
@@ -86,7 +86,7 @@ async function joinAlone(world: ClusterWorld, node: NodeId) {
 
 const others = (world: ClusterWorld, node: NodeId): NodeId[] => [...world.nodes.keys()].filter((id) => id !== node)
 
-test('the offsets topic is made when the first group looks for its coordinator, and only that broker answers for it', async () => {
+test('the first FindCoordinator creates the offsets topic, and only the coordinator serves the group', async () => {
   const world = await cluster(1)
   const topic = world.image().topics.byName(OFFSETS_TOPIC)
   assert.equal(topic?.partitions.length, offsetsPartitions)
@@ -103,7 +103,7 @@ test('the offsets topic is made when the first group looks for its coordinator, 
 })
 
 for (const power of [false, true]) {
-  test(`when the coordinator ${power ? 'loses its power' : 'is killed'} another one goes on with what was committed, and none ever says that nothing was`, async () => {
+  test(`when the coordinator ${power ? 'loses power' : 'is killed'}, another takes over, and no broker ever reports missing offsets`, async () => {
     const world = await cluster(power ? 2 : 3)
     const before = await coordinator(world)
     const member = await joinAlone(world, before)
@@ -121,7 +121,7 @@ for (const power of [false, true]) {
       }
       await world.clock.advance(10)
     }
-    assert.ok(goneFor >= 0 && goneFor < 1_500, `offsets were away for ${goneFor} ms`)
+    assert.ok(goneFor >= 0 && goneFor < 1_500, `offsets were unavailable for ${goneFor} ms`)
     const [survivor = before] = others(world, before)
     const after = await coordinator(world, survivor)
     const beat = await ask(world, after, apis.heartbeat, member)
@@ -145,7 +145,7 @@ async function commitAsMember(
   return answer.topics[0]?.partitions[0]?.errorCode
 }
 
-test('a coordinator that stood still tells nobody what it knew, once another one may have gone on', async () => {
+test('a stalled coordinator returns no stale offsets after it has been replaced', async () => {
   const world = await cluster(4)
   const before = await coordinator(world)
   assert.equal(await commit(world, before, 1), ErrorCode.NONE)
@@ -163,19 +163,19 @@ test('a coordinator that stood still tells nobody what it knew, once another one
   const [survivor = before] = others(world, before)
   await world.clock.advance(100)
   const after = await coordinator(world, survivor)
-  assert.notEqual(after, before, 'the others know it by now')
+  assert.notEqual(after, before, 'the other brokers know the new coordinator')
   assert.equal(await commit(world, after, 2), ErrorCode.NONE)
   world.thaw(before)
   await world.until(() => seen !== null, 5_000)
   const tellsNothing: readonly unknown[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'closed']
-  assert.ok(tellsNothing.includes(seen), `the old coordinator answered ${String(seen)}`)
+  assert.ok(tellsNothing.includes(seen), `the old coordinator responded with ${String(seen)}`)
 })
 
-test('a coordinator that stops in order lets go who waits for others to join, and its groups go on at once', async () => {
+test('a controlled shutdown of the coordinator fails pending joins and moves its groups immediately', async () => {
   const world = await cluster(5)
   const before = await coordinator(world)
   await joinAlone(world, before)
-  assert.equal(await commit(world, before, 3), ErrorCode.UNKNOWN_MEMBER_ID, 'a group with members takes no commits of others')
+  assert.equal(await commit(world, before, 3), ErrorCode.UNKNOWN_MEMBER_ID, 'a non-empty group rejects commits from non-members')
   const second = await ask(world, before, apis.joinGroup, join(''))
   const peer = world.peer(before)
   let parked: number | null = null
@@ -195,13 +195,13 @@ test('a coordinator that stops in order lets go who waits for others to join, an
   assert.ok(world.clock.mono() - stoppedAt < 2_000)
 })
 
-test('while no other node can be reached a commit is not acknowledged, and what was acknowledged is there when they are back', async () => {
+test('a commit is not acknowledged while all other nodes are down, and acknowledged commits survive', async () => {
   const world = await cluster(6)
   const node = await coordinator(world)
   assert.equal(await commit(world, node, 5), ErrorCode.NONE)
   for (const other of others(world, node)) world.kill(other)
   assert.equal(await commit(world, node, 6), ErrorCode.COORDINATOR_NOT_AVAILABLE)
-  assert.deepEqual(await committed(world, node), { error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }, 'all clients ask again for this one')
+  assert.deepEqual(await committed(world, node), { error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }, 'all clients retry on this error')
   for (const other of others(world, node)) world.start(other)
   await world.untilAllServe()
   let seen = await committed(world, await coordinator(world))
@@ -214,7 +214,7 @@ test('while no other node can be reached a commit is not acknowledged, and what 
   assert.equal(await committed(world, await coordinator(world)), 7)
 })
 
-test('while no controller can be reached a list of groups is refused, however long that takes: an empty one would say that there are none', async () => {
+test('ListGroups fails for as long as no controller is reachable, instead of returning an empty list', async () => {
   const world = await cluster(7)
   const node = await coordinator(world)
   const list = async () => ask(world, node, apis.listGroups, {})
@@ -235,6 +235,6 @@ test('while no controller can be reached a list of groups is refused, however lo
   assert.deepEqual(
     lists.map((it) => it.errorCode),
     [0, 0, 0],
-    'who does not coordinate any more has nothing to list',
+    'a former coordinator lists no groups and returns no error',
   )
 })

@@ -15,7 +15,7 @@ import { batch, StandInReplica } from './fixture.test.ts'
 type Command = 'begin' | 'read' | 'park' | { readonly add: number }
 type Reply = number | ErrorName
 
-/** Sums up what its log says; `alarm` wants 100 written. */
+/** Sums the numbers in its log. Writes 100 when `alarm` is due. */
 class Sum implements HostedLedger<Command, number, Reply> {
   sum = 0
   begun = false
@@ -102,12 +102,12 @@ function setUp() {
     ask,
     lead,
     commit,
-    ledger: () => ledgers.at(-1) ?? assert.fail('no ledger'),
+    ledger: () => ledgers.at(-1) ?? assert.fail('no state machine'),
     wakeQueue,
   }
 }
 
-test('who does not lead says so, who is still reading says that, and then all that the log holds is known', async () => {
+test('a partition returns NOT_COORDINATOR, then COORDINATOR_LOAD_IN_PROGRESS, then the loaded state', async () => {
   const { replica, ask, replies, lead, commit, partition, ledger } = setUp()
   replica.holds(1, 2, 3)
   ask('read')
@@ -152,7 +152,7 @@ test('a load that fails with a disk error is retried', async (t) => {
   assert.equal(partition.isActive, true)
 })
 
-test('nothing leaves before the high watermark has passed all that was seen, a tail of the leader before included', async () => {
+test("responses wait until the high watermark passes all replayed records, including the previous leader's tail", async () => {
   const { replica, ask, replies, lead, commit } = setUp()
   replica.holds(1, 2)
   replica.replica.highWatermark = 1
@@ -167,7 +167,7 @@ test('nothing leaves before the high watermark has passed all that was seen, a t
   assert.deepEqual(replies, [3, 7])
 })
 
-test('who leads no more refuses at once, before it has been told so, and lets go all who wait when it is', async () => {
+test('a deposed leader rejects new commands immediately, and fails pending ones when it is notified', async () => {
   const { replica, ask, replies, lead, commit, partition, wakeQueue } = setUp()
   await lead(0)
   commit()
@@ -183,7 +183,7 @@ test('who leads no more refuses at once, before it has been told so, and lets go
   assert.equal(wakeQueue.size, 0)
 })
 
-test('who may have been replaced without knowing it tells nothing, and what it writes is not acknowledged', async () => {
+test('after the lease expires, reads are rejected and uncommitted writes are not acknowledged', async () => {
   const { ask, replies, lead, commit, lease, clock } = setUp()
   await lead(0)
   commit()
@@ -195,7 +195,7 @@ test('who may have been replaced without knowing it tells nothing, and what it w
   assert.deepEqual(replies, [0, 'COORDINATOR_NOT_AVAILABLE'])
 })
 
-test('who has had no lease for long sends everybody to look for another coordinator, and who has just begun is given time for its first', async () => {
+test('a long time without a lease gives NOT_COORDINATOR, and a new leader gets time for its first lease', async () => {
   const { ask, replies, lead, commit, lease, clock } = setUp()
   lease.until = -Infinity
   await clock.advance(60_000)
@@ -211,7 +211,7 @@ test('who has had no lease for long sends everybody to look for another coordina
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'])
 })
 
-test('in a new epoch everything is read anew, though the leader stayed the same', async () => {
+test('a new leader epoch reloads the log, even with the same leader', async () => {
   const { replica, ask, replies, lead, commit } = setUp()
   await lead(0)
   commit()
@@ -225,7 +225,7 @@ test('in a new epoch everything is read anew, though the leader stayed the same'
   assert.deepEqual(replies, [1, 11])
 })
 
-test('a reading that is overtaken by another epoch is dropped, and begun again', async () => {
+test('an epoch change cancels and restarts a load', async () => {
   const { replica, ask, replies, lead, commit, partition } = setUp()
   replica.holds(1, 2, 3)
   replica.isLeader = true
@@ -236,7 +236,7 @@ test('a reading that is overtaken by another epoch is dropped, and begun again',
   assert.deepEqual(replies, [6], 'no record was counted twice')
 })
 
-test('while too few replicas are in sync nothing is written, what is known is told, and what is due waits', async () => {
+test('below min ISR, writes are rejected, reads are served, and timers wait', async () => {
   const { replica, ask, replies, lead, commit, ledger, clock, partition } = setUp()
   replica.holds(1)
   await lead(0)
@@ -251,11 +251,11 @@ test('while too few replicas are in sync nothing is written, what is known is to
   assert.equal(replica.log.logEndOffset, 1)
   replica.inSync = true
   await clock.advance(200)
-  assert.equal(replica.log.logEndOffset, 2, 'the alarm came through')
+  assert.equal(replica.log.logEndOffset, 2, 'the timer fired')
   assert.equal(partition.isActive, true)
 })
 
-test('an answer whose records are not committed in time is given up', async () => {
+test('a command times out if its records are not committed in time', async () => {
   const { ask, replies, lead, clock, commit } = setUp()
   await lead(0)
   commit()
@@ -266,7 +266,7 @@ test('an answer whose records are not committed in time is given up', async () =
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])
 })
 
-test('a log that cannot be read is coordinated by nobody here: better no answer than a wrong one', async () => {
+test('an unreadable log makes the coordinator unavailable', async () => {
   const { replica, ask, replies, lead, lines } = setUp()
   replica.holds(1, Number.NaN)
   await lead(0)
@@ -275,7 +275,7 @@ test('a log that cannot be read is coordinated by nobody here: better no answer 
   assert.deepEqual(lines, ['coordinator-load-failed'])
 })
 
-test('a batch whose checksum is wrong makes the log unreadable', async () => {
+test('a batch with a wrong checksum fails the load', async () => {
   const { replica, lead, lines } = setUp()
   const bytes = batch([5])
   replica.appendAsLeader(bytes)
@@ -284,7 +284,7 @@ test('a batch whose checksum is wrong makes the log unreadable', async () => {
   assert.deepEqual(lines, ['coordinator-load-failed'])
 })
 
-test('a failing disk refuses the command, changes nothing and is reported', async () => {
+test('a disk error fails the command, changes no state and is reported', async () => {
   const { replica, ask, replies, lead, commit, lines, ledger } = setUp()
   await lead(0)
   commit()
@@ -295,7 +295,7 @@ test('a failing disk refuses the command, changes nothing and is reported', asyn
   assert.equal(ledger().sum, 0)
 })
 
-test('a ledger whose write has failed is thrown away, for it has changed what no log holds; the log is read anew after a while', async () => {
+test('a failed write discards the state machine, and the log is reloaded after a delay', async () => {
   const { replica, ask, replies, lead, commit, ledger, clock, partition } = setUp()
   replica.holds(3)
   await lead(0)
@@ -313,7 +313,7 @@ test('a ledger whose write has failed is thrown away, for it has changed what no
   assert.deepEqual(replies.slice(2), [3])
 })
 
-test('who waits when a write fails is not told that somebody else coordinates', async () => {
+test('after a failed write, pending commands get COORDINATOR_NOT_AVAILABLE rather than NOT_COORDINATOR', async () => {
   const { replica, ask, replies, lead } = setUp()
   replica.holds(3)
   await lead(0)
@@ -323,7 +323,7 @@ test('who waits when a write fails is not told that somebody else coordinates', 
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
 })
 
-test('a deadline whose write fails is due again', async () => {
+test('a failed write by a timer also reloads the partition', async () => {
   const { replica, lead, commit, ledger, clock, ask } = setUp()
   await lead(0)
   commit()
@@ -337,7 +337,7 @@ test('a deadline whose write fails is due again', async () => {
   assert.notEqual(ledger(), first)
 })
 
-test('a batch that is too large is refused as Kafka does, and what comes next is written', async () => {
+test('an oversized batch is rejected as in Kafka, and later writes succeed', async () => {
   const { ask, replies, lead, commit, limits, replica, lines } = setUp()
   await lead(0)
   commit()
@@ -353,7 +353,7 @@ test('a batch that is too large is refused as Kafka does, and what comes next is
   assert.deepEqual(replies.slice(1), ['NOT_COORDINATOR'])
 })
 
-test('who stops lets go all who wait', async () => {
+test('stop fails all pending commands', async () => {
   const { ask, replies, lead, partition } = setUp()
   await lead(0)
   ask('park')

@@ -10,38 +10,41 @@ import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
 
-/** What a kind of coordinator makes of a partition of its topic. */
+/** Adapts one type of coordinator to `CoordinatedPartition`: its state machine, record format and error responses. */
 export interface LedgerKind<Command, Fact, Reply> {
   make(): HostedLedger<Command, Fact, Reply>
-  /** @throws what makes the batch unreadable: the partition is not coordinated then */
+  /** Decodes one batch. Throws if the batch is unreadable, which fails the load. */
   facts(header: BatchHeader, bytes: Buffer, at: number): readonly Fact[]
-  /** One batch. */
+  /** Encodes the records as one batch. */
   batch(facts: readonly Fact[]): Buffer
   /** `max.message.bytes` of the topic. */
   batchBytesMax(): number
   refuse(command: Command, error: ErrorName): Reply
-  /** Commands that can be answered while too few replicas are in sync to write anything. */
+  /** Whether the command can be served while the ISR is too small for writes. */
   isRead(command: Command): boolean
-  /** Commands that tell what others may rely on, and write nothing by which a leader that was deposed would find that out. */
+  /** Whether the command needs the lease: it returns state that clients rely on, and writes nothing that would expose a deposed leader. */
   mustBeFresh(command: Command): boolean
-  /** The first command after the log has been read. */
+  /** The first command after the load. */
   readonly activate: Command
-  /** Comes before anything else when commands had to be refused for so long because nothing could be written: nobody's silence meanwhile was its own. */
+  /**
+   * Extends deadlines by the time during which writes were rejected, so that members do not expire because of it. Submitted before any
+   * other command.
+   */
   postpone(byMs: Millis): Command
 }
 
-/** The replica under a coordinator; `HostedPartition` is one. */
+/** The coordinator's view of its replica. `HostedPartition` implements it. */
 export interface CoordinatedReplica {
   readonly name: string
   readonly isLeader: boolean
   readonly replica: {
     readonly leaderEpoch: Epoch
     readonly highWatermark: Offset
-    /** NONE, NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS */
+    /** Returns NONE, NOT_LEADER_OR_FOLLOWER or NOT_ENOUGH_REPLICAS. */
     appendError(acks: number): ErrorCode
   }
   readonly log: ReadableLog
-  /** @throws DiskError, with nothing changed */
+  /** @throws DiskError, leaving the log unchanged */
   appendAsLeader(records: Buffer, now: Timestamp): AppendOutcome
 }
 
@@ -50,53 +53,56 @@ export interface CoordinatedPartitionOptions {
   readonly log: Log
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
-  /** Until a decision's records are committed; then COORDINATOR_NOT_AVAILABLE (`offsets.commit.timeout.ms`). */
+  /** `offsets.commit.timeout.ms`: a command whose records take longer to commit gets COORDINATOR_NOT_AVAILABLE. */
   readonly commitTimeoutMs: Millis
   readonly loadChunkBytes: number
-  /** Until then nobody else can lead what this broker leads. */
+  /** The end of the broker's lease. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
   onDiskError(error: DiskError): void
 }
 
-/** While too few replicas are in sync, what is due waits for so long before it is looked at again. */
+/** The retry interval for due timers while the ISR is too small for writes. */
 const writeRetryMs: Millis = 100
-/** After a write has failed the log is read anew, but not more often than this: a full disk may stay full for long. */
+/** The delay before a reload after a failed write. It limits retries while a disk stays full. */
 const readAnewMs: Millis = 500
 /**
- * Without a lease for so long a broker has probably been replaced, and clients are sent to look elsewhere. Before that it is mostly the controller that
- * is away, be it for a restart: there is no other coordinator to be found, and some clients stop asking once they are sent to find one.
+ * After this long without a lease, the broker has probably been replaced, so it returns NOT_COORDINATOR. A shorter gap usually means that
+ * the controller is restarting. There is no other coordinator then, and some clients stop retrying once they are sent to find one.
  */
 const cutOffMs: Millis = 30_000
 /** The longest wait before a reload after an error. A partition that stays active for this long starts again with the shortest wait. */
 const reloadBackoffMaxMs: Millis = 30_000
-/** A load that takes longer is worth a line at the level of information. */
+/** Slower loads are logged at info level instead of debug. */
 const slowLoadMs: Millis = 1_000
 
 type Standing =
   | { readonly kind: 'idle' }
   | { readonly kind: 'loading'; readonly epoch: Epoch }
   | { readonly kind: 'active'; readonly epoch: Epoch; readonly since: Millis }
-  /** The log cannot be read, or a write has failed. Another leader may do better; here nothing is said rather than something wrong. */
+  /** The log is unreadable or a write failed. Commands are rejected rather than served from wrong state. */
   | { readonly kind: 'failed'; readonly epoch: Epoch }
 
 /**
- * One partition of a coordinator's topic on this broker.
+ * One partition of a coordinator's topic on this broker, like a CoordinatorContext in Kafka's CoordinatorRuntime.
  *
- *   idle --led here in epoch e--> loading(e) --all read--> active(e) --not led here, or in another epoch--> idle
- *                                     `--unreadable--> failed(e) --------------------------------------------^
- *                                                      failed(e) <--a write fails-- active(e);  failed(e) --after a while--> loading(e)
+ *   idle       -> loading(e)  this broker becomes leader in epoch e
+ *   loading(e) -> active(e)   the whole log is replayed
+ *   loading(e) -> failed(e)   the log is unreadable
+ *   active(e)  -> failed(e)   a write fails
+ *   failed(e)  -> loading(e)  after a backoff, unless the data is corrupt
+ *   any state  -> idle        this broker is not the leader in epoch e
  *
- *  1. Commands are decided only in `active`, by the ledger that has replayed the whole log; the log grows only by its decisions (and by what an
- *     administrator writes there by hand, which counts from the next load on).
- *  2. `active(e)` and `loading(e)` end as soon as the replica is not the leader in e any more; every command checks that itself.
- *  3. What the ledger has replayed may still be lost with this leader: no answer leaves before the high watermark has passed all it has seen.
- *  4. A broker that stood still may have been replaced without knowing it. What it then writes is never committed; what it would merely tell is told
- *     only while its lease with the controller lasts (`leaseUntil`).
- *  5. A decision changes what no log holds (sessions, deadlines, who waits) before its records are written: a ledger whose write has failed is thrown
- *     away, or a member whose time is up would never be put out.
- *  6. A change of epoch throws the ledger away, also when the leader stays: in between another may have written.
- *  7. An unexpected error while loading or running discards the state machine of this partition only. Pending commands get COORDINATOR_NOT_AVAILABLE,
- *     and the partition is loaded again after a backoff.
+ *  1. Commands are decided only in `active`, after the whole log is replayed. Records that an administrator produces to the topic take
+ *     effect at the next load.
+ *  2. Every command checks that this broker is still the leader in epoch e.
+ *  3. Replayed records can be lost with this leader, so a response waits until the high watermark has passed all of them.
+ *  4. A stalled broker may have been replaced without knowing it. Its writes never commit, and it serves reads only during its lease from
+ *     the controller (`leaseUntil`).
+ *  5. A decision changes in-memory state (sessions, deadlines, pending requests) before its records are written. A failed write therefore
+ *     discards the state machine; otherwise an expired member would never be removed.
+ *  6. An epoch change discards the state machine even if the leader is the same, because another leader may have written in between.
+ *  7. An unexpected error while loading or running discards the state machine of this partition only. Pending commands get
+ *     COORDINATOR_NOT_AVAILABLE, and the partition is loaded again after a backoff.
  */
 export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   private readonly hosted: CoordinatedReplica
@@ -105,11 +111,11 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   private standing: Standing = { kind: 'idle' }
   private host: StateMachineHost<Command, Fact, Reply>
   private retryWriteAt: Millis = 0
-  /** Since when commands have been refused because too few replicas are in sync; null: none has. */
+  /** The time of the first command rejected because the ISR is too small, or null. */
   private refusedSince: Millis | null = null
   private writeFailed = false
   private consecutiveFailures = 0
-  /** What a command is answered with whose records could not be written. */
+  /** The error for a command whose records could not be written. */
   private whyNotWritten: ErrorName = 'NOT_COORDINATOR'
 
   constructor(hosted: CoordinatedReplica, kind: LedgerKind<Command, Fact, Reply>, options: CoordinatedPartitionOptions) {
@@ -131,7 +137,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     return this.standing.kind === 'idle'
   }
 
-  /** Commands and answers that wait. */
+  /** The number of parked commands and unsent responses. */
   get waiting(): number {
     return this.host.waiting
   }
@@ -147,7 +153,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     })
   }
 
-  /** To be called after anything that may concern it has changed: leadership, epoch, high watermark. */
+  /** Call this after any change of leadership, leader epoch or high watermark. */
   look(): void {
     const { replica, isLeader } = this.hosted
     const epoch = isLeader ? replica.leaderEpoch : NO_EPOCH
@@ -172,7 +178,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     this.host = this.newHost()
     this.options.wakeQueue.forget(this)
     host.resign()
-    if (standing.kind === 'active') this.say('debug', 'coordinator-unloaded', 'is not coordinated here any more')
+    if (standing.kind === 'active') this.say('debug', 'coordinator-unloaded', 'Finished unloading offsets and group metadata')
   }
 
   private async load(epoch: Epoch): Promise<void> {
@@ -194,7 +200,11 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
       inStateMachine = true
       this.activate(epoch)
       const ms = Math.round(clock.mono() - started)
-      this.say(ms < slowLoadMs ? 'debug' : 'info', 'coordinator-loaded', `is coordinated here: ${loaded.bytes} bytes read in ${ms} ms`)
+      this.say(
+        ms < slowLoadMs ? 'debug' : 'info',
+        'coordinator-loaded',
+        `Finished loading offsets and group metadata in ${ms} ms (${loaded.bytes} bytes)`,
+      )
     } catch (error) {
       if (cancelled()) return this.look()
       if (inStateMachine || error instanceof AssertionError) this.onUnexpectedError(error)
@@ -218,7 +228,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     this.say(
       'error',
       'coordinator-load-failed',
-      `cannot be read, so its groups are not coordinated here (${why}); let another replica lead it`,
+      `Failed to load offsets and group metadata (${why}). Its groups are unavailable on this broker; move leadership to another replica.`,
     )
     if (error instanceof DiskError) this.reloadAfter(this.nextBackoffMs())
   }
@@ -241,7 +251,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   private say(level: 'debug' | 'info' | 'error', event: LogEvent, text: string): void {
-    this.options.log.write(level, event, `${this.hosted.name} ${text}`)
+    this.options.log.write(level, event, `${this.hosted.name}: ${text}`)
   }
 
   private end(epoch: Epoch): LedgerLog<Fact> {
@@ -255,18 +265,18 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     const records = this.kind.batch(facts)
     this.whyNotWritten = 'NOT_COORDINATOR'
     if (records.length > this.kind.batchBytesMax()) {
-      // The cores keep within it where a client could bring it about; what escapes them must not end the broker
+      // The state machines enforce this limit where a client can exceed it. A case that they miss must not crash the broker.
       this.whyNotWritten = 'UNKNOWN_SERVER_ERROR'
       this.say(
         'error',
         'coordinator-batch-too-large',
-        `was to take a batch of ${records.length} bytes: raise max.message.bytes of its topic`,
+        `Cannot append a batch of ${records.length} bytes. Raise max.message.bytes of the topic.`,
       )
       return null
     }
     try {
       const outcome = this.hosted.appendAsLeader(records, this.options.clock.wall())
-      assert(outcome.kind === 'appended', `${this.hosted.name}: what its coordinator wrote was not appended`)
+      assert(outcome.kind === 'appended', `${this.hosted.name}: the log rejected the coordinator's batch`)
       return outcome.lastOffset
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
@@ -297,7 +307,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     })
   }
 
-  /** `answer` is called exactly once, perhaps much later. */
+  /** Calls `respond` exactly once, possibly much later. */
   submit(command: Command, answer: (reply: Reply) => void): void {
     const refusal = this.refusal(command)
     if (refusal !== null) return answer(this.kind.refuse(command, refusal))
@@ -335,12 +345,12 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     this.host.submit(now, this.kind.postpone(now - refusedSince), () => {})
   }
 
-  /** Who has just come to lead may still wait for its first lease. */
+  /** Counts from activation at the earliest, because a new leader may still be waiting for its first lease. */
   private isCutOff(activeSince: Millis): boolean {
     return this.options.clock.mono() >= Math.max(this.options.leaseUntil(), activeSince) + cutOffMs
   }
 
-  /** Refused before anything is decided: what cannot be committed must not change what no log holds either. */
+  /** Checked before deciding, so that a command that cannot commit does not change in-memory state either. */
   private canWrite(): boolean {
     return this.hosted.replica.appendError(-1) === ErrorCode.NONE
   }
@@ -372,7 +382,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     this.retryWriteAt = now + writeRetryMs
   }
 
-  /** The replica leaves this broker, or the broker stops: everybody is told to look elsewhere. */
+  /** Fails pending commands with NOT_COORDINATOR. Called when the replica is removed or the broker stops. */
   stop(): void {
     this.resign()
   }

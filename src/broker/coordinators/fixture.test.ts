@@ -7,7 +7,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
 import type { CoordinatedReplica } from './coordinated-partition.ts'
 
-/** A replica whose leadership, in-sync set and high watermark the test says. */
+/** A fake replica whose leadership, ISR health and high watermark the test controls. */
 export class StandInReplica implements CoordinatedReplica {
   readonly name = 'groups-0'
   isLeader = false
@@ -41,7 +41,7 @@ export class StandInReplica implements CoordinatedReplica {
     return { kind: 'appended', baseOffset, lastOffset, logAppendTime: -1, bytes: bytes.length, recordCount }
   }
 
-  /** As an earlier leader did. */
+  /** Appends one batch per number, as an earlier leader would have. */
   holds(...facts: readonly number[]): void {
     for (const fact of facts) this.appendAsLeader(batch([fact]))
   }

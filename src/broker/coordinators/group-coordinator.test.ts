@@ -18,13 +18,13 @@ import { GroupCoordinator } from './group-coordinator.ts'
 
 type Heartbeat = Draft<(typeof apis)['consumerGroupHeartbeat']['request']>
 
-/** What a partition of the offsets topic is beyond its replica: the only one there is. */
+/** The only partition of the offsets topic. */
 class OffsetsReplica extends StandInReplica {
   readonly topic = OFFSETS_TOPIC
   readonly partition = 0
 }
 
-/** The groups of a broker, as they are in service, over a replica that commits whatever is written to it. There is the topic `orders`. */
+/** A real group coordinator over a fake replica that commits every write. The cluster also has the topic `orders`. */
 class Groups {
   readonly clock = new ManualClock()
   readonly broker = new FakeBroker(this.clock)
@@ -92,7 +92,7 @@ const joining = {
   topicPartitions: [],
 }
 
-test('partitions that a topic is given while the controller is away are assigned all the same', async () => {
+test('partitions added while the lease has expired are still assigned', async () => {
   const groups = new Groups(1)
   await groups.lead()
   const joined = await groups.beat(joining)
@@ -107,7 +107,7 @@ test('partitions that a topic is given while the controller is away are assigned
   assert.deepEqual((await beat([0])).assignment?.topicPartitions, [{ topicId, partitions: [0, 1] }])
 })
 
-test('a member that was refused while nothing could be written is not put out for its silence', async () => {
+test('a member does not expire because its heartbeats were rejected below min ISR', async () => {
   const groups = new Groups(1)
   await groups.lead()
   const { memberEpoch } = await groups.beat(joining)
@@ -122,5 +122,5 @@ test('a member that was refused while nothing could be written is not put out fo
   await groups.pass(4_900)
   assert.equal(await beat(), ErrorCode.NONE)
   await groups.pass(45_100)
-  assert.equal(await beat(), ErrorCode.UNKNOWN_MEMBER_ID, 'from then on its silence is its own')
+  assert.equal(await beat(), ErrorCode.UNKNOWN_MEMBER_ID, 'afterwards the session expires as usual')
 })

@@ -21,7 +21,7 @@ export interface GroupCoordinatorOptions extends BrokerView {
   readonly log: Log
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
-  /** Of the broker, with the controller: until then nobody else leads what it leads. */
+  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
@@ -35,19 +35,19 @@ interface Entry {
 
 type Names = ReadonlySet<GroupCommand['api']>
 
-/** Others rely on what they are told then: a coordinator that may have been replaced must not answer. */
+/** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
 const tells: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
-/** Answered from what is known, whatever may be written: a member need not be sent away for a moment in which too few replicas are in sync. */
+/** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
 const reads: Names = new Set([...tells, 'heartbeat', 'activate', 'topicsChanged'])
 
 /**
- * This broker as the coordinator of groups: one ledger for each partition of `__consumer_offsets` that it leads. A group belongs to the partition
- * that its name's hash falls on; the broker that leads that partition coordinates it.
+ * The group coordinator: one state machine for each partition of `__consumer_offsets` that this broker leads. The hash of a group's id
+ * selects its partition, and the leader of that partition coordinates the group.
  */
 export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly options: GroupCoordinatorOptions
   private readonly world: BrokerGroupsWorld
-  /** Those that are, or are about to be, coordinated here; by partition. */
+  /** The partitions that this broker coordinates or is loading, by partition index. */
   private readonly entries = new Map<number, Entry>()
   private readonly touched = new Set<HostedPartition>()
   private lookIsDue = false
@@ -68,7 +68,9 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.options.wakeQueue.look(this)
   }
 
-  /** A replica of an internal topic has changed its role, its epoch or its high watermark. Looked into when the turn is over. */
+  /**
+   * Called when a replica of an internal topic changes its role, epoch or high watermark. Handled at the end of the event-loop iteration.
+   */
   onTouched(partition: HostedPartition): void {
     if (partition.topic !== OFFSETS_TOPIC || this.stopped) return
     this.touched.add(partition)
@@ -91,7 +93,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     if (entry.coordinated.isIdle) this.entries.delete(hosted.partition)
   }
 
-  /** The topic may have been deleted and made anew: what belongs to the old one goes when the new one is led here. */
+  /** If the topic was deleted and re-created, the old entry is stopped when this broker becomes leader of the new partition. */
   private entryFor(hosted: HostedPartition): Entry | undefined {
     const known = this.entries.get(hosted.partition)
     if (known?.hosted === hosted) return known
@@ -134,11 +136,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private onUnknown(keyType: number): void {
     if (this.unknownKeyTypes.has(keyType)) return
     this.unknownKeyTypes.add(keyType)
-    this.options.log.write(
-      'warn',
-      'unknown-group-record',
-      `${OFFSETS_TOPIC} holds records of type ${keyType}, which are not served here: passed over`,
-    )
+    this.options.log.write('warn', 'unknown-group-record', `Ignoring records of unsupported type ${keyType} in ${OFFSETS_TOPIC}`)
   }
 
   partitionFor(groupId: string): number {
@@ -156,7 +154,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return Promise.all([...this.entries.values()].map(({ coordinated }) => submit(coordinated, command)))
   }
 
-  /** Topics were made, deleted or given partitions. */
+  /** Notifies the groups of topics that were created, deleted or given more partitions. */
   onMetadata(changes: ClusterChanges): void {
     if (this.entries.size === 0) return
     const names = new Set<string>()
@@ -166,7 +164,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.tellAll(names)
   }
 
-  /** The image was replaced as a whole. */
+  /** Called when a snapshot replaces the whole image. */
   onMetadataReplaced(before: Iterable<string>): void {
     this.tellAll(new Set([...before, ...this.options.image.topics.names()]))
   }
@@ -189,7 +187,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     }
   }
 
-  /** Whoever waits is told to look for another coordinator. */
+  /** Fails pending commands with NOT_COORDINATOR. */
   stop(): void {
     this.stopped = true
     this.nextExpiry = NEVER
@@ -202,12 +200,12 @@ function submit<K extends GroupApi>(partition: Coordinated, command: ApiCommandO
   return new Promise((resolve) => partition.submit(asCommand(command), (reply) => resolve(responseOf(command, reply))))
 }
 
-/** That a command of one API is one of all APIs is beyond the type checker, which cannot see that K is one member of the union. */
+/** The cast is needed because the type checker cannot see that K is a single member of the union. */
 function asCommand<K extends GroupApi>(command: ApiCommandOf<K>): GroupCommand {
   return command as unknown as GroupCommand
 }
 
 function responseOf<K extends GroupApi>(command: ApiCommandOf<K>, reply: GroupReply): GroupResponse<K> {
-  assert(reply.api === command.api, `${command.api} was answered as ${reply.api}`)
+  assert(reply.api === command.api, `${command.api} got a response for ${reply.api}`)
   return reply.response as GroupResponse<K>
 }

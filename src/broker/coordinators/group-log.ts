@@ -7,13 +7,13 @@ import type { BatchHeader, Codec } from '../../protocol/records/batch-header.ts'
 import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 
-/** One batch of all facts, without a producer. @throws UnsayableError, CodecUnavailableError */
+/** Encodes the records as one batch without a producer id. Throws if a record cannot be encoded or the codec is unavailable. */
 export function groupBatch(facts: readonly GroupFact[], timestamp: Timestamp, codec: Codec): Buffer {
   return buildBatch({ timestamp, codec }, facts.map(bytesOf))
 }
 
 function bytesOf(fact: GroupFact): { readonly key: Buffer; readonly value: Buffer | null } {
-  assert(isRecord(fact), `${fact.type} is not written here`)
+  assert(isRecord(fact), `the coordinator cannot write a ${fact.type} record`)
   return encodeGroupRecord(fact)
 }
 
@@ -21,12 +21,14 @@ function isRecord(fact: GroupFact): fact is GroupRecord {
   return fact.type !== 'pendingOffset' && fact.type !== 'endTransaction'
 }
 
-/** Told of records of a kind that is not known here (share and streams groups, a newer Kafka's): they are passed over, as Kafka does after a downgrade. */
+/**
+ * Called for unknown record types (share groups, streams groups, newer Kafka versions). They are skipped, as Kafka does after a downgrade.
+ */
 export type OnUnknown = (keyType: number) => void
 
 /**
- * What a batch of `__consumer_offsets` says. Offsets in a transactional batch wait for the transaction's marker, which is a control batch of the same
- * producer. @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
+ * Decodes one batch of `__consumer_offsets`. Offsets in a transactional batch stay pending until the producer's transaction marker.
+ * @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
  */
 export function groupFacts(header: BatchHeader, bytes: Buffer, at: number, onUnknown: OnUnknown): readonly GroupFact[] {
   const records = decodeRecords(bytes, at)
@@ -47,7 +49,7 @@ export function groupFacts(header: BatchHeader, bytes: Buffer, at: number, onUnk
   return facts
 }
 
-/** Of these, what is decoded has views of the value: they would keep the whole stretch of log in memory for as long as the group lives. */
+/** These types decode to views of the value. The value is copied first, or a group would keep the whole read buffer in memory. */
 const keyTypesWithBytes: ReadonlySet<number> = new Set([
   groupRecordTypes.groupMetadata.key.apiKey,
   groupRecordTypes.consumerGroupMemberMetadata.key.apiKey,

@@ -5,7 +5,7 @@ import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
 
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
 
-describe('the settings of coordinators', () => {
+describe('coordinator settings', () => {
   test('the consumer protocol needs the feature and the configuration', () => {
     const classicOnly = fakeConfig({ 'group.coordinator.rebalance.protocols': 'classic' })
     assert.equal(groupSettingsOf(fakeConfig(), 1, 1000).consumerProtocolEnabled, true)
@@ -13,14 +13,14 @@ describe('the settings of coordinators', () => {
     assert.equal(groupSettingsOf(classicOnly, 1, 1000).consumerProtocolEnabled, false)
   })
 
-  test('they say what the configuration says', () => {
+  test('the settings follow the broker configuration', () => {
     const settings = groupSettingsOf(fakeConfig({ 'group.max.size': '7', 'offsets.retention.minutes': '2' }), 1, 1000)
     assert.equal(settings.groupMaxSize, 7)
     assert.equal(settings.offsetsRetentionMs, 120_000)
     assert.equal(settings.recordBatchBytesMax, 1000)
   })
 
-  test('a group has its own times, else those of the broker', () => {
+  test('a group config overrides the broker default', () => {
     const config = fakeConfig()
     assert.deepEqual(consumerGroupConfigOf(undefined, config), {
       sessionTimeoutMs: 45_000,
@@ -35,7 +35,7 @@ describe('the settings of coordinators', () => {
     })
   })
 
-  test('what is beyond the bounds of this broker is brought within them, what cannot be read is passed over', () => {
+  test("group configs are clamped to the broker's bounds, and unparsable ones are ignored", () => {
     const own = layer({
       'consumer.session.timeout.ms': '1',
       'consumer.heartbeat.interval.ms': '99999',

@@ -5,8 +5,8 @@ import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
 
 /**
- * What coordinators act on. `groupVersion` is the level of the cluster's feature `group.version`; `recordBatchBytesMax` is `max.message.bytes` of the
- * topic of committed offsets.
+ * The settings of the group state machines. `groupVersion` is the finalized `group.version`; `recordBatchBytesMax` is `max.message.bytes`
+ * of `__consumer_offsets`.
  */
 export function groupSettingsOf(config: ServerConfig, groupVersion: number, recordBatchBytesMax: number): GroupSettings {
   return {
@@ -26,8 +26,8 @@ export function groupSettingsOf(config: ServerConfig, groupVersion: number, reco
 }
 
 /**
- * What is in force for one group of the consumer protocol: its own dynamic configuration, else the broker's. Values that were set under other bounds than
- * this broker's are brought within these (GroupConfig.evaluate); one that cannot be read counts as not set.
+ * The effective configuration of one consumer group: its overrides, else the broker's values. Overrides are clamped to this broker's bounds
+ * (GroupConfig.evaluate), and unparsable ones are ignored.
  */
 export function consumerGroupConfigOf(layer: ConfigLayer | undefined, config: GroupConfigs): ConsumerGroupConfig {
   const own = layer ?? noLayer

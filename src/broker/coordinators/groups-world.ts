@@ -12,7 +12,7 @@ import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
-  /** With the dynamic configuration laid over it. */
+  /** The effective configuration, including dynamic updates. */
   readonly config: ServerConfig
   readonly settings: SettingsOfTopics
   readonly clock: Clock
@@ -21,7 +21,7 @@ export interface BrokerView {
 
 const GROUP_VERSION = 'group.version'
 
-/** The broker as the ledgers of groups see it. */
+/** Gives the group state machines access to the broker's metadata, configuration, clock and randomness. */
 export class BrokerGroupsWorld implements GroupsWorld {
   readonly topics: GroupTopics
   private readonly broker: BrokerView

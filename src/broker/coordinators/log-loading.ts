@@ -6,24 +6,24 @@ import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { batchCrcIsValid, batchHeaders, type BatchHeader } from '../../protocol/records/batch-header.ts'
 
-/** A log to read; `PartitionLog` is one. */
+/** The part of `PartitionLog` that loading needs. */
 export interface ReadableLog {
   readonly topic: string
   readonly partition: number
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
-  /** Whole batches; rejects with DiskError, CorruptLogError. */
+  /** Returns whole batches. Rejects with DiskError or CorruptLogError. */
   read(offset: Offset, maxBytes: number, untilOffset: Offset, minOneMessage: boolean): ReadOutcome | Promise<ReadOutcome>
 }
 
-/** One batch of a log on its way into a ledger. */
+/** Receives each batch of the log. */
 export type TakeBatch = (header: BatchHeader, bytes: Buffer, at: number) => void
 
 export interface LoadOptions {
   readonly clock: Clock
-  /** Read and decoded in one turn; between turns others are served. */
+  /** Bytes read and decoded before yielding to the event loop. */
   readonly chunkBytes: number
-  /** Asked between chunks: nobody wants the rest. */
+  /** Checked between chunks; true stops the load. */
   readonly cancelled: () => boolean
 }
 
@@ -33,8 +33,9 @@ export interface LoadedLog {
 }
 
 /**
- * Gives every batch from the start of the log to where it ends when asked, in order. Null: cancelled. Rejects with DiskError, CorruptLogError, and with
- * what `take` throws. A log whose start moves away while it is read (retention, DeleteRecords) is read on from its new start.
+ * Passes every batch to `take`, in order, up to the log end offset at the time of the call. Returns null if cancelled. Rejects with
+ * DiskError, CorruptLogError or an error from `take`. If retention or DeleteRecords advances the log start offset past the read position,
+ * reading continues from there.
  */
 export async function loadLog(log: ReadableLog, options: LoadOptions, take: TakeBatch): Promise<LoadedLog | null> {
   const endOffset = log.logEndOffset
@@ -46,7 +47,7 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
     if (outcome.kind !== 'read') {
       assert(
         outcome.logStartOffset > next,
-        `${log.topic}-${log.partition} was cut to ${outcome.logEndOffset} while its leader read it at ${next}`,
+        `${log.topic}-${log.partition} was truncated to ${outcome.logEndOffset} while its leader was reading offset ${next}`,
       )
       next = outcome.logStartOffset
       continue
@@ -64,7 +65,7 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
 function takeAll(buffer: Buffer, take: TakeBatch): void {
   for (const { header, at } of batchHeaders(buffer)) {
     if (!batchCrcIsValid(buffer, at, header.sizeBytes))
-      throw new MalformedError(`the checksum of the batch at offset ${header.baseOffset} is wrong`)
+      throw new MalformedError(`the batch at offset ${header.baseOffset} has an invalid checksum`)
     take(header, buffer, at)
   }
 }

@@ -8,7 +8,7 @@ export function javaHashCode(text: string): number {
   return hash
 }
 
-/** The partition of a coordinator's topic that a key falls on: Utils.abs(hashCode) % partitions, where the least int32 counts as 0. */
+/** The key's partition in a coordinator's topic: Utils.abs(hashCode) % partitions, where Integer.MIN_VALUE counts as 0. */
 export function partitionOfKey(key: string, partitions: number): number {
   const hash = javaHashCode(key)
   return (hash === int32Min ? 0 : Math.abs(hash)) % partitions
