@@ -2,7 +2,7 @@ const ipv4Bytes = 4
 const ipv6Bytes = 16
 const ipv6Groups = 8
 
-/** An address in text as the bytes of Java's InetAddress: 4 or 16. An IPv4 address that came mapped into IPv6 is an IPv4 address there. */
+/** Converts an IP address to the 4 or 16 bytes of Java's InetAddress. As in Java, an IPv4-mapped IPv6 address becomes an IPv4 address. */
 export function addressBytes(address: string): Buffer {
   const plain = address.toLowerCase().replace(/^::ffff:(?=\d+\.)/, '')
   if (plain.includes(':')) return ipv6(plain.replace(/%.*$/, ''))

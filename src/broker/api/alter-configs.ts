@@ -16,9 +16,8 @@ interface Resource {
 }
 
 /**
- * IncrementalAlterConfigs (44) and AlterConfigs (33): what concerns the request itself, and what this broker alone can judge (a dynamic configuration of
- * its own), is refused here; the rest goes to the controller, which has the last word. The answers are put together in the order of the request
- * (ConfigAdminManager.preprocess and reassemble).
+ * IncrementalAlterConfigs (44) and AlterConfigs (33). The broker validates the request's shape and dynamic broker configs, and forwards the
+ * remaining resources to the controller. Results are returned in request order (ConfigAdminManager.preprocess and reassemble).
  */
 export function incrementalAlterConfigsHandler(broker: BrokerContext): Handler<'incrementalAlterConfigs'> {
   return async (request, context) => {
@@ -81,8 +80,7 @@ function assembled(
     if (refusal !== undefined) return answer(resource, refusal)
     const given = byKey.get(keyOf(resource))
     return (
-      given ??
-      answer(resource, { error: ErrorCode.UNKNOWN_SERVER_ERROR, message: 'The controller has not said what became of this resource.' })
+      given ?? answer(resource, { error: ErrorCode.UNKNOWN_SERVER_ERROR, message: 'The controller returned no result for this resource.' })
     )
   })
 }
@@ -91,12 +89,11 @@ function invalidRequest(message: string): Refusal {
   return { error: ErrorCode.INVALID_REQUEST, message }
 }
 
-/** What is wrong with a resource whatever its values are. */
+/** The checks that do not depend on config values. */
 function shapeRefusal(broker: BrokerContext, resource: Resource, mayBeNull: (index: number) => boolean): Refusal | null {
   const { resourceType, resourceName, configs } = resource
   if (!isResourceType(resourceType)) return invalidRequest(`Unknown resource type ${resourceType}`)
-  if (resourceType === ResourceType.BROKER_LOGGER)
-    return invalidRequest('This broker has no loggers whose level could be described or changed.')
+  if (resourceType === ResourceType.BROKER_LOGGER) return invalidRequest('BROKER_LOGGER resources are not supported.')
   if (new Set(configs.map((it) => it.name)).size < configs.length) return invalidRequest('Error due to duplicate config keys')
   const empty = configs.filter((it, i) => it.value === null && !mayBeNull(i)).map((it) => it.name)
   if (empty.length > 0) return invalidRequest(`Null value not supported for : ${empty.join(', ')}`)
@@ -124,7 +121,7 @@ function incrementalRefusal(broker: BrokerContext, resource: IncrementalResource
   return brokerRefusal(after, resourceName)
 }
 
-/** AlterConfigs says all that the resource shall have. */
+/** AlterConfigs replaces all configs of a resource, so the request alone is validated. */
 function wholeRefusal(broker: BrokerContext, resource: Resource): Refusal | null {
   const shape = shapeRefusal(broker, resource, () => false)
   if (shape !== null || resource.resourceType !== ResourceType.BROKER) return shape

@@ -5,8 +5,8 @@ type TopicResult = NonNullable<ResponseDraftOf<'alterReplicaLogDirs'>['results']
 type Result = NonNullable<TopicResult['partitions']>[number]
 
 /**
- * AlterReplicaLogDirs (34), versions 1 and 2: replicas of this broker are to be in other entries of `log.dirs` (KIP-113). Answered when the copy is begun; how far it is
- * DescribeLogDirs tells. A partition that is named with two directories is told the outcome of each, the later one counts.
+ * AlterReplicaLogDirs (34), versions 1 and 2: moves replicas between this broker's log directories (KIP-113). It responds once the copy has
+ * started; DescribeLogDirs reports the progress. A partition listed under two directories gets a result for each, and the later one wins.
  */
 export function alterReplicaLogDirsHandler(broker: BrokerContext): Handler<'alterReplicaLogDirs'> {
   return async ({ dirs }) => {

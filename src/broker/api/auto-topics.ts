@@ -8,18 +8,17 @@ import { forward } from './forwarding.ts'
 import { creatableTopic } from './creatable-topic.ts'
 import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
 
-/** Topics of one request that are made by themselves, and topics that are being made at a time; what is beyond is asked for again. */
+/** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
 const topicsPerRequestMax = 100
 const topicsBeingMadeMax = 1000
 const clusterMetadataTopic = '__cluster_metadata'
-/** Every consumer that starts asks for the topic of offsets: after a failure the controller is left alone for a while, and the log for longer. */
+/** Every starting consumer triggers creation of the offsets topic, so retries and warnings after a failure are rate-limited. */
 const offsetsTopicRetryMs: Millis = 250
 const offsetsTopicComplaintMs: Millis = 30_000
 
 /**
- * Makes topics that clients asked for and that are not there (DefaultAutoTopicCreationManager): a CreateTopics request with this broker's
- * `num.partitions` and `default.replication.factor` (the topic of committed offsets: `offsets.topic.…`), passed on to the controller. A topic that is
- * being made is not asked for twice.
+ * Auto-creates missing topics (DefaultAutoTopicCreationManager). It forwards a CreateTopics request with this broker's `num.partitions` and
+ * `default.replication.factor`, or `offsets.topic.…` for `__consumer_offsets`. Each topic has at most one request in flight.
  */
 export class TopicMaker {
   private readonly broker: BrokerContext
@@ -31,7 +30,7 @@ export class TopicMaker {
     this.broker = broker
   }
 
-  /** Returns at once. Names that no topic can have, and internal topics that nothing here writes to, are passed over. */
+  /** Starts creating the topics and returns immediately. Skips invalid names, and internal topics other than `__consumer_offsets`. */
   make(names: readonly string[], context: RequestContext): void {
     const room = Math.min(topicsPerRequestMax, topicsBeingMadeMax - this.beingMade.size)
     const wanted = names.filter((name) => this.isMakeable(name)).slice(0, Math.max(0, room))
@@ -61,7 +60,7 @@ export class TopicMaker {
     for (const topic of outcome.response.topics) this.tell(topic.name, topic.errorCode, topic.errorMessage)
   }
 
-  /** TOPIC_ALREADY_EXISTS: another broker was asked for it too. */
+  /** TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first. */
   private tell(name: string, error: number, message: string | null): void {
     if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
     const advice = name === OFFSETS_TOPIC && error === ErrorCode.INVALID_REPLICATION_FACTOR ? `; ${this.advice()}` : ''
@@ -70,13 +69,13 @@ export class TopicMaker {
 
   private advice(): string {
     const { offsetsTopicReplicationFactor } = this.broker.config
-    return `no group can work before ${offsetsTopicReplicationFactor} brokers run, or offsets.topic.replication.factor is lower than that`
+    return `consumer groups are unavailable until ${offsetsTopicReplicationFactor} brokers are running or offsets.topic.replication.factor is lowered`
   }
 
   private complain(name: string, why: string): void {
     const text = `${name}: ${why}`
     if (name === OFFSETS_TOPIC && this.holdsBack(text)) return
-    this.broker.log.write('warn', 'auto-create-failed', text)
+    this.broker.log.write('warn', 'auto-create-failed', `Auto topic creation failed for ${text}`)
   }
 
   private holdsBack(text: string): boolean {

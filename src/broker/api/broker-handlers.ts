@@ -20,7 +20,7 @@ import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 import { ProducerIds } from './producer-ids.ts'
 
-/** All that a broker's listener answers but the data path (Produce, Fetch). `table` is the whole of it, for ApiVersions: asked when needed. */
+/** All broker handlers except Produce and Fetch. `table` lazily returns the complete handler table, which ApiVersions advertises. */
 export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable): Handlers {
   const maker = new TopicMaker(broker)
   return {

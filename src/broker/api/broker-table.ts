@@ -19,7 +19,7 @@ import { produceHandler } from './produce/produce.ts'
 import type { SettingsOfTopics } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
 
-/** What of a broker its handlers work with. */
+/** The parts of the broker that its handlers use. */
 export interface BrokerParts {
   readonly ports: Ports
   readonly identity: DirectoryIdentity
@@ -38,7 +38,7 @@ export interface BrokerParts {
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
-/** All that a broker's listeners answer; requests wait at the gate until the broker is in service. */
+/** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
 export function brokerTable(parts: BrokerParts): HandlerTable {
   const { ports, view, hosted, sessions, settings, wakeQueue } = parts
   const shared = {
@@ -59,7 +59,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   }
   const others = brokerHandlers(contextOf(parts), () => table)
   const handlers = parts.gate.guard({ ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) })
-  // a produce appends in its turn, unless it waits at the gate
+  // Produce is decoded in place, except while it has to wait at the gate.
   const table: HandlerTable = handlerTable(handlers, () => !parts.gate.isOpen)
   return table
 }

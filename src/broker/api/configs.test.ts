@@ -37,7 +37,7 @@ function describeOne(fake: FakeBroker, resourceType: number, resourceName: strin
 }
 
 describe('DescribeConfigs', () => {
-  test('every version describes a topic, with the layers below', () => {
+  test("every version describes a topic's configs with their sources and synonyms", () => {
     for (let version = 1; version <= 4; version += 1) {
       const result = describeOne(setUp(), topic, 't', ['retention.ms', 'max.message.bytes'], version)
       assert.deepEqual(
@@ -52,7 +52,7 @@ describe('DescribeConfigs', () => {
     }
   })
 
-  test('a topic that is not there, a name that none can have, a resource that is none', () => {
+  test('unknown topics, invalid names and unsupported resource types are rejected', () => {
     const fake = setUp()
     assert.equal(describeOne(fake, topic, 'nope').errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     assert.equal(describeOne(fake, topic, '../x').errorCode, ErrorCode.INVALID_TOPIC_EXCEPTION)
@@ -60,7 +60,7 @@ describe('DescribeConfigs', () => {
     assert.equal(describeOne(fake, logger, '1').errorCode, ErrorCode.INVALID_REQUEST)
   })
 
-  test('a broker describes itself and what all brokers were told, but no other broker', () => {
+  test('a broker describes itself and the cluster-wide default, but no other broker', () => {
     const fake = setUp()
     const own = describeOne(fake, broker, '1', ['node.id', 'message.max.bytes', 'broker.session.timeout.ms'])
     assert.deepEqual(
@@ -99,7 +99,7 @@ describe('ListConfigResources', () => {
     return answer.errorCode === 0 ? answer.configResources.map((it) => `${it.resourceType}:${it.resourceName}`) : answer.errorCode
   }
 
-  test('version 0 lists client metrics, version 1 what is asked for', () => {
+  test('version 0 lists client metrics, and version 1 the requested types', () => {
     assert.deepEqual(list(0, []), ['16:m'])
     assert.deepEqual(list(1, [topic, group]), ['2:t', '32:g'])
     assert.deepEqual(list(1, []), ['2:t', '4:1', '4:2', '8:1', '8:2', '16:m', '32:g'])
@@ -123,7 +123,7 @@ async function alter(fake: FakeBroker, ...resources: readonly Resource[]) {
   ])
 }
 
-/** A controller that takes everything, in its own order. */
+/** Stubs a controller that accepts every resource and responds in reverse order. */
 function agreeable(fake: FakeBroker): void {
   fake.stub = (_api, _version, request) => {
     const { resources } = request as unknown as RequestOf<'incrementalAlterConfigs'>
@@ -133,7 +133,7 @@ function agreeable(fake: FakeBroker): void {
 }
 
 describe('IncrementalAlterConfigs', () => {
-  test('answers come in the order of the request, those of the controller among those given here', async () => {
+  test('local and forwarded results are merged in request order', async () => {
     const fake = setUp()
     agreeable(fake)
     const answers = await alter(
@@ -157,7 +157,7 @@ describe('IncrementalAlterConfigs', () => {
     )
   })
 
-  test('what this broker can judge does not reach the controller', async () => {
+  test('resources that the broker rejects are not forwarded', async () => {
     const fake = setUp()
     const refused: readonly Resource[] = [
       resource(topic, 't', ['a', 0, '1'], ['a', 0, '2']),
@@ -178,7 +178,7 @@ describe('IncrementalAlterConfigs', () => {
     assert.equal(fake.seen.length, 0)
   })
 
-  test('without a controller the error is told for each resource', async () => {
+  test('without a controller, each resource gets REQUEST_TIMED_OUT', async () => {
     const answers = await alter(setUp(), resource(topic, 't', ['retention.ms', 1, null]))
     assert.deepEqual(
       answers.map((it) => it[2]),
@@ -186,7 +186,7 @@ describe('IncrementalAlterConfigs', () => {
     )
   })
 
-  test('AlterConfigs is checked and passed on alike', async () => {
+  test('AlterConfigs is validated and forwarded in the same way', async () => {
     const fake = setUp()
     agreeable(fake)
     const configs = [{ name: 'message.max.bytes', value: '7' }]

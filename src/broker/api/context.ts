@@ -9,7 +9,7 @@ import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 
-/** A partition that has a replica here, as far as handlers look into it; `HostedPartition` is one. */
+/** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
   readonly topic: string
   readonly partition: number
@@ -30,42 +30,42 @@ export interface ServedPartition {
     readonly highWatermark: Offset
     readonly leaderEpoch: Epoch
     readonly epochStartOffset: Offset
-    /** The least log start offset of the live replicas; -1 when not led here. */
+    /** The lowest log start offset of the live replicas; -1 unless this broker is the leader. */
     readonly lowWatermark: Offset
-    /** KIP-320; also NOT_LEADER_OR_FOLLOWER. */
+    /** Validates the client's leader epoch (KIP-320). Can also return NOT_LEADER_OR_FOLLOWER. */
     epochError(currentLeaderEpoch: Epoch): ErrorCode
   }
-  /** DeleteRecords. @throws DiskError */
+  /** Advances the log start offset for DeleteRecords. @throws DiskError */
   moveLogStart(offset: Offset): void
-  /** Calls `look` at each rise of the low watermark, and when leadership is lost, until the returned function is called. */
+  /** Calls the listener when the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
   watchLowWatermark(look: () => void): () => void
 }
 
-/** A copy of a replica in the making. */
+/** A future replica: the copy that a move between log directories is building. */
 export interface ServedFuture {
   readonly topic: string
   readonly partition: number
   readonly sizeBytes: number
-  /** Offsets that it still lacks. */
+  /** The number of offsets still to copy. */
   readonly lag: Offset
 }
 
-/** One entry of `log.dirs`, as DescribeLogDirs tells it. */
+/** One entry of `log.dirs`, for DescribeLogDirs. */
 export interface ServedDirectory {
   readonly path: string
   readonly id: Uuid | null
-  /** Nothing in it can be trusted any more. */
+  /** The directory has failed. */
   readonly offline: boolean
   readonly partitions: Iterable<ServedPartition>
-  /** Copies of replicas of other directories that are on their way here. */
+  /** The future replicas being copied into this directory. */
   futures(): Iterable<ServedFuture>
-  /** Of the file system; null when it cannot be told. */
+  /** Free and total bytes of the file system, or null if unknown. */
   space(): { readonly free: number; readonly total: number } | null
 }
 
-/** Requests to the active controller; `ControllerChannel` is one. */
+/** Sends requests to the active controller. `ControllerChannel` implements it. */
 export interface ControllerRequests {
-  /** Rejects with NoControllerError when no controller has answered in time. */
+  /** Rejects with NoControllerError if no controller responds in time. */
   request<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     version: number,
@@ -74,7 +74,7 @@ export interface ControllerRequests {
   ): Promise<Message<Res>>
 }
 
-/** What handlers may know of the broker. */
+/** The handlers' view of the broker. */
 export interface BrokerContext {
   readonly brokerId: NodeId
   readonly clusterId: string
@@ -84,10 +84,10 @@ export interface BrokerContext {
   readonly metadataOffset: Offset
   /** Resolves with true once `image` holds the record at `offset`, or with false after `timeoutMs`. */
   waitForMetadata(offset: Offset, timeoutMs: Millis): Promise<boolean>
-  /** With the dynamic configuration laid over it. */
+  /** The effective configuration, including dynamic updates. */
   readonly config: ServerConfig
   readonly layers: BrokerLayers
-  /** Of the present registration; -1 before it. */
+  /** -1 until the broker has registered. */
   readonly brokerEpoch: Offset
   readonly clock: Clock
   readonly entropy: Entropy
@@ -95,6 +95,6 @@ export interface BrokerContext {
   readonly controller: ControllerRequests
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
-  /** AlterReplicaLogDirs, of one replica. */
+  /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

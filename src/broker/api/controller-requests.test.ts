@@ -23,8 +23,8 @@ function setUp() {
 const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
 const createTopics = { topics: [topic], timeoutMs: 1000, validateOnly: false }
 
-describe('requests for the controller', () => {
-  test('the client’s request goes on in its own version, and the answer comes back', async () => {
+describe('requests forwarded to the controller', () => {
+  test("a request is forwarded in the client's version, and the response is returned", async () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: ErrorCode.TOPIC_ALREADY_EXISTS, errorMessage: 'there' }] })
     for (const version of [2, 4, 5, 7]) {
@@ -45,7 +45,7 @@ describe('requests for the controller', () => {
     )
   })
 
-  test('without a controller every API has an answer in all its versions', async () => {
+  test('without a controller, every version of every API responds with REQUEST_TIMED_OUT', async () => {
     const { handlers } = setUp()
     const requests = {
       createTopics,
@@ -74,7 +74,7 @@ describe('requests for the controller', () => {
     }
   })
 
-  test('a controller that refuses the envelope, and one that does not know the version', async () => {
+  test('a rejected envelope gives UNKNOWN_SERVER_ERROR, and an unsupported version closes the connection', async () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ErrorCode.CLUSTER_AUTHORIZATION_FAILED
     const answer = sent(apis.createTopics, 7, await handlers.createTopics?.(createTopics, contextOf(7)))
@@ -83,7 +83,7 @@ describe('requests for the controller', () => {
     await assert.rejects(async () => handlers.createTopics?.(createTopics, contextOf(7)), MalformedError)
   })
 
-  test('addresses as Java has them', () => {
+  test("client addresses are encoded like Java's InetAddress", () => {
     const hex = (address: string) => addressBytes(address).toString('hex')
     assert.deepEqual(['10.1.2.3', '::ffff:10.1.2.3', '::1', 'fe80::1:2%eth0', '1:2:3:4:5:6:7:8', '::', 'nonsense', '1.2.3.256'].map(hex), [
       '0a010203',
@@ -99,7 +99,7 @@ describe('requests for the controller', () => {
 })
 
 describe('ApiVersions', () => {
-  test('what has a handler is advertised, with the features of the cluster', async () => {
+  test("advertises every API that has a handler, and the cluster's features", async () => {
     const { handlers, table } = setUp()
     const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
     const answer = sent(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
@@ -134,7 +134,7 @@ describe('InitProducerId', () => {
     keepPreparedTxn: false,
   }
 
-  test('each id is given once, across blocks, and the next block is there before it is needed', async () => {
+  test('ids are unique across blocks, and the next block is prefetched', async () => {
     const { clock, broker, ids } = blocks(10)
     const given = await Promise.all(Array.from({ length: 25 }, async () => await ids.next(1000)))
     assert.deepEqual(
@@ -150,7 +150,7 @@ describe('InitProducerId', () => {
     assert.equal(ids.next(1000), 30)
   })
 
-  test('without a controller it is tried again, and the client is told to ask again', async () => {
+  test('without a controller, the client gets a retriable error and the broker keeps trying', async () => {
     const { clock, broker, ids } = blocks(10)
     const good = broker.stub
     broker.stub = () => null
@@ -164,7 +164,7 @@ describe('InitProducerId', () => {
     assert.equal(sent(apis.initProducerId, 5, await next).producerId, 0)
   })
 
-  test('a transactional id is refused with an error that ends the producer', async () => {
+  test('a transactional id is rejected with a fatal error', async () => {
     const { broker, ids } = blocks(10)
     const handler = initProducerIdHandler(broker, ids)
     const code = async (changes: Partial<typeof request> | { transactionalId: string }) =>

@@ -6,9 +6,9 @@ import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
 
 /**
- * What the controller alone decides: CreateTopics (19), DeleteTopics (20), CreatePartitions (37), ElectLeaders (43),
- * AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeQuorum (55), UpdateFeatures (57), UnregisterBroker (64). The broker
- * passes them on as they are; when there is no controller to ask, each item is answered with the error, as in the request's getErrorResponse.
+ * The APIs that the broker forwards unchanged to the controller: CreateTopics (19), DeleteTopics (20), CreatePartitions (37), ElectLeaders
+ * (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeQuorum (55), UpdateFeatures (57) and UnregisterBroker
+ * (64). If forwarding fails, each item gets the error, as in Kafka's getErrorResponse.
  */
 export function controllerRequests(broker: BrokerContext): Handlers {
   return {
@@ -31,13 +31,15 @@ function passingOn<Req extends Schema, Res extends Schema>(
 ): (request: Message<Req>, context: RequestContext) => Promise<Draft<Res>> {
   return async (request, context) => {
     const outcome = await forward(broker, api, request, context)
-    // an answer that was decoded in this version can be encoded in it
+    // A response decoded in this version can be encoded in it.
     return 'response' in outcome ? (outcome.response as Draft<Res>) : failed(request, outcome.error, context.apiVersion)
   }
 }
 
 export function failureMessage(error: ErrorCode): string {
-  return error === ErrorCode.REQUEST_TIMED_OUT ? 'No active controller has answered in time.' : 'The controller did not take the request.'
+  return error === ErrorCode.REQUEST_TIMED_OUT
+    ? 'Timed out waiting for the active controller.'
+    : 'The controller rejected the forwarded request.'
 }
 
 function failedWhole(errorCode: ErrorCode) {
@@ -48,7 +50,7 @@ function createTopicsFailed(request: RequestOf<'createTopics'>, errorCode: Error
   return { topics: request.topics.map(({ name }) => ({ name, errorCode, errorMessage: failureMessage(errorCode) })) }
 }
 
-/** Up to version 5 topics are named in `topicNames`. */
+/** Versions up to 5 list topics in `topicNames`. */
 function deleteTopicsFailed(request: RequestOf<'deleteTopics'>, errorCode: ErrorCode): ResponseDraftOf<'deleteTopics'> {
   const errorMessage = failureMessage(errorCode)
   const byName = request.topicNames.map((name) => ({ name, errorCode, errorMessage }))
@@ -60,7 +62,7 @@ function createPartitionsFailed(request: RequestOf<'createPartitions'>, errorCod
   return { throttleTimeMs: 0, results }
 }
 
-/** Version 0 has no place for an error of the whole request. */
+/** Version 0 has no top-level error code. */
 function electLeadersFailed(request: RequestOf<'electLeaders'>, errorCode: ErrorCode, version: number): ResponseDraftOf<'electLeaders'> {
   const errorMessage = failureMessage(errorCode)
   const replicaElectionResults = (request.topicPartitions ?? []).map(({ topic, partitions }) => ({

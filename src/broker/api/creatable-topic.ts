@@ -1,7 +1,7 @@
 import type { ServerConfig } from '../../config/server-config.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
 
-/** A topic of CreateTopics. */
+/** One topic of a CreateTopics request. */
 export interface CreatableTopic {
   readonly name: string
   readonly numPartitions: number
@@ -11,8 +11,8 @@ export interface CreatableTopic {
 }
 
 /**
- * A topic as it is made by itself (DefaultAutoTopicCreationManager.creatableTopic): the topic of committed offsets with the configuration that
- * `GroupCoordinatorService.groupMetadataTopicConfigs` gives it, others with this broker's defaults.
+ * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
+ * GroupCoordinatorService.groupMetadataTopicConfigs; other topics get this broker's defaults.
  */
 export function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
   if (name !== OFFSETS_TOPIC) {

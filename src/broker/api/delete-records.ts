@@ -10,13 +10,13 @@ type PartitionRequest = RequestOf<'deleteRecords'>['topics'][number]['partitions
 type TopicResult = NonNullable<ResponseDraftOf<'deleteRecords'>['topics']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
 
-/** DeleteRecordsRequest.HIGH_WATERMARK: delete all that is committed. */
+/** DeleteRecordsRequest.HIGH_WATERMARK: delete all committed records. */
 const toHighWatermark: Offset = -1
 const noWatermark: Offset = -1
 
 /**
- * DeleteRecords (21), versions 0–2. The leader moves its log start at once; the answer waits until the live replicas have moved theirs (the low
- * watermark), or for the request's timeout: REQUEST_TIMED_OUT, with the deletion standing.
+ * DeleteRecords (21), versions 0–2. The leader advances its log start offset immediately, and responds when the live replicas have done the
+ * same (the low watermark). REQUEST_TIMED_OUT does not undo the deletion.
  */
 export function deleteRecordsHandler(broker: BrokerContext): Handler<'deleteRecords'> {
   return async (request) => {
@@ -46,7 +46,7 @@ function deleteFrom(broker: BrokerContext, topic: string, request: PartitionRequ
     partition.moveLogStart(target)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
-    broker.log.write('error', 'delete-records-failed', `${topic}-${request.partitionIndex}: ${error.message}`)
+    broker.log.write('error', 'delete-records-failed', `Failed to delete records from ${topic}-${request.partitionIndex}: ${error.message}`)
     return failed(request, ErrorCode.KAFKA_STORAGE_ERROR)
   }
   return lowWatermarkReached(broker, partition, target, deadline)

@@ -6,7 +6,7 @@ import { advertisedController, brokersOf, clusterOperations, operationsNotAsked 
 const endpointTypeBroker = 1
 const endpointTypeController = 2
 
-/** DescribeCluster (60), versions 0–2, of a broker's listener: KIP-919's endpoint type says what the client believes to speak to. */
+/** DescribeCluster (60), versions 0–2, on a broker listener. The endpoint type (KIP-919) is the kind of node that the client expects. */
 export function describeClusterHandler(broker: BrokerContext): Handler<'describeCluster'> {
   return (request, context) => {
     if (request.endpointType === endpointTypeController) {

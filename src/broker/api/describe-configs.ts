@@ -17,8 +17,8 @@ type Result = NonNullable<ResponseDraftOf<'describeConfigs'>['results']>[number]
 type Found = { readonly configs: readonly DescribedConfig[] } | { readonly error: ErrorCode; readonly message: string | null }
 
 /**
- * DescribeConfigs (32), versions 1–4: topics, brokers (this one, or with an empty name what is set for all), groups and client metrics, each value with
- * where it comes from (ConfigHelper). Sensitive values are never told. Levels of loggers are not there.
+ * DescribeConfigs (32), versions 1–4, for topics, groups, client metrics, this broker and the cluster-wide default (ConfigHelper).
+ * Sensitive values are never returned. Broker loggers are not supported.
  */
 export function describeConfigsHandler(broker: BrokerContext): Handler<'describeConfigs'> {
   return (request, context) => ({
@@ -33,7 +33,7 @@ export function describeConfigsHandler(broker: BrokerContext): Handler<'describe
   })
 }
 
-/** Null and an empty list both ask for everything. */
+/** Null and an empty list both select all keys. */
 function wanted(configs: readonly DescribedConfig[], resource: Resource): readonly DescribedConfig[] {
   const keys = resource.configurationKeys
   if (keys === null || keys.length === 0) return configs
@@ -70,7 +70,7 @@ function describeResource(broker: BrokerContext, resource: Resource): Found {
       if (name === '') return refused('Client metrics subscription name must not be empty')
       return { configs: describeClientMetrics(configs.of(type, name)) }
     case ResourceType.BROKER_LOGGER:
-      return refused('This broker has no loggers whose level could be described or changed.')
+      return refused('BROKER_LOGGER resources are not supported.')
   }
 }
 
@@ -90,7 +90,7 @@ function describeBrokerResource(broker: BrokerContext, name: string): Found {
   return problem === null ? { configs: describeBroker(broker.layers) } : refused(problem)
 }
 
-/** A broker answers for itself only. */
+/** A broker handles only its own id. Returns Kafka's message for any other name. */
 export function brokerNameProblem(name: string, brokerId: number, orWhat: string): string | null {
   if (!/^[+-]?\d{1,10}$/.test(name)) return `Broker id must be an integer, but it is: ${name}`
   if (Number(name) === brokerId) return null

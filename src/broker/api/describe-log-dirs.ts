@@ -9,7 +9,9 @@ type Wanted = (partition: Pick<ServedPartition, 'topic' | 'partition'>) => boole
 
 const unknownBytes = -1
 
-/** DescribeLogDirs (35), versions 1–5: what lies in which of `log.dirs`, how big it is, and what is free (ReplicaManager.describeLogDirs). */
+/**
+ * DescribeLogDirs (35), versions 1–5: the replicas, their sizes and the free space of each log directory (ReplicaManager.describeLogDirs).
+ */
 export function describeLogDirsHandler(broker: BrokerContext): Handler<'describeLogDirs'> {
   return (request) => {
     const wanted = wantedOf(request)
@@ -40,7 +42,7 @@ function resultOf(directory: ServedDirectory, wanted: Wanted): Result {
   }
 }
 
-/** Its lag is what it lacks of the replica that it is a copy of (ReplicaManager.getLogEndOffsetLag). */
+/** A future replica's lag is measured against the current replica (ReplicaManager.getLogEndOffsetLag). */
 function futureOf({ partition, sizeBytes, lag }: ServedFuture): Told {
   return { partitionIndex: partition, partitionSize: sizeBytes, offsetLag: lag, isFutureKey: true }
 }

@@ -6,7 +6,7 @@ import { absenceError } from './partition-access.ts'
 type TopicResult = NonNullable<ResponseDraftOf<'describeProducers'>['topics']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
 
-/** DescribeProducers (61, KIP-664): the idempotent producers that a partition remembers. Any replica answers, also a follower. */
+/** DescribeProducers (61, KIP-664): the idempotent producers in a partition's producer state. Followers respond too. */
 export function describeProducersHandler(broker: BrokerContext): Handler<'describeProducers'> {
   return (request) => ({
     throttleTimeMs: 0,

@@ -9,9 +9,9 @@ type TopicEntry = NonNullable<ResponseDraftOf<'describeTopicPartitions'>['topics
 type Cursor = { readonly topicName: string; readonly partitionIndex: number }
 
 /**
- * DescribeTopicPartitions (75, KIP-966): topics by name, at most min(`max.request.partition.size.limit`, the client's limit) partitions, and where
- * to go on. Names compare as Java's strings do, by UTF-16 units, which is what `<` does here. The rules are those of
- * DescribeTopicPartitionsRequestHandler.
+ * DescribeTopicPartitions (75, KIP-966), following DescribeTopicPartitionsRequestHandler. Returns one page of partitions, sorted by topic
+ * name, and a cursor. The page size is the lower of `max.request.partition.size.limit` and the client's limit. JavaScript's `<` compares
+ * UTF-16 code units, as Java does.
  */
 export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'describeTopicPartitions'> {
   return (request, context) => {
@@ -31,7 +31,7 @@ export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'
   }
 }
 
-/** A cursor stands at a partition of a topic that was asked for. */
+/** A cursor must point into a requested topic. */
 function isCursorValid({ cursor, topics }: RequestOf<'describeTopicPartitions'>): boolean {
   if (cursor === null) return true
   return cursor.partitionIndex >= 0 && (topics.length === 0 || topics.some((it) => it.name === cursor.topicName))
@@ -57,7 +57,7 @@ class Page {
     this.left = limit
   }
 
-  /** False when the page is full and says where to go on. */
+  /** Returns false, and sets `nextCursor`, when the page is full. */
   add(name: string, from: number, skipAbsent: boolean): boolean {
     if (this.left <= 0) {
       this.nextCursor = { topicName: name, partitionIndex: 0 }

@@ -15,8 +15,8 @@ import { addressBytes } from './address-bytes.ts'
 import type { BrokerContext } from './context.ts'
 
 /**
- * Passing a client's request on to the active controller, as Kafka's ForwardingManager does: the whole request, header included, in an Envelope
- * (58) that says who sent it and from where. The version is the client's; the answer comes back in that version.
+ * The result of forwarding a request to the active controller. As in Kafka's ForwardingManager, the whole request goes in an Envelope (58)
+ * with the client's principal and address. Request and response use the client's API version.
  *
  * Unlike Kafka, the broker holds the response until its own metadata has the change, so the client's next request to this broker sees it.
  */
@@ -28,7 +28,7 @@ export const metadataWaitMsMax: Millis = 5_000
 const requestTimeoutShare = 0.8
 
 const principalVersion = 0
-/** Who a connection without authentication is (KafkaPrincipal.ANONYMOUS). */
+/** The principal of an unauthenticated connection (KafkaPrincipal.ANONYMOUS). */
 const anonymous = principalBytes('User', 'ANONYMOUS')
 
 function principalBytes(type: string, name: string): Buffer {
@@ -39,9 +39,9 @@ function principalBytes(type: string, name: string): Buffer {
 }
 
 /**
- * An `error` when there is no answer to pass back: REQUEST_TIMED_OUT when no controller has answered within `request.timeout.ms`,
- * UNKNOWN_SERVER_ERROR when the controller did not take the envelope. @throws MalformedError when it does not know the version: the connection
- * is closed, as in Kafka, so that the client asks for the versions again.
+ * Returns REQUEST_TIMED_OUT if no controller responds within `request.timeout.ms`, and UNKNOWN_SERVER_ERROR if it rejects the envelope.
+ * @throws MalformedError if the controller does not support the version. As in Kafka, this closes the connection, so that the client
+ * negotiates versions again.
  */
 export async function forward<Req extends Schema, Res extends Schema>(
   broker: BrokerContext,
@@ -60,9 +60,13 @@ export async function forward<Req extends Schema, Res extends Schema>(
     const options = { timeoutMs: broker.config.requestTimeoutMs, errorOf: (response: { readonly errorCode: number }) => response.errorCode }
     const answer = await broker.controller.request(apis.envelope, apis.envelope.versionMax, envelope, options)
     if (answer.errorCode === ErrorCode.UNSUPPORTED_VERSION)
-      throw new MalformedError(`the controller does not know ${api.name} version ${version}`)
+      throw new MalformedError(`the controller does not support ${api.name} version ${version}`)
     if (answer.errorCode !== ErrorCode.NONE || answer.responseData === null) {
-      broker.log.write('warn', 'forwarding-refused', `the controller refused ${api.name} with error ${answer.errorCode}`)
+      broker.log.write(
+        'warn',
+        'forwarding-refused',
+        `The controller rejected the forwarded ${api.name} request with error ${answer.errorCode}`,
+      )
       return { error: ErrorCode.UNKNOWN_SERVER_ERROR }
     }
     const response = readResponse(api, version, answer.responseData).body
@@ -101,7 +105,7 @@ function requestBytes<Req extends Schema>(api: Api<Req>, version: number, body: 
     correlationId: context.correlationId,
     clientId: context.clientId,
   })
-  // what has been decoded can be encoded in the same version
+  // A request decoded in this version can be encoded in it.
   codec(api.request, version).write(writer, body as Draft<Req>)
   return writer.toBuffer()
 }

@@ -4,11 +4,10 @@ import type { BrokerContext } from './context.ts'
 import type { ProducerIds } from './producer-ids.ts'
 
 /**
- * InitProducerId (22), versions 0–5, for idempotent producers: a fresh id with epoch 0, from any broker.
+ * InitProducerId (22), versions 0–5, for idempotent producers. Any broker returns a new id with epoch 0.
  *
- * A transactional id is refused with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Produce: Kafka has no code for "not there", and this one ends a
- * producer at once in every client (the Java client and librdkafka take it for fatal, where librdkafka would repeat after most others). Few will
- * see it here: FindCoordinator, which a transactional producer sends before, says the same.
+ * A transactional id gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Produce. Kafka has no error code for unsupported transactions, and
+ * every client treats this one as fatal; librdkafka retries most others. Producers usually get it earlier, from FindCoordinator.
  */
 export function initProducerIdHandler(broker: BrokerContext, ids: ProducerIds): Handler<'initProducerId'> {
   return (request) => {
@@ -20,7 +19,7 @@ export function initProducerIdHandler(broker: BrokerContext, ids: ProducerIds): 
   }
 }
 
-/** COORDINATOR_LOAD_IN_PROGRESS makes clients ask again (RPCProducerIdManager.generateProducerId). */
+/** Clients retry on COORDINATOR_LOAD_IN_PROGRESS (RPCProducerIdManager.generateProducerId). */
 function answered(id: number | null): ResponseDraftOf<'initProducerId'> {
   if (id === null) return failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 }

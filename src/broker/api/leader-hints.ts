@@ -14,7 +14,7 @@ export interface NodeEndpoint {
   readonly rack: string | null
 }
 
-/** What the version of the answer has room for: to tell more is an error, and would end the connection of an older client. */
+/** The hints that the response version can encode. Setting others would fail to encode and close an older client's connection. */
 export interface Sayable {
   readonly leaders: boolean
   readonly endpoints: boolean
@@ -22,7 +22,7 @@ export interface Sayable {
 
 const NO_HINT: LeaderHint = { leaderId: -1, leaderEpoch: -1 }
 
-/** Gathers, for one answer, who leads the partitions that are not led here, and where those leaders listen (KIP-951). */
+/** Collects, for one response, the current leaders of partitions that have moved, and their endpoints (KIP-951). */
 export class LeaderHints {
   private readonly imageNow: () => ClusterImage
   private readonly listenerName: string
@@ -41,13 +41,13 @@ export class LeaderHints {
     return { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch }
   }
 
-  /** As `note`, for what an answer says of a partition; nothing of one that is gone. */
+  /** Like `note`, but returns fields to spread into a partition response. Empty if the partition was deleted. */
   ofPartition(topicId: Uuid, partition: number): { readonly currentLeader?: LeaderHint } {
     const state = this.imageNow().partition(topicId, partition)
     return state === undefined ? {} : { currentLeader: this.note(state) }
   }
 
-  /** Leaders that have this listener; others a client learns of from Metadata. */
+  /** The endpoints of the noted leaders on the request's listener. Leaders without that listener are omitted. */
   endpoints(): readonly NodeEndpoint[] {
     if (!this.sayable.endpoints) return []
     const found: NodeEndpoint[] = []

@@ -27,7 +27,7 @@ export function listConfigResourcesHandler(broker: BrokerContext): Handler<'list
   }
 }
 
-/** Topics and brokers are there whether or not something is set for them; groups and subscriptions are what has something set. */
+/** All topics and brokers are listed. Groups and subscriptions are listed only if they have configs. */
 function namesOf(broker: BrokerContext, type: number, listener: string): readonly string[] {
   const { image } = broker
   if (type === ResourceType.TOPIC) return [...image.topics.names()]

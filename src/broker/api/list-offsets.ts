@@ -13,7 +13,7 @@ type PartitionRequest = TopicRequest['partitions'][number]
 type TopicResult = NonNullable<ResponseDraftOf<'listOffsets'>['topics']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
 
-/** ListOffsetsRequest: what a negative timestamp asks for, and the version from which it may. */
+/** The special timestamps of ListOffsetsRequest, and the first version that allows each. */
 const latest = -1
 const earliest = -2
 const maxTimestamp = -3
@@ -29,17 +29,17 @@ const sinceVersion: ReadonlyMap<Int64, number> = new Map([
   [earliestPendingUpload, 11],
 ])
 
-/** ListOffsetsRequest.CONSUMER_REPLICA_ID and DEBUGGING_REPLICA_ID; others are replicas, which see to the end of the log. */
+/** ListOffsetsRequest.CONSUMER_REPLICA_ID and DEBUGGING_REPLICA_ID. All but consumers can see up to the log end offset. */
 const consumerReplicaId = -1
 const debuggingReplicaId = -2
 
-/** Before version 5 a client does not know OFFSET_NOT_AVAILABLE, and asks again at LEADER_NOT_AVAILABLE. */
+/** Before version 5, clients do not know OFFSET_NOT_AVAILABLE, but they retry on LEADER_NOT_AVAILABLE. */
 const offsetNotAvailableSince = 5
 
 /**
- * ListOffsets (2), versions 1–11. A consumer sees up to the high watermark; read_committed is the same as long as there are no transactions. A new
- * leader whose high watermark has not reached the start of its epoch does not know the latest offset yet: OFFSET_NOT_AVAILABLE. There is no tiered
- * storage: its offsets are -1, and the earliest local one is the earliest.
+ * ListOffsets (2), versions 1–11. Consumers see up to the high watermark; read_committed is the same, because transactions are not
+ * supported. A new leader returns OFFSET_NOT_AVAILABLE until its high watermark reaches the start of its epoch. Without tiered storage, the
+ * tiered offsets are -1 and the earliest local offset is the earliest offset.
  */
 export function listOffsetsHandler(broker: BrokerContext): Handler<'listOffsets'> {
   return async (request, context) => {
@@ -90,12 +90,16 @@ class OffsetLook {
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       if (error instanceof OldFormatError) return failed(request, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
-      this.broker.log.write('error', 'list-offsets-failed', `${topic}-${request.partitionIndex}: ${error.message}`)
+      this.broker.log.write(
+        'error',
+        'list-offsets-failed',
+        `Failed to list offsets of ${topic}-${request.partitionIndex}: ${error.message}`,
+      )
       return failed(request, ErrorCode.KAFKA_STORAGE_ERROR)
     }
   }
 
-  /** A debugging client may ask any replica. */
+  /** The debugging replica id may query followers too. */
   private access(topic: string, request: PartitionRequest): ServedPartition | ErrorCode {
     const any = this.replicaId === debuggingReplicaId ? this.broker.partition(topic, request.partitionIndex) : undefined
     if (any !== undefined) return any
@@ -122,7 +126,7 @@ class OffsetLook {
     }
   }
 
-  /** What lies beyond the end that the client may see is not told (Partition.fetchOffsetForTimestamp). */
+  /** A record beyond the client's visible end is not returned (Partition.fetchOffsetForTimestamp). */
   private timed(partition: ServedPartition, request: PartitionRequest, record: TimestampedOffset | null): Result {
     if (record !== null && record.offset < this.visibleEnd(partition)) {
       const { timestamp, offset, leaderEpoch } = record

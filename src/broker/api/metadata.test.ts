@@ -35,7 +35,7 @@ function setUp() {
 const named = (...names: readonly string[]) => names.map((name) => ({ name, topicId: NO_UUID }))
 
 describe('Metadata', () => {
-  test('every version tells brokers, a controller that is one of them, and the partitions', () => {
+  test('every version returns the brokers, one of them as controller, and the partitions', () => {
     const { ask } = setUp()
     for (let version = 0; version <= 13; version += 1) {
       const answer = ask(version, { topics: named('t') })
@@ -53,7 +53,7 @@ describe('Metadata', () => {
     }
   })
 
-  test('all topics: an empty list in version 0, null later', () => {
+  test('all topics are selected by an empty list in version 0, and by null later', () => {
     const { ask } = setUp()
     assert.deepEqual(
       ask(0, { topics: [] }).topics.map((it) => it.name),
@@ -66,7 +66,7 @@ describe('Metadata', () => {
     )
   })
 
-  test('a fenced broker is not told, and its replicas are offline', () => {
+  test('a fenced broker is omitted, and its replicas are offline', () => {
     const { broker, ask } = setUp()
     addBroker(broker.image, 2, { fenced: true })
     const answer = ask(9, { topics: named('t') })
@@ -77,7 +77,7 @@ describe('Metadata', () => {
     assert.deepEqual(answer.topics[0]?.partitions[0]?.offlineReplicas, [2])
   })
 
-  test('a leader without the listener of the client is named by its absence', () => {
+  test("a leader without the client's listener is reported as unavailable", () => {
     const { ask } = setUp()
     const partitionOf = (version: number) => ask(version, { topics: named('t') }, 'OTHER').topics[0]?.partitions[0]
     assert.deepEqual([partitionOf(6)?.errorCode, partitionOf(6)?.leaderId], [ErrorCode.LISTENER_NOT_FOUND, -1])
@@ -103,7 +103,7 @@ describe('Metadata', () => {
     assert.equal(ask(10, { topics: [{ name: 't', topicId }] }).topics[0]?.errorCode, ErrorCode.INVALID_REQUEST)
   })
 
-  test('a topic that is not there, and a name that none can have', () => {
+  test('unknown topics and invalid names get different errors', () => {
     const { ask } = setUp()
     const answer = ask(9, { topics: named('absent', '../x', '__proto__', 'constructor', '') })
     const invalid = ErrorCode.INVALID_TOPIC_EXCEPTION
@@ -114,7 +114,7 @@ describe('Metadata', () => {
     )
   })
 
-  test('what may be done is told when asked for', () => {
+  test('authorized operations are returned on request', () => {
     const { ask } = setUp()
     const asked = ask(8, { topics: named('t'), includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true })
     assert.deepEqual([asked.topics[0]?.topicAuthorizedOperations, asked.clusterAuthorizedOperations], [topicOperations, clusterOperations])
@@ -122,7 +122,7 @@ describe('Metadata', () => {
     assert.deepEqual([topicOperations, clusterOperations], [3576, 8096])
   })
 
-  test('an absent topic is made once, by the controller, while clients are told to ask again', async () => {
+  test('a missing topic is auto-created once, while clients get a retriable error', async () => {
     const { clock, broker, ask } = setUp()
     broker.config = fakeConfig({ 'num.partitions': '3', 'default.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
@@ -152,7 +152,7 @@ describe('Metadata', () => {
 })
 
 describe('DescribeCluster', () => {
-  test('fenced brokers are told from version 2, when asked for', () => {
+  test('fenced brokers are returned on request from version 2', () => {
     const { broker } = setUp()
     addBroker(broker.image, 2, { fenced: true })
     const handler = describeClusterHandler(broker)
@@ -191,7 +191,7 @@ describe('DescribeTopicPartitions', () => {
     return { topics: topicsTold, next: answer.nextCursor === null ? null : [answer.nextCursor.topicName, answer.nextCursor.partitionIndex] }
   }
 
-  test('goes through all topics by name, a page at a time', () => {
+  test('pages through all topics in name order', () => {
     const { broker } = setUp()
     addTopic(broker.image, 'a', { id: other, partitions: 3 })
     assert.deepEqual(page(broker, [], 2), { topics: [['a', 0, [0, 1]]], next: ['a', 2] })
@@ -207,7 +207,7 @@ describe('DescribeTopicPartitions', () => {
     assert.deepEqual(page(broker, [], 0), { topics: [['a', 0, [0]]], next: ['a', 1] })
   })
 
-  test('a topic that was asked for and is not there has an error; a cursor beside the list is refused', () => {
+  test('an unknown topic gets an error, and a cursor outside the requested topics is rejected', () => {
     const { broker } = setUp()
     assert.deepEqual(page(broker, ['nope', 't'], 10), {
       topics: [

@@ -18,9 +18,9 @@ import {
 type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 
 /**
- * Metadata (3), versions 0–13. An empty list means all topics in version 0 and none later, where null means all. A topic that is not there is made
- * if the client and `auto.create.topics.enable` allow it; this answer still says UNKNOWN_TOPIC_OR_PARTITION, and the client asks again. Topics can be
- * asked for by id from version 12. The controller that is told is a random live broker.
+ * Metadata (3), versions 0–13. In version 0 an empty list selects all topics; later versions use null. Topic ids are accepted from version
+ * 12. A missing topic is auto-created if the client and `auto.create.topics.enable` allow it; this response still has
+ * UNKNOWN_TOPIC_OR_PARTITION, and the client retries. The reported controller is a random live broker.
  */
 export function metadataHandler(broker: BrokerContext, maker: TopicMaker): Handler<'metadata'> {
   return (request, context) => {
@@ -41,7 +41,7 @@ export function metadataHandler(broker: BrokerContext, maker: TopicMaker): Handl
   }
 }
 
-/** Before version 12 a topic has a name and no id; otherwise all topics of the request are refused (InvalidRequestException in KafkaApis). */
+/** Before version 12, every topic must have a name and no id, or the whole request is rejected (InvalidRequestException in KafkaApis). */
 function isWellNamed(request: RequestOf<'metadata'>, version: number): boolean {
   return version >= 12 || (request.topics ?? []).every((topic) => topic.name !== null && topic.topicId === NO_UUID)
 }

@@ -7,7 +7,7 @@ type PartitionRequest = RequestOf<'offsetForLeaderEpoch'>['topics'][number]['par
 type TopicResult = NonNullable<ResponseDraftOf<'offsetForLeaderEpoch'>['topics']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
 
-/** OffsetForLeaderEpoch (23), versions 2–4: where an epoch ends in the leader's log (KIP-101, KIP-279); (-1, -1) when it is not known. */
+/** OffsetForLeaderEpoch (23), versions 2–4: the end offset of an epoch in the leader's log (KIP-101, KIP-279), or (-1, -1) if unknown. */
 export function offsetForLeaderEpochHandler(broker: BrokerContext): Handler<'offsetForLeaderEpoch'> {
   return (request) => ({
     throttleTimeMs: 0,

@@ -5,8 +5,8 @@ import type { BrokerContext, ServedPartition } from './context.ts'
 export type Access = { readonly partition: ServedPartition } | { readonly error: ErrorCode }
 
 /**
- * A partition that a request means, when it is led here in the epoch that the client knows (-1: it does not say). Otherwise
- * UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH, as Partition.localLogOrException.
+ * Returns the partition if this broker is its leader in the client's epoch (-1 skips the epoch check). Otherwise returns
+ * UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH, like Partition.localLogOrException.
  */
 export function ledPartition(broker: BrokerContext, topic: string, index: number, currentLeaderEpoch: Epoch): Access {
   const partition = broker.partition(topic, index)

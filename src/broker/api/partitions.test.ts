@@ -34,7 +34,7 @@ describe('ListOffsets', () => {
     assert.deepEqual(await offsetOf(broker, -1, 11, 2), [0, -1, 10, 7])
   })
 
-  test('earliest, by time, and the greatest timestamp, none of them beyond the high watermark', async () => {
+  test('earliest, timestamp and max-timestamp lookups return nothing beyond the high watermark', async () => {
     const { broker } = setUp({ logStartOffset: 2 })
     assert.deepEqual(await offsetOf(broker, -2), [0, -1, 2, 7])
     assert.deepEqual(await offsetOf(broker, -4), [0, -1, 2, 7])
@@ -46,7 +46,7 @@ describe('ListOffsets', () => {
     assert.deepEqual(await offsetOf(broker, -5), [0, -1, -1, -1])
   })
 
-  test('a new leader that does not know its high watermark yet says so', async () => {
+  test('a new leader returns a retriable error until its high watermark reaches its epoch', async () => {
     const { broker } = setUp({ epochStartOffset: 9 })
     assert.equal((await offsetOf(broker, -1, 5))[0], ErrorCode.OFFSET_NOT_AVAILABLE)
     assert.equal((await offsetOf(broker, -1, 4))[0], ErrorCode.LEADER_NOT_AVAILABLE)
@@ -55,7 +55,7 @@ describe('ListOffsets', () => {
     assert.deepEqual(await offsetOf(broker, -2), [0, -1, 0, 7])
   })
 
-  test('what this version cannot ask, another epoch, another broker, no such partition, twice the same', async () => {
+  test('rejects unsupported timestamps, wrong epochs, non-local or unknown partitions, and duplicates', async () => {
     const { broker } = setUp()
     assert.equal((await offsetOf(broker, -3, 6))[0], ErrorCode.UNSUPPORTED_VERSION)
     assert.equal((await offsetOf(broker, -99))[0], ErrorCode.UNSUPPORTED_VERSION)
@@ -74,7 +74,7 @@ describe('ListOffsets', () => {
 })
 
 describe('OffsetForLeaderEpoch', () => {
-  test('the end of an epoch, or (-1, -1)', () => {
+  test('returns the end offset of an epoch, or (-1, -1)', () => {
     const { broker } = setUp()
     const ask = (leaderEpoch: number, currentLeaderEpoch: number) => {
       const topics = [{ topic: 't', partitions: [{ partition: 0, currentLeaderEpoch, leaderEpoch }] }]
@@ -98,7 +98,7 @@ describe('DeleteRecords', () => {
     })
   }
 
-  test('the answer waits until the live replicas have followed', async () => {
+  test('the response waits for the low watermark', async () => {
     const { clock, broker, partition } = setUp()
     const answer = ask(broker, 5)
     await clock.advance(10)
@@ -109,7 +109,7 @@ describe('DeleteRecords', () => {
     assert.equal(partition.watchers.size, 0)
   })
 
-  test('-1 means all that is committed; nothing above it can go', async () => {
+  test('-1 deletes up to the high watermark, and higher offsets are out of range', async () => {
     const { broker, partition } = setUp()
     const all = ask(broker, -1)
     partition.lowWatermarkIs(8)
@@ -118,7 +118,7 @@ describe('DeleteRecords', () => {
     assert.deepEqual(await ask(broker, -2), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
   })
 
-  test('a timeout, and a leader that is none any more, end the wait', async () => {
+  test('a timeout or a loss of leadership ends the wait', async () => {
     const { clock, broker, partition } = setUp()
     const late = ask(broker, 5, 't', 100)
     await clock.advance(100)
@@ -130,7 +130,7 @@ describe('DeleteRecords', () => {
     assert.equal(partition.watchers.size, 0)
   })
 
-  test('a compacted topic keeps its records, and internal topics are not touched', async () => {
+  test('compacted and internal topics are rejected', async () => {
     assert.equal((await ask(setUp({ cleanup: ['compact'] }).broker, 5))[0], ErrorCode.POLICY_VIOLATION)
     assert.equal((await ask(setUp().broker, 5, '__consumer_offsets'))[0], ErrorCode.INVALID_TOPIC_EXCEPTION)
     assert.equal((await ask(setUp().broker, 5, 'nope'))[0], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -138,7 +138,7 @@ describe('DeleteRecords', () => {
 })
 
 describe('DescribeProducers', () => {
-  test('tells the producers of a replica that is here', () => {
+  test('returns the producers of a local replica', () => {
     const { broker } = setUp({ isLeader: false })
     const request = { topics: [{ name: 't', partitionIndexes: [0, 1, 2] }] }
     const answer = sent(apis.describeProducers, 0, describeProducersHandler(broker)(request, contextOf(0)))
@@ -152,7 +152,7 @@ describe('DescribeProducers', () => {
 })
 
 describe('DescribeLogDirs', () => {
-  test('sizes by directory, those that were asked for; a failed directory has an error', () => {
+  test('returns the requested replica sizes by directory, and an error for an offline directory', () => {
     const { broker, partition } = setUp()
     const future = { topic: 't', partition: 7, sizeBytes: 99, lag: 5 }
     const good = {

@@ -12,14 +12,14 @@ interface Block {
   readonly size: number
 }
 
-/** The next block is asked for when so much of the present one is used (RPCProducerIdManager.PID_PREFETCH_THRESHOLD). */
+/** The next block is prefetched when this fraction of the current one is used (RPCProducerIdManager.PID_PREFETCH_THRESHOLD). */
 const prefetchThreshold = 0.9
 const retryBackoffMs: Millis = 50
 const waitersMax = 10_000
 
 /**
- * Ids for idempotent producers. The controller gives a broker blocks of ids (AllocateProducerIds, 67), each to one broker once, so no id is ever given out
- * twice in a cluster. Fetches the next block before the present one is used up; who finds none waits.
+ * Hands out ids to idempotent producers, from blocks that the controller allocates (AllocateProducerIds, 67). Each block goes to one
+ * broker, so ids are unique in the cluster. The next block is prefetched; callers wait if no id is available.
  */
 export class ProducerIds {
   private readonly broker: BrokerContext
@@ -32,7 +32,7 @@ export class ProducerIds {
     this.broker = broker
   }
 
-  /** Null when there is none within `timeoutMs`: the client may ask again. */
+  /** Returns null if no id is available within `timeoutMs`. The client can retry. */
   next(timeoutMs: Millis): number | null | Promise<number | null> {
     const id = this.take()
     if (id !== null) return id
@@ -71,7 +71,7 @@ export class ProducerIds {
     this.fetch().then(
       (fetched) => this.onFetched(fetched),
       (error: unknown) => {
-        this.broker.log.write('error', 'producer-ids-failed', String(error))
+        this.broker.log.write('error', 'producer-ids-failed', `Failed to allocate a producer ID block: ${String(error)}`)
         this.onFetched(null)
       },
     )
@@ -86,7 +86,7 @@ export class ProducerIds {
       return
     }
     this.isFetching = false
-    assert(this.nextBlock === null, 'one block of producer ids at a time')
+    assert(this.nextBlock === null, 'a producer id block is already prefetched')
     this.nextBlock = fetched
     this.serveWaiting()
   }
@@ -113,7 +113,11 @@ export class ProducerIds {
       if (answer.errorCode === ErrorCode.NONE && answer.producerIdLen > 0) {
         return { next: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen, size: answer.producerIdLen }
       }
-      broker.log.write('warn', 'producer-ids-refused', `the controller gave no producer ids: ${errorName(answer.errorCode)}`)
+      broker.log.write(
+        'warn',
+        'producer-ids-refused',
+        `Failed to allocate a producer ID block from the controller: ${errorName(answer.errorCode)}`,
+      )
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error
       broker.log.write('warn', 'producer-ids-refused', error.message)

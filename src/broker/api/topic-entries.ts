@@ -5,7 +5,7 @@ import { DIRECTORY_LOST, directoryOf, isReservedDirectory, type PartitionImage }
 import { ErrorCode } from '../../protocol/errors.ts'
 import { internalTopics } from '../internal-topics.ts'
 
-/** How the cluster looks to a client of one listener (org.apache.kafka.metadata.KRaftMetadataCache). */
+/** A broker as the clients of one listener see it (org.apache.kafka.metadata.KRaftMetadataCache). */
 
 export interface BrokerEntry {
   readonly nodeId: NodeId
@@ -38,25 +38,25 @@ export function isValidTopicName(name: string): boolean {
   return name !== '.' && name !== '..' && name.length <= topicNameLengthMax && /^[a-zA-Z0-9._-]+$/.test(name)
 }
 
-/** What a client is told of a topic that is not there. */
+/** The error for a topic that does not exist. */
 export function absentTopicError(name: string): ErrorCode {
   return isValidTopicName(name) ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION
 }
 
-/** All that everybody may do with a topic, as bits by AclOperation: there is no access control, so that is everything. */
+/** The authorized operations on a topic, as a bit set of AclOperation. Without an authorizer, all are allowed. */
 export const topicOperations = 0b1101_1111_1000
-/** As above, with a group. */
+/** The authorized operations on a group. */
 export const groupOperations = 0b1101_0100_1000
-/** As above, with the cluster. */
+/** The authorized operations on the cluster. */
 export const clusterOperations = 0b1_1111_1010_0000
-/** The client did not ask. */
+/** The value when the client did not request authorized operations. */
 export const operationsNotAsked = -0x8000_0000
 
 export function endpointOf(broker: BrokerImage | undefined, listener: string): EndpointImage | undefined {
   return broker?.endpoints.find((it) => it.name === listener)
 }
 
-/** Brokers that have the listener, by id. Clients of Metadata are told of those that are not fenced. */
+/** The brokers that have the listener, sorted by id. Includes fenced brokers, which Metadata filters out. */
 export function brokersOf(image: ClusterImage, listener: string): readonly BrokerEntry[] {
   const found: BrokerEntry[] = []
   for (const broker of image.brokers.all()) {
@@ -68,8 +68,8 @@ export function brokersOf(image: ClusterImage, listener: string): readonly Broke
 }
 
 /**
- * The controller that clients are told of: some live broker, which passes on what only the controller can do
- * (KRaftMetadataCache.getRandomAliveBrokerId). -1 when there is none. `random` is any whole number.
+ * The controller id reported to clients: a random live broker, which forwards controller requests
+ * (KRaftMetadataCache.getRandomAliveBrokerId), or -1 if there is none. `random` is any non-negative integer.
  */
 export function advertisedController(alive: readonly BrokerEntry[], random: number): NodeId {
   return alive[random % Math.max(1, alive.length)]?.nodeId ?? noLeaderId
@@ -77,9 +77,9 @@ export function advertisedController(alive: readonly BrokerEntry[], random: numb
 
 export interface EntryOptions {
   readonly listener: string
-  /** Metadata v0: replicas without the listener are left out, and make the partition REPLICA_NOT_AVAILABLE. */
+  /** Metadata v0: replicas without the listener are omitted, and the partition gets REPLICA_NOT_AVAILABLE. */
   readonly onlyReachable: boolean
-  /** Metadata v6 and later: a leader without the listener is LISTENER_NOT_FOUND, before LEADER_NOT_AVAILABLE. */
+  /** From Metadata v6, a leader without the listener gives LISTENER_NOT_FOUND instead of LEADER_NOT_AVAILABLE. */
   readonly namesMissingListeners: boolean
 }
 
@@ -114,7 +114,7 @@ function isOffline(image: ClusterImage, partition: PartitionImage, id: NodeId, l
   return !hasDirectory(broker, directoryOf(partition, id))
 }
 
-/** DirectoryId.isOnline: a broker that has named no directories is believed, and so is an assignment that is not settled. */
+/** DirectoryId.isOnline. An unassigned replica counts as online, and so does any directory of a broker that registered none. */
 function hasDirectory(broker: BrokerImage, directory: Uuid | undefined): boolean {
   if (directory === undefined) return true
   if (directory === DIRECTORY_LOST) return false

@@ -9,7 +9,7 @@ import { ClusterWorld } from '../../../sim/cluster-world.ts'
 
 const at = { topic: 't', partition: 0 }
 
-/** One node whose partition has epochs 0 (offsets 0 to 2) and `epoch` (offset 3 on): it was restarted between them. */
+/** One node that was restarted between writes: offsets 0 to 2 have epoch 0, and offset 3 has `epoch`. */
 async function twoEpochs(seed: number) {
   const world = new ClusterWorld(1, seed)
   await world.startAll()
@@ -41,11 +41,11 @@ async function fetch(
   const topics = [{ topicId, partitions: [{ partition, partitionMaxBytes, ...asked }] }]
   const answer = await ask(world, 1, apis.fetch, { maxWaitMs: 0, minBytes: 0, maxBytes, topics })
   const found = answer.responses[0]?.partitions[0]
-  assert.ok(found !== undefined, 'the answer names the partition')
+  assert.ok(found !== undefined, 'the partition is missing from the response')
   return { ...found, batches: [...batchHeaders(found.records ?? Buffer.alloc(0))].map(({ header }) => header.baseOffset) }
 }
 
-test('a fetch gives whole batches from its offset on, with the offsets of the log', async () => {
+test('a fetch returns whole batches from its offset, and the offsets of the log', async () => {
   const { world, topicId } = await twoEpochs(1)
   const all = await fetch(world, topicId, { fetchOffset: 1 })
   assert.deepEqual(all.batches, [1, 2, 3])
@@ -53,7 +53,7 @@ test('a fetch gives whole batches from its offset on, with the offsets of the lo
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 4 })).batches, [])
 })
 
-test('beyond either end of the log a fetch is out of range, and is told where the ends are', async () => {
+test('a fetch outside the log gets OFFSET_OUT_OF_RANGE with the log start offset and high watermark', async () => {
   const { world, topicId } = await twoEpochs(2)
   for (const fetchOffset of [-1, 5]) {
     const { errorCode, highWatermark, logStartOffset } = await fetch(world, topicId, { fetchOffset })
@@ -61,7 +61,7 @@ test('beyond either end of the log a fetch is out of range, and is told where th
   }
 })
 
-test('a fetch of an older epoch is fenced, one of a newer epoch is unknown, and the right one is served', async () => {
+test('a fetch with an older leader epoch is fenced, a newer one is unknown, and the current one is served', async () => {
   const { world, topicId, epoch } = await twoEpochs(3)
   assert.ok(epoch > 0)
   assert.equal((await fetch(world, topicId, { fetchOffset: 0, currentLeaderEpoch: epoch - 1 })).errorCode, ErrorCode.FENCED_LEADER_EPOCH)
@@ -69,7 +69,7 @@ test('a fetch of an older epoch is fenced, one of a newer epoch is unknown, and 
   assert.equal((await fetch(world, topicId, { fetchOffset: 0, currentLeaderEpoch: epoch })).errorCode, ErrorCode.NONE)
 })
 
-test('a reader whose last epoch ends earlier here is told where its log parts from this one, and gets nothing', async () => {
+test('a fetcher whose log has diverged gets the diverging epoch and no records', async () => {
   const { world, topicId, epoch } = await twoEpochs(4)
   const parted = await fetch(world, topicId, { fetchOffset: 4, lastFetchedEpoch: 0 })
   assert.equal(parted.errorCode, ErrorCode.NONE)
@@ -78,17 +78,17 @@ test('a reader whose last epoch ends earlier here is told where its log parts fr
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 3, lastFetchedEpoch: epoch })).divergingEpoch.epoch, -1)
 })
 
-test('the first batch comes whole however few bytes are asked for, and no second one', async () => {
+test('the first batch is returned whole even if it exceeds the limit, but no second one', async () => {
   const { world, topicId } = await twoEpochs(5)
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 0, partitionMaxBytes: 1 })).batches, [0])
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 0, maxBytes: 1 })).batches, [0])
 })
 
 for (const [title, maxBytes] of [
-  ['no room is left', 1],
-  ['what is left is less than their next batch', 100],
+  ['the response is full', 1],
+  ['the next batch does not fit', 100],
 ] as const) {
-  test(`partitions for which ${title} are answered by the next requests of the session, though nobody writes to them`, async () => {
+  test(`partitions skipped because ${title} are returned by later fetches of the session, without new writes`, async () => {
     const world = new ClusterWorld(1, 8)
     await world.startAll()
     const topicId = await createTopic(world, 't', 1, {}, 3)
@@ -110,7 +110,7 @@ for (const [title, maxBytes] of [
   })
 }
 
-test('where little memory is left for answers a fetch gets its first batch, and goes on from there', async () => {
+test('when response memory is low, each fetch still returns its first batch', async () => {
   const world = new ClusterWorld(1, 9, {}, { answerBytesMax: 1 })
   await world.startAll()
   const topicId = await createTopic(world, 't', 1)
@@ -118,18 +118,18 @@ test('where little memory is left for answers a fetch gets its first batch, and 
   for (const fetchOffset of [0, 1, 2]) assert.deepEqual((await fetch(world, topicId, { fetchOffset })).batches, [fetchOffset])
 })
 
-test('a fetch for no bytes at all is given the first batch', async () => {
+test('a fetch with maxBytes 0 returns the first batch', async () => {
   const { world, topicId } = await twoEpochs(7)
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 0, maxBytes: 0 })).batches, [0])
 })
 
-test('an unknown topic id and a partition that is not there are told apart', async () => {
+test('an unknown topic id and an unknown partition get different errors', async () => {
   const { world, topicId } = await twoEpochs(6)
   assert.equal((await fetch(world, 'AAAAAAAAAAAAAAAAAAAACQ', { fetchOffset: 0 })).errorCode, ErrorCode.UNKNOWN_TOPIC_ID)
   assert.equal((await fetch(world, topicId, { fetchOffset: 0 }, 7)).errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 })
 
-test('a follower that adds a partition to its session is answered at once, and only that once', async () => {
+test('a follower fetch that adds a partition to its session returns immediately, but the next one waits', async () => {
   const world = new ClusterWorld(2, 10)
   await world.startAll()
   const topicId = await createTopic(world, 't', 2, {}, 4)

@@ -8,24 +8,24 @@ import type { LeaderHints } from '../leader-hints.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]
 
-/** What a fetch asks of one partition. */
+/** One partition of a fetch request. */
 export interface PartitionFetch {
   readonly partition: number
-  /** -1: the client does not say. */
+  /** -1 if the client did not send it. */
   readonly currentLeaderEpoch: number
   readonly fetchOffset: Offset
-  /** -1: the client does not say. */
+  /** -1 if the client did not send it. */
   readonly lastFetchedEpoch: number
-  /** Only from followers. */
+  /** Only followers send it. */
   readonly logStartOffset: Offset
   readonly partitionMaxBytes: number
 }
 
-/** Who fetches. */
+/** The consumer or follower that sent the fetch. */
 export interface Fetcher {
-  /** -1: a consumer. */
+  /** -1 for a consumer. */
   readonly replicaId: NodeId
-  /** -1: not said. */
+  /** The follower's broker epoch, or -1 if it was not sent. */
   readonly replicaEpoch: number
   readonly readCommitted: boolean
 }
@@ -34,7 +34,7 @@ export function isFollower(fetcher: Fetcher): boolean {
   return fetcher.replicaId >= 0
 }
 
-/** An answer for one partition without records. */
+/** A partition response without records. */
 export function withoutRecords(partition: number, errorCode: ErrorCode): FetchedPartition {
   return {
     partitionIndex: partition,
@@ -48,8 +48,8 @@ export function withoutRecords(partition: number, errorCode: ErrorCode): Fetched
 }
 
 /**
- * Checks one partition of a fetch before anything is read: standing, epochs, offset. For a follower, a fetch that passes is its acknowledgement
- * of all before the offset. Null: read on.
+ * Validates leadership, epochs and offset for one partition. Returns the partition's response, or null if the log should be read. A valid
+ * follower fetch also acknowledges all records below its fetch offset.
  */
 export function admitFetch(
   hosted: HostedPartition,
@@ -88,8 +88,8 @@ function standingError({ replica }: HostedPartition, { currentLeaderEpoch }: Par
 }
 
 /**
- * Only the offsets, without a look at the log. Null where the fetcher is in another epoch: its log may have parted from this one, and what is committed here need not be
- * what it has at that offset.
+ * A response with only the log's offsets. Null if the fetcher is in another epoch: its log may have diverged, so this high watermark may
+ * not apply to it.
  */
 export function offsetsFor(hosted: HostedPartition, asked: PartitionFetch, fetcher: Fetcher): FetchedPartition | null {
   return standingError(hosted, asked, fetcher) === ErrorCode.NONE ? fetched(hosted, asked, fetcher, null) : null
@@ -97,10 +97,10 @@ export function offsetsFor(hosted: HostedPartition, asked: PartitionFetch, fetch
 
 const noEpoch = { epoch: -1, endOffset: -1 }
 
-/** KIP-595: a fetcher whose last record is not in this log is told where the two part, and gets nothing. */
+/** KIP-595: if the fetcher's log has diverged from this one, it gets the diverging epoch and no records. */
 function whereDiverging(hosted: HostedPartition, asked: PartitionFetch, isFollower: boolean): FetchedPartition | null {
   const { log } = hosted
-  // nearly always: both are in the epoch that the leader writes in
+  // Fast path: the fetcher's last record is in the leader's latest epoch.
   if (asked.lastFetchedEpoch === log.latestEpoch && asked.fetchOffset <= log.logEndOffset) return null
   const end = log.endOffsetForEpoch(asked.lastFetchedEpoch)
   const latest = isFollower ? log.endOffsetForEpoch(log.latestEpoch) : noEpoch
@@ -110,18 +110,18 @@ function whereDiverging(hosted: HostedPartition, asked: PartitionFetch, isFollow
   return { ...withEnds(hosted, withoutRecords(asked.partition, ErrorCode.NONE)), divergingEpoch: parting }
 }
 
-/** With the offsets of the log, which an error does not hide. */
+/** Adds the high watermark and log start offset, which error responses carry too. */
 export function withEnds(hosted: HostedPartition, answer: FetchedPartition): FetchedPartition {
   const { highWatermark } = hosted.replica
   return { ...answer, highWatermark, lastStableOffset: highWatermark, logStartOffset: hosted.log.logStartOffset }
 }
 
-/** The offset that a fetcher may read up to (exclusive): replicas all that is there, consumers what is committed. */
+/** The exclusive read limit: the log end offset for followers, the high watermark for consumers. */
 export function readableEnd(hosted: HostedPartition, fetcher: Fetcher): Offset {
   return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark
 }
 
-/** An admitted fetch with what was read for it. There are no transactions: the last stable offset is the high watermark. */
+/** A successful partition response. Transactions are not supported, so the last stable offset is the high watermark. */
 export function fetched(hosted: HostedPartition, asked: PartitionFetch, fetcher: Fetcher, read: Read | null): FetchedPartition {
   const { highWatermark } = hosted.replica
   return {

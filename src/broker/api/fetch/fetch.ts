@@ -30,25 +30,25 @@ export interface FetchSurroundings {
   readonly image: ClusterImage
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
-  /** `fetch.max.bytes`: of one answer to a consumer, whatever it asks for. */
+  /** `fetch.max.bytes`: caps a response to a consumer. */
   readonly fetchMaxBytes: number
-  /** `replica.fetch.response.max.bytes`: as above, to a follower. */
+  /** `replica.fetch.response.max.bytes`: caps a response to a follower. */
   readonly replicaFetchMaxBytes: number
 }
 
 type FetchResponse = ResponseDraftOf<'fetch'>
 
-/** What was read of a partition. */
+/** The result of reading one partition. */
 interface Found extends PartitionResult {
   readonly data: FetchedPartition
-  /** For `fetch.min.bytes`. Infinity: there is more than the answer may have, and to wait would bring no more. */
+  /** Counts towards `fetch.min.bytes`. Infinity if more data exists than fits, so that waiting would not help. */
   readonly bytes: number
 }
 
 const readCommitted = 1
-/** A fetch may have so much, however little memory is left for answers. */
+/** A fetch may use this many bytes even when response memory is exhausted. */
 const leastRoomBytes = 64 * 1024
-/** Older clients neither repeat what fails with KAFKA_STORAGE_ERROR nor look for the leader (KafkaApis.maybeDownConvertStorageError). */
+/** Older clients neither retry nor refresh metadata on KAFKA_STORAGE_ERROR (KafkaApis.maybeDownConvertStorageError). */
 const firstVersionWithStorageError = 6
 const firstVersionWithLeaders = 12
 const firstVersionWithTopicIds = 13
@@ -56,14 +56,14 @@ const firstVersionWithTopicIds = 13
 const firstVersionWithEndpoints = 16
 
 /**
- * Fetch (1), versions 4–18, for consumers and followers: sessions (KIP-227), topic ids, epochs and divergence (KIP-320, KIP-595), long poll.
- * Left out: a preferred read replica (KIP-392), which needs `replica.selector.class`.
+ * Fetch (1), versions 4–18, for consumers and followers, with long polling, sessions (KIP-227), topic ids and divergence detection
+ * (KIP-320, KIP-595). Preferred read replicas (KIP-392, `replica.selector.class`) are not supported.
  */
 export function fetchHandler(around: FetchSurroundings): Handler<'fetch'> {
   return (request, context) => new FetchWork(around, request, context).answer()
 }
 
-/** One fetch from its arrival to its answer. */
+/** One fetch request from arrival to response, including the wait of Kafka's DelayedFetch. */
 class FetchWork implements FetchWaiter, Sleeper {
   private readonly around: FetchSurroundings
   private readonly connection: RequestContext['connection']
@@ -72,16 +72,16 @@ class FetchWork implements FetchWaiter, Sleeper {
   private readonly hints: LeaderHints
   private readonly apiVersion: number
   private readonly deadline: Millis
-  /** Of the answer: more is not waited for either. */
+  /** The response size limit, which also caps `minBytes`. */
   private readonly bytesMax: number
   private readonly minBytes: number
-  /** What was read and is not the connection's yet. */
+  /** Response memory reserved by this fetch and not yet handed to the connection. */
   private heldBytes = 0
-  /** A fetch acknowledges once, when it arrives; a later look at the log says nothing new about the follower. */
+  /** Set after the first read. A follower fetch counts as an acknowledgement only once, on arrival. */
   private admitted = false
   private resume: (() => void) | null = null
   private resumeScheduled = false
-  /** Since the last look, be it while that look was still reading from the disk. */
+  /** A partition has changed since the last read started. */
   private touched = false
   private superseded = false
   /** The deadline has passed. */
@@ -106,7 +106,7 @@ class FetchWork implements FetchWaiter, Sleeper {
       leaders: context.apiVersion >= firstVersionWithLeaders,
       endpoints: context.apiVersion >= firstVersionWithEndpoints,
     })
-    // A full budget for requests must not hold up the replication that would empty it
+    // Exempt followers from the request memory budget, because replication is what frees it.
     if (isFollower(this.fetcher) && around.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
     this.session = around.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
   }
@@ -138,8 +138,9 @@ class FetchWork implements FetchWaiter, Sleeper {
   }
 
   /**
-   * Full requests of followers are answered at once: they name every partition and are not worth reading twice. Not without a session, for the next one would be as full, and
-   * come at once. A request that adds partitions to a follower's session does not wait either: until they are told of, each request that supersedes it reads them again.
+   * Whether to respond now. A full follower fetch that opens a session never waits, because reading all its partitions twice is wasteful.
+   * Without a session it does wait, or the follower would send full fetches in a busy loop. A fetch that adds partitions to a follower's
+   * session does not wait either, because each superseding request would read them again.
    */
   private isEnough(results: readonly Found[]): boolean {
     const now = this.around.clock.mono()
@@ -160,18 +161,18 @@ class FetchWork implements FetchWaiter, Sleeper {
       this.abandoned = true
       this.goOn()
     })
-    // While what was read had to come from the disk nobody told
+    // This fetch was not yet watching the session during the first disk read, so check for missed changes.
     this.touched = this.session.isTouched
     this.session.watch(this)
     this.around.wakeQueue.look(this)
     while (!this.isEnough(results)) {
-      // It is read anew, with what comes
+      // Drop the results; they are read again with the new data.
       this.session.settle(results)
       this.hold(-this.heldBytes)
       results = []
       if (!this.touched) await this.touchedOrOver()
       this.touched = false
-      // The next request of the session has been taken in already: what is there is for its answer
+      // If the session's next request has arrived, the new data belongs in its response.
       try {
         if (!this.superseded) results = await this.collect()
       } catch (error) {
@@ -199,7 +200,7 @@ class FetchWork implements FetchWaiter, Sleeper {
     resume?.()
   }
 
-  /** Many partitions may move in one turn: look once, at its end. */
+  /** Many partitions can change in one event-loop iteration, so read once at its end. */
   onTouched(): void {
     if (this.resumeScheduled) return
     this.resumeScheduled = true
@@ -224,13 +225,13 @@ class FetchWork implements FetchWaiter, Sleeper {
     this.goOn()
   }
 
-  /** Until the answer is the connection's; a negative number lets go. */
+  /** Reserves response memory until the connection takes the response. A negative count releases it. */
   private hold(bytes: number): void {
     this.heldBytes += bytes
     this.connection.answerMemory.addResponse(bytes)
   }
 
-  /** Reads the candidates in order while there is room. At once when all of it is in memory. */
+  /** Reads the candidate partitions in order, up to the size limit. Synchronous if all data is in memory. */
   private collect(): readonly Found[] | Promise<readonly Found[]> {
     const candidates = this.session.candidates()
     const room = new Room(this.bytesMax)
@@ -246,12 +247,12 @@ class FetchWork implements FetchWaiter, Sleeper {
   }
 
   /**
-   * A long poll for many bytes is looked at with every append, and what there is would be read each time. Where it is told beforehand that it is not enough,
-   * nothing is, until the time is over.
+   * Every append wakes a long poll, which would read the same data each time. If the log sizes show that `minBytes` cannot be met, the read
+   * is skipped until the deadline.
    */
   private isTooLittle(candidates: readonly SessionPartition[]): boolean {
     const { minBytes } = this
-    // Who looks so shortly before the end answers with what this look has found
+    // A check this close to the deadline produces the response, so it must read.
     if (minBytes <= 1 || isFollower(this.fetcher) || this.around.clock.mono() >= this.deadline - 1) return false
     let bytes = 0
     for (const { topicId, partition, fetchOffset } of candidates) {
@@ -274,7 +275,10 @@ class FetchWork implements FetchWaiter, Sleeper {
     return isFollower(this.fetcher) ? results.map((result) => this.upToDate(result)) : results
   }
 
-  /** While others were read from the disk its high watermark may have risen: once it is told anything of a partition a follower is told no more of that. */
+  /**
+   * Refreshes a partition's offsets, which may have advanced while other partitions were read from disk. Once a response includes the
+   * partition, the follower gets no separate update of that high watermark.
+   */
   private upToDate(result: Found): Found {
     const { partition, data } = result
     const hosted = this.around.hosted.get(partition.topicId, partition.partition)
@@ -289,7 +293,8 @@ class FetchWork implements FetchWaiter, Sleeper {
     if (refused !== null) return found(asked, refused)
     const end = readableEnd(hosted, this.fetcher)
     if (end <= asked.fetchOffset) return found(asked, fetched(hosted, asked, this.fetcher, null))
-    // Replication must not wait for readers that are slow; and no reader takes the last that is there
+    // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is
+    // left.
     if (!isFollower(this.fetcher)) room.narrow(Math.max(this.connection.answerMemory.responseBytesLeft / 4, leastRoomBytes))
     if (room.isFull || isTooLittle) return found(asked, fetched(hosted, asked, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
     return this.readRecords(hosted, asked, end, room)
@@ -300,18 +305,18 @@ class FetchWork implements FetchWaiter, Sleeper {
     const digest = (read: ReadOutcome): Found => {
       if (read.kind === 'out-of-range')
         return found(asked, withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
-      // Its next batch may be larger than what is left
+      // The next batch may be larger than the remaining space.
       const isLeftOut = read.sizeBytes === 0 && !room.isUntouched
       room.take(read)
       this.hold(read.sizeBytes)
       const hasMore = isLeftOut || (read.sizeBytes > 0 && read.endOffset < end)
       return found(asked, fetched(hosted, asked, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut)
     }
-    // The disk failed, what is on it is rotten, or the log was deleted while it was read
+    // The disk failed, the data is corrupt, or the log was deleted during the read.
     const failed = (error: unknown): Found => {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       if (error instanceof OldFormatError) return found(asked, withoutRecords(asked.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
-      // Where another replica will lead in a moment a consumer finds there what is rotten here; else it must not wait for it
+      // If another in-sync replica can take over, the consumer should retry there. Otherwise it must not wait for the corrupt data.
       const isFinal = error instanceof CorruptLogError && !isFollower(this.fetcher) && hosted.replica.isr.length <= 1
       const storageError = this.apiVersion < firstVersionWithStorageError ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
       return found(asked, withoutRecords(asked.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
@@ -330,7 +335,7 @@ class FetchWork implements FetchWaiter, Sleeper {
             clock: this.around.clock,
           })
       if (!(outcome instanceof Promise)) return digest(outcome)
-      // Others must not count on memory that is about to be filled
+      // Reserve the memory during the disk read, so that other fetches do not count on it.
       this.hold(maxBytes)
       const read = outcome.finally(() => this.hold(-maxBytes))
       return read.then(digest).catch(failed)
@@ -352,7 +357,7 @@ class FetchWork implements FetchWaiter, Sleeper {
       const hosted = this.around.hosted.get(asked.topicId, asked.partition)
       return hosted === undefined ? null : offsetsFor(hosted, asked, this.fetcher)
     }
-    // A follower may take nothing from an answer for which it has not waited
+    // A follower may ignore the response to a superseded fetch, so overdue offsets are not sent in it.
     const overdue = this.superseded ? undefined : offsetsOf
     const { errorCode, sessionId, responses } = this.session.respond(results, this.around.clock.mono(), overdue)
     this.hold(-this.heldBytes)
@@ -364,7 +369,7 @@ function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, i
   return { partition, data, bytes, isLeftOut }
 }
 
-/** What is left of an answer's bytes; the first records of an answer come whole, whatever their size (KIP-74). */
+/** The bytes left in a response. The first batch is returned whole, whatever its size (KIP-74). */
 class Room {
   left: number
   isUntouched = true
@@ -373,7 +378,7 @@ class Room {
     this.left = bytes
   }
 
-  /** To what memory allows, if that is less. */
+  /** Lowers the limit to the available memory. */
   narrow(bytes: number): void {
     this.left = Math.min(this.left, bytes)
   }

@@ -4,13 +4,13 @@ import { addressBytes } from '../address-bytes.ts'
 
 const ipv4Bytes = 4
 
-/** A request as coordinators are asked. */
+/** Wraps a request in a command for the group coordinator. */
 export function asked<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {
   const { apiVersion: version, clientId } = context
   return { api, request, context: { version, clientId, clientHost: clientHostOf(context.connection.clientHost) } }
 }
 
-/** An address as Java's InetAddress prints one without a name: `/10.0.0.1`, or `/` and eight groups in hexadecimal, none left out. */
+/** Formats an address like Java's InetAddress without a host name: `/10.0.0.1`, or `/` and all eight hexadecimal groups. */
 export function clientHostOf(address: string): string {
   const bytes = addressBytes(address)
   if (bytes.length === ipv4Bytes) return `/${bytes.join('.')}`
@@ -18,7 +18,7 @@ export function clientHostOf(address: string): string {
   return `/${groups.join(':')}`
 }
 
-/** GroupCoordinatorService.isGroupIdNotEmpty: only offsets may be kept under the empty name, for old clients that use no groups. */
+/** GroupCoordinatorService.isGroupIdNotEmpty. The empty group id is valid only for offsets, for old clients that do not use groups. */
 export function isGroupId(groupId: string): boolean {
   return groupId !== ''
 }

@@ -6,8 +6,8 @@ interface Described {
 }
 
 /**
- * Asks for several groups, those of one partition of `__consumer_offsets` at a time, and puts the answers together in the order of the names; a name
- * that is given twice is asked once and answered twice. `ask` is given the first of the names, which says where they fall.
+ * Splits a multi-group request by partition of `__consumer_offsets`, and merges the results in request order. A duplicate group id is
+ * queried once and returned twice. The callback gets each partition's group ids, and the first of them for routing.
  */
 export async function byPartition<Answer extends Described>(
   coordinator: GroupCoordinatorPort,

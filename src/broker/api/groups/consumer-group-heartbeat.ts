@@ -4,7 +4,7 @@ import { asked } from './asked.ts'
 import { hasConsumerProtocol } from './consumer-protocol.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-/** ConsumerGroupHeartbeat (68), versions 0–1: all that a member of the consumer protocol says (KIP-848). */
+/** ConsumerGroupHeartbeat (68), versions 0–1: the single membership API of the consumer protocol (KIP-848). */
 export function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'consumerGroupHeartbeat'> {
   return async (request, context) => {
     if (!hasConsumerProtocol(broker)) {

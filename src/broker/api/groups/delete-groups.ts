@@ -3,7 +3,7 @@ import { asked } from './asked.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-/** DeleteGroups (42), versions 0–2. A name that is given twice is answered once. */
+/** DeleteGroups (42), versions 0–2. A duplicate group id gets one result. */
 export function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'deleteGroups'> {
   return async (request, context) => {
     const results = await byPartition(broker.groups, [...new Set(request.groupsNames)], async (first, groupsNames) => {

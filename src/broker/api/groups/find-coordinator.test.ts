@@ -23,7 +23,7 @@ function setUp() {
 }
 
 describe('FindCoordinator', () => {
-  test('every version is told the leader of the partition that the group falls on', () => {
+  test("every version returns the leader of the group's partition", () => {
     const { broker, ask, askAll } = setUp()
     addTopic(broker.image, offsetsTopic, { partitions: 4, leader: 2 })
     for (let version = 0; version <= 3; version += 1) {
@@ -42,7 +42,7 @@ describe('FindCoordinator', () => {
     }
   })
 
-  test('until there is a leader that the client can reach, it is told to ask again', () => {
+  test('returns COORDINATOR_NOT_AVAILABLE until the partition has a reachable leader', () => {
     const { broker, ask, askAll } = setUp()
     addTopic(broker.image, offsetsTopic, { partitions: 4, leader: 2 })
     assert.deepEqual(
@@ -55,7 +55,7 @@ describe('FindCoordinator', () => {
     assert.equal(askAll(4, ['longer'])[0]?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
   })
 
-  test('the topic is made when the first asks, once, as Kafka makes it', async () => {
+  test("the first request creates the offsets topic, once, with Kafka's configs", async () => {
     const { broker, ask } = setUp()
     broker.config = fakeConfig({ 'offsets.topic.num.partitions': '7', 'offsets.topic.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: offsetsTopic, errorCode: 0, errorMessage: null }] })
@@ -72,7 +72,7 @@ describe('FindCoordinator', () => {
     assert.deepEqual(made?.topics, [{ name: offsetsTopic, numPartitions: 7, replicationFactor: 2, assignments: [], configs }])
   })
 
-  test('too few brokers: said once with what to do, and tried again after a while', async () => {
+  test('with too few brokers, creation is retried after a backoff and the warning is rate-limited', async () => {
     const { broker, clock, ask } = setUp()
     broker.stub = () => ({
       topics: [{ name: offsetsTopic, errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: 'only 1 broker' }],
@@ -87,14 +87,14 @@ describe('FindCoordinator', () => {
     await settled()
     assert.equal(broker.seen.length, 2)
     assert.equal(broker.lines.length, 1)
-    assert.match(broker.lines[0] ?? '', /only 1 broker.*before 3 brokers run, or offsets.topic.replication.factor is lower/)
+    assert.match(broker.lines[0] ?? '', /only 1 broker.*until 3 brokers are running or offsets.topic.replication.factor is lowered/)
     await clock.advance(30_000)
     ask(3, 'a')
     await settled()
     assert.equal(broker.lines.length, 2)
   })
 
-  test('there is nobody for transactions and share groups, and that is said at once', () => {
+  test('transaction and share coordinators are rejected immediately', () => {
     const { ask, askAll } = setUp()
     const transaction = askAll(4, ['tx'], 1)[0]
     assert.equal(transaction?.errorCode, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)

@@ -6,7 +6,7 @@ import { OFFSETS_TOPIC } from '../../internal-topics.ts'
 import type { TopicMaker } from '../auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-/** FindCoordinatorRequest.CoordinatorType, by its ids. */
+/** The ids of Kafka's FindCoordinatorRequest.CoordinatorType. */
 const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 
 interface Around {
@@ -19,19 +19,18 @@ interface Found {
   readonly host: string
   readonly port: number
   readonly errorCode: ErrorCode
-  /** For a person. */
   readonly errorMessage: string
 }
 
 const firstVersionWithKeys = 4
 
 /**
- * FindCoordinator (10), versions 0–6: one key, or several since version 4. The coordinator of a group is the leader of its partition of
- * `__consumer_offsets`, which is made when it is asked for first; until it has a leader that can be reached by the listener of the request, the answer
- * is COORDINATOR_NOT_AVAILABLE, and clients ask again.
+ * FindCoordinator (10), versions 0–6, with several keys from version 4. A group's coordinator is the leader of its partition of
+ * `__consumer_offsets`, which the first request creates. Until that leader is reachable on the request's listener, the response is the
+ * retriable COORDINATOR_NOT_AVAILABLE.
  *
- * There are no coordinators of transactions and of share groups. A transactional id is refused as InitProducerId refuses it, with the one error that ends
- * a producer at once in every client; the reason is in the message.
+ * Transaction and share coordinators are not supported. As in InitProducerId, a transactional id gets the one error that every client
+ * treats as fatal, and the message gives the reason.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, maker: TopicMaker): Handler<'findCoordinator'> {
   return (request, context) => {
@@ -62,7 +61,7 @@ function findGroupCoordinator({ broker, maker }: Around, groupId: string, contex
   const topic = topics.byName(OFFSETS_TOPIC)
   if (topic === undefined) {
     maker.make([OFFSETS_TOPIC], context)
-    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${OFFSETS_TOPIC} is being made.`)
+    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${OFFSETS_TOPIC} is being created.`)
   }
   const leader = brokers.byId(topic.partitions[broker.groups.partitionFor(groupId)]?.leader ?? NO_NODE)
   const endpoint = endpointOf(leader, context.connection.listenerName)
@@ -72,7 +71,7 @@ function findGroupCoordinator({ broker, maker }: Around, groupId: string, contex
   return { nodeId: leader.id, host: endpoint.host, port: endpoint.port, errorCode: ErrorCode.NONE, errorMessage: '' }
 }
 
-/** Before version 4 Kafka's brokers say so in words when there is no error. */
+/** Before version 4, Kafka sets the error message to "NONE" on success. */
 function withWord(found: Found): Found {
   return found.errorCode === ErrorCode.NONE ? { ...found, errorMessage: 'NONE' } : found
 }

@@ -15,7 +15,7 @@ import { offsetDeleteHandler } from './offset-delete.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
 import { syncGroupHandler } from './sync-group.ts'
 
-/** All that concerns groups and committed offsets. `maker` is the one that Metadata uses: a topic that is being made is not asked for twice. */
+/** The handlers for groups and committed offsets. They share the topic creator with Metadata, so that a topic is not requested twice. */
 export function groupHandlers(context: GroupHandlersContext, maker: TopicMaker): Handlers {
   return {
     findCoordinator: findCoordinatorHandler(context, maker),

@@ -67,8 +67,8 @@ function lastAsked(broker: FakeBroker): ApiCommand {
   return last.command
 }
 
-describe('who asks', () => {
-  test('the coordinator is told the version, the client and its address as Java writes it', async () => {
+describe('checks common to group requests', () => {
+  test('the coordinator gets the version, the client id and the client host in Java format', async () => {
     const { broker, handlers } = setUp()
     await joined(handlers, 4)
     assert.deepEqual(lastAsked(broker).context, { version: 4, clientId: 'client', clientHost: '/10.1.2.3' })
@@ -77,7 +77,7 @@ describe('who asks', () => {
     assert.equal(clientHostOf('fe80::1:2'), '/fe80:0:0:0:0:0:1:2')
   })
 
-  test('a group without a name is refused without asking', async () => {
+  test('an empty group id is rejected without calling the coordinator', async () => {
     const { groups, handlers } = setUp()
     const context = contextOf(0)
     assert.equal((await joined(handlers, 9, { groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
@@ -94,7 +94,7 @@ describe('who asks', () => {
 })
 
 describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
-  test('a join of the first version waits for a rebalance as long as its session', async () => {
+  test('JoinGroup v0 uses the session timeout as the rebalance timeout', async () => {
     const { broker, handlers } = setUp()
     const timeout = async (version: number) => {
       await joined(handlers, version)
@@ -104,7 +104,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     assert.deepEqual([await timeout(0), await timeout(1)], [10_000, 30_000])
   })
 
-  test('no protocol is an empty name before version 7, and null since', async () => {
+  test('a missing protocol name is empty before version 7, and null from version 7', async () => {
     const { groups, handlers } = setUp()
     groups.stub = () => ({ errorCode: 0, generationId: 1, protocolName: null, leader: 'm', memberId: 'm', members: [] })
     assert.equal((await joined(handlers, 6)).protocolName, '')
@@ -112,7 +112,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     assert.equal((await joined(handlers, 9, { groupId: '' })).protocolName, null)
   })
 
-  test('a sync has to say its protocol since version 5', async () => {
+  test('SyncGroup requires the protocol type and name from version 5', async () => {
     const { groups, handlers } = setUp()
     const code = async (version: number, changes: object) =>
       sent(apis.syncGroup, version, await handlers.syncGroup?.({ ...sync, ...changes }, contextOf(version))).errorCode
@@ -122,7 +122,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     assert.equal(await code(4, {}), ErrorCode.NOT_COORDINATOR)
   })
 
-  test('while the coordinator loads, a heartbeat is told that all is well', async () => {
+  test('a heartbeat succeeds while the coordinator is loading', async () => {
     const { groups, handlers } = setUp()
     const code = async () => sent(apis.heartbeat, 4, await handlers.heartbeat?.(beat, contextOf(4))).errorCode
     groups.stub = () => ({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
@@ -131,7 +131,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     assert.equal(await code(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('before version 3 one member leaves, and its error is that of the answer', async () => {
+  test('before version 3, LeaveGroup has one member, whose error becomes the top-level error', async () => {
     const { broker, groups, handlers } = setUp()
     const members = [{ memberId: 'm', groupInstanceId: null, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }]
     groups.stub = () => ({ errorCode: 0, members })
@@ -152,7 +152,7 @@ describe('the consumer protocol', () => {
     sent(apis.consumerGroupDescribe, 1, await handlers.consumerGroupDescribe?.({ groupIds, includeAuthorizedOperations }, contextOf(1)))
       .groups
 
-  test('is refused where the feature or the configuration does not have it', async () => {
+  test('is rejected unless both group.version and the configuration enable it', async () => {
     const old = setUp(0)
     assert.equal(await beaten(old.handlers), ErrorCode.UNSUPPORTED_VERSION)
     assert.deepEqual(
@@ -169,7 +169,7 @@ describe('the consumer protocol', () => {
     assert.equal(groups.asked.length, 1)
   })
 
-  test('groups are described in the order asked for, a name that is none among them', async () => {
+  test('groups are described in request order, including an invalid id', async () => {
     const { groups, handlers } = setUp()
     groups.stub = (command) => {
       assert.ok(command.api === 'consumerGroupDescribe')
@@ -187,7 +187,7 @@ describe('the consumer protocol', () => {
         ['bb', 0, groupOperations],
       ],
     )
-    // by partition: the names of one letter and of five fall together
+    // The ids of length 1 and 5 map to the same partition.
     assert.deepEqual(
       groups.asked.map((it) => it.command.api === 'consumerGroupDescribe' && it.command.request.groupIds),
       [['aaaaa', 'a'], ['bb']],
@@ -196,7 +196,7 @@ describe('the consumer protocol', () => {
 })
 
 describe('DescribeGroups, DeleteGroups, ListGroups', () => {
-  test('every version is described, what may be done only when asked for', async () => {
+  test('DescribeGroups works in every version, and includes authorized operations from version 3', async () => {
     const { groups, handlers } = setUp()
     groups.stub = (command) => {
       assert.ok(command.api === 'describeGroups')
@@ -216,7 +216,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     }
   })
 
-  test('a group that is named twice is deleted once', async () => {
+  test('a group listed twice is deleted once', async () => {
     const { groups, handlers } = setUp()
     groups.stub = (command) => {
       assert.ok(command.api === 'deleteGroups')
@@ -230,7 +230,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     )
   })
 
-  test('a list is whole or it is refused, in a way in which clients ask again', async () => {
+  test('ListGroups fails with a retriable error if any partition fails', async () => {
     const { groups, handlers } = setUp()
     const entry = (groupId: string) => ({ groupId, protocolType: 'consumer', groupState: 'Stable', groupType: 'classic' })
     const list = async (version: number) =>

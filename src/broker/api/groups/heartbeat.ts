@@ -4,8 +4,8 @@ import { asked, isGroupId } from './asked.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
- * Heartbeat (12), versions 0–4. While the coordinator loads, a member is told that all is well: it has done its part, and sessions begin anew when
- * the groups are there (GroupCoordinatorService.heartbeat).
+ * Heartbeat (12), versions 0–4. A heartbeat succeeds while the coordinator is loading, because sessions restart after the load
+ * (GroupCoordinatorService.heartbeat).
  */
 export function heartbeatHandler(broker: GroupHandlersContext): Handler<'heartbeat'> {
   return async (request, context) => {

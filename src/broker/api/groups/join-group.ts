@@ -4,7 +4,8 @@ import { asked, isGroupId } from './asked.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
- * JoinGroup (11), versions 0–9. Before version 1 the session timeout is that of the rebalance, too (JoinGroupRequest.maybeOverrideRebalanceTimeout).
+ * JoinGroup (11), versions 0–9. Version 0 uses the session timeout as the rebalance timeout
+ * (JoinGroupRequest.maybeOverrideRebalanceTimeout).
  */
 export function joinGroupHandler(broker: GroupHandlersContext): Handler<'joinGroup'> {
   return async (request, context) => {
@@ -19,7 +20,7 @@ export function joinGroupHandler(broker: GroupHandlersContext): Handler<'joinGro
   }
 }
 
-/** No protocol is the empty name before version 7, and null since (the constructor of JoinGroupResponse). */
+/** A missing protocol name is empty before version 7, and null from version 7 (the constructor of JoinGroupResponse). */
 function inVersion(response: ResponseDraftOf<'joinGroup'>, version: number): ResponseDraftOf<'joinGroup'> {
   const name = response.protocolName ?? ''
   return { ...response, protocolName: name === '' && version >= 7 ? null : name }

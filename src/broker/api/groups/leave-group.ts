@@ -3,7 +3,7 @@ import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handle
 import { asked, isGroupId } from './asked.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-/** LeaveGroup (13), versions 0–5. Before version 3 it is one member that leaves, and the answer has one error for both. */
+/** LeaveGroup (13), versions 0–5. Before version 3, a request has one member, and one error code covers group and member. */
 export function leaveGroupHandler(broker: GroupHandlersContext): Handler<'leaveGroup'> {
   return async (request, context) => {
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] }

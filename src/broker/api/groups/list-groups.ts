@@ -4,9 +4,11 @@ import { asked } from './asked.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
- * ListGroups (16), versions 0–5: the groups that this broker coordinates. A partition that cannot tell fails the whole, so that nobody takes a part for
- * all. Kafka leaves out those that are not coordinated here (GroupCoordinatorService.listGroups); here none of these is asked but one that has gone this
- * very moment, and a broker that has not heard of any controller for long says NOT_COORDINATOR of all of them.
+ * ListGroups (16), versions 0–5: the groups that this broker coordinates. An error from any partition fails the request, so that a partial
+ * list is never mistaken for a complete one.
+ *
+ * Kafka ignores partitions that return NOT_COORDINATOR (GroupCoordinatorService.listGroups). Here that error means that leadership has just
+ * moved, or that the broker has long been out of contact with the controller, in which case every partition returns it.
  */
 export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGroups'> {
   return async (request, context) => {
@@ -17,7 +19,7 @@ export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGr
   }
 }
 
-/** No broker is looked for with this request, so clients do not expect to be sent to another one: they ask again for COORDINATOR_NOT_AVAILABLE. */
+/** Clients do not expect NOT_COORDINATOR from ListGroups, but they retry on COORDINATOR_NOT_AVAILABLE. */
 function repeated(errorCode: number): number {
   return errorCode === ErrorCode.NOT_COORDINATOR ? ErrorCode.COORDINATOR_NOT_AVAILABLE : errorCode
 }

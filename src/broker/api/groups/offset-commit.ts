@@ -18,9 +18,8 @@ interface Judged {
 const firstVersionWithTopicIds = 10
 
 /**
- * OffsetCommit (8), versions 2–10. Topics and partitions that are not there are refused one by one, and come first in the answer; the coordinator is
- * asked about the rest only, and not at all when nothing is left (KafkaApis.handleOffsetCommitRequest). The empty group is for clients that only keep
- * offsets here.
+ * OffsetCommit (8), versions 2–10. Unknown topics and partitions are rejected individually and come first in the response. The rest, if
+ * any, go to the coordinator (KafkaApis.handleOffsetCommitRequest). The empty group id is allowed, for clients that only store offsets.
  */
 export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offsetCommit'> {
   return async (request, context) => {
@@ -48,13 +47,13 @@ function refusal({ topic, image, unknown }: Judged, byId: boolean): AnsweredTopi
   return { name: topic.name, topicId: topic.topicId, partitions: unknown.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
 }
 
-/** The coordinator thinks in names. */
+/** Restores the topic ids, because the coordinator uses names. */
 function withIds(answered: readonly AnsweredTopic[], topics: readonly AskedTopic[]): readonly AnsweredTopic[] {
   const ids = new Map(topics.map((it) => [it.name, it.topicId]))
   return answered.map((topic) => ({ ...topic, topicId: ids.get(topic.name ?? '') ?? NO_UUID }))
 }
 
-/** One entry for each topic, whose refused partitions come first. */
+/** Merges the results into one entry per topic, with rejected partitions first. */
 function merged(topics: readonly AnsweredTopic[], byId: boolean): readonly AnsweredTopic[] {
   const byKey = new Map<string, AnsweredTopic>()
   for (const topic of topics) {

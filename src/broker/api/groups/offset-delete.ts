@@ -7,7 +7,10 @@ import type { GroupHandlersContext } from './context.ts'
 type AskedTopic = RequestOf<'offsetDelete'>['topics'][number]
 type AnsweredTopic = NonNullable<ResponseDraftOf<'offsetDelete'>['topics']>[number]
 
-/** OffsetDelete (47), version 0. Topics and partitions that are not there are refused one by one; an error of the group hides that. */
+/**
+ * OffsetDelete (47), version 0. Unknown topics and partitions are rejected individually. A group-level error replaces all partition
+ * results.
+ */
 export function offsetDeleteHandler(broker: GroupHandlersContext): Handler<'offsetDelete'> {
   return async (request, context) => {
     const exists = (name: string, index: number): boolean => hasPartition(broker, name, index)

@@ -12,12 +12,12 @@ type AnsweredTopic = NonNullable<AnsweredGroup['topics']>[number]
 
 const firstVersionWithGroups = 8
 const firstVersionWithTopicIds = 10
-/** Version 1 has no place for an error of the group: each partition carries it (OffsetFetchResponse.groupError). */
+/** Version 1 has no group-level error code, so each partition carries the error (OffsetFetchResponse.groupError). */
 const firstVersionWithGroupError = 2
 
 /**
- * OffsetFetch (9), versions 1–10: of several groups since version 8, topics by id since version 10. No topics (null) means all that the group has
- * offsets for. The empty group is for clients that only keep offsets here.
+ * OffsetFetch (9), versions 1–10, with several groups from version 8 and topic ids from version 10. Null topics select all of the group's
+ * offsets. The empty group id is allowed, for clients that only store offsets.
  */
 export function offsetFetchHandler(broker: GroupHandlersContext): Handler<'offsetFetch'> {
   return async (request, context) => {
@@ -66,12 +66,12 @@ async function fetchGroup(
   return { ...answer, topics: [...withIds(broker.image, answer.topics ?? [], wanted), ...absent] }
 }
 
-/** The name stays empty when nothing has the id. */
+/** Resolves topic ids to names. An unknown id gets an empty name. */
 function named(image: ClusterImage, topics: readonly AskedTopic[]): readonly AskedTopic[] {
   return topics.map((topic) => ({ ...topic, name: image.topics.byId(topic.topicId)?.name ?? '' }))
 }
 
-/** Topics that are gone have no id to be told by, and are left out (KafkaApis.fetchAllOffsetsForGroup). */
+/** Deleted topics have no id, so they are omitted (KafkaApis.fetchAllOffsetsForGroup). */
 function withIds(image: ClusterImage, answered: readonly AnsweredTopic[], wanted: readonly AskedTopic[] | null): readonly AnsweredTopic[] {
   const askedIds = new Map<string, Uuid>(wanted?.map((it) => [it.name, it.topicId]))
   return answered.flatMap((topic) => {

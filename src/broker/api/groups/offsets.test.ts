@@ -46,7 +46,7 @@ describe('OffsetCommit', () => {
     return answer.topics.map((it) => [version >= 10 ? it.topicId : it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])])
   }
 
-  test('what is not there is refused by itself, the rest is committed, in every version', async () => {
+  test('unknown partitions are rejected individually and the rest is committed, in versions 2 to 9', async () => {
     const around = setUp()
     around.groups.stub = accepts
     for (let version = 2; version <= 9; version += 1) {
@@ -65,7 +65,7 @@ describe('OffsetCommit', () => {
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0, 1)])
   })
 
-  test('topics go by id since version 10; the coordinator is told their names', async () => {
+  test('version 10 uses topic ids, and the coordinator gets the names', async () => {
     const around = setUp()
     around.groups.stub = accepts
     const answer = await commit(around, 10, [topic('', topicId, 0, 7), topic('', otherId, 3), topic('', NO_UUID, 0)])
@@ -84,7 +84,7 @@ describe('OffsetCommit', () => {
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0)])
   })
 
-  test('when nothing is left nobody is asked; the empty group is asked about', async () => {
+  test('the coordinator is skipped if no partition is left, and the empty group id is accepted', async () => {
     const around = setUp()
     assert.deepEqual(await commit(around, 8, [topic('absent', NO_UUID, 0)]), [['absent', [[0, UNKNOWN]]]])
     assert.deepEqual(await commit(around, 8, []), [])
@@ -136,7 +136,7 @@ describe('OffsetFetch', () => {
     return sent(apis.offsetFetch, version, await handlers.offsetFetch?.({ ...request, requireStable: false }, contextOf(version)))
   }
 
-  test('before version 8 one group is asked for, its answer is the whole', async () => {
+  test("before version 8, the single group's offsets are at the top level of the response", async () => {
     const around = setUp()
     around.groups.stub = answers
     for (let version = 1; version <= 7; version += 1) {
@@ -161,7 +161,7 @@ describe('OffsetFetch', () => {
     )
   })
 
-  test('an error of the group: at each partition in version 1, by itself later', async () => {
+  test('a group error is set on each partition in version 1, and at the top level later', async () => {
     const around = setUp()
     around.groups.stub = answers
     const bad = group('bad', [{ name: 't', partitionIndexes: [0] }])
@@ -174,7 +174,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual([later.errorCode, later.topics], [NOT_COORDINATOR, []])
   })
 
-  test('several groups are answered in their order, the empty one among them', async () => {
+  test('several groups are returned in request order, including the empty group id', async () => {
     const around = setUp()
     around.groups.stub = answers
     for (const version of [8, 9]) {
@@ -190,7 +190,7 @@ describe('OffsetFetch', () => {
     }
   })
 
-  test('topics go by id since version 10: what nothing has is told last, and topics that are gone are not told', async () => {
+  test('version 10 uses topic ids: unknown ids come last, and deleted topics are omitted', async () => {
     const around = setUp()
     around.groups.stub = answers
     const wanted = [
@@ -226,7 +226,7 @@ describe('OffsetDelete', () => {
   const remove = async ({ handlers }: ReturnType<typeof setUp>, groupId: string) =>
     sent(apis.offsetDelete, 0, await handlers.offsetDelete?.(request(groupId), contextOf(0)))
 
-  test('what is not there is refused by itself', async () => {
+  test('unknown partitions are rejected individually', async () => {
     const around = setUp()
     around.groups.stub = () => ({
       errorCode: 0,
@@ -249,7 +249,7 @@ describe('OffsetDelete', () => {
     )
   })
 
-  test('an error of the group is all that is told', async () => {
+  test('a group error replaces the partition results', async () => {
     const around = setUp()
     around.groups.stub = () => ({ errorCode: GROUP_ID_NOT_FOUND, throttleTimeMs: 0, topics: [] })
     const answer = await remove(around, 'g')

@@ -3,7 +3,7 @@ import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handle
 import { asked, isGroupId } from './asked.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-/** SyncGroup (14), versions 0–5. From version 5 on it has to say the protocol's type and name (KIP-559). */
+/** SyncGroup (14), versions 0–5. Version 5 requires the protocol type and name (KIP-559). */
 export function syncGroupHandler(broker: GroupHandlersContext): Handler<'syncGroup'> {
   return async (request, context) => {
     if (!saysItsProtocol(request, context.apiVersion)) return failed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)

@@ -9,7 +9,7 @@ import { writeAhead } from './long-appends.ts'
 const longAppends = { fromBytes: 2_000, pieceBytes: 500 }
 const at = { topic: 't', partition: 0 }
 
-test('a long produce is not overtaken by what comes after it over its connection, and all replicas have the same', async () => {
+test('a large produce is not overtaken by later requests on its connection, and all replicas agree', async () => {
   const world = new ClusterWorld(3, 31, {}, { longAppends })
   await world.startAll()
   await createTopic(world, 't', 3)
@@ -34,7 +34,7 @@ test('a long produce is not overtaken by what comes after it over its connection
   for (const copy of others) assert.deepEqual(copy, names)
 })
 
-test('nor is the part of it that is for another partition', async () => {
+test('later requests do not overtake a large produce on its other partitions either', async () => {
   const world = new ClusterWorld(1, 32, {}, { longAppends })
   await world.startAll()
   await createTopic(world, 't', 1, {}, 2)
@@ -54,7 +54,7 @@ test('nor is the part of it that is for another partition', async () => {
   assert.deepEqual(textsOf(world.recordsOf(1, 't', 1)), ['first', 'second'])
 })
 
-/** The bytes of each turn in which 3,200 are written ahead by pieces of 800, where a step takes `stepMs`. */
+/** Writes 3,200 bytes ahead in pieces of 800, with each step taking `stepMs`. Returns the bytes written in each slice. */
 async function turnsOf(stepMs: number): Promise<number[]> {
   const clock = new ManualClock()
   const turns = [0]
@@ -75,7 +75,7 @@ async function turnsOf(stepMs: number): Promise<number[]> {
   return turns
 }
 
-test('a turn writes a piece ahead, and less where that takes the system long', async () => {
+test('each slice writes one piece ahead, or less if writes are slow', async () => {
   assert.deepEqual(await turnsOf(0.1), Array(4).fill(800))
   assert.deepEqual(await turnsOf(1), Array(16).fill(200))
   assert.deepEqual(await turnsOf(50), Array(32).fill(100))

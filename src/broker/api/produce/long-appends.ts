@@ -4,23 +4,23 @@ import type { Millis } from '../../../base/units.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 
-/** From when on an append is long, and how much of it is looked at or written in a turn, at most. */
+/** The size from which an append is processed in slices, and the most bytes that one slice validates or writes. */
 export interface LongAppendOptions {
   readonly fromBytes: number
   readonly pieceBytes: number
 }
 
-/** A mebibyte takes a millisecond. What is not long has its turn to itself. */
+/** One MiB takes about a millisecond. Smaller appends run without yielding. */
 export const longAppendDefaults: LongAppendOptions = { fromBytes: 16 * 1024 * 1024, pieceBytes: 1024 * 1024 }
 
-/** Where the system has no memory at hand a piece takes ten times as long: so it is written in steps, with a look at the clock after each. */
+/** A piece takes ten times as long when the kernel has no free memory, so it is written in steps, with a clock check after each. */
 const stepsPerPiece = 8
 const turnMs: Millis = 2
 const roundsMax = 3
 
 /**
- * Calls `write` turn after turn until it says true. Whatever fails is left to the append, which comes upon it too. A log that others append to meanwhile
- * makes it begin anew; it gives up in the end, and the append then takes the turn that it needs.
+ * Calls `write` in time slices until it returns true. Disk errors are ignored, because the append will hit them too. Concurrent appends to
+ * the log restart the write-ahead, so it eventually gives up, and the append then blocks for as long as it needs.
  */
 export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number, write: (stepBytes: number) => boolean): Promise<void> {
   const stepBytes = Math.ceil(pieceBytes / stepsPerPiece)
@@ -37,7 +37,10 @@ export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number
   }
 }
 
-/** After the append, or in its place: takes away what was written ahead in vain. What fails then is no matter of this append, and still the disk's. */
+/**
+ * Discards unused write-ahead data after, or instead of, the append. An error here does not fail the append, but is reported as a disk
+ * error.
+ */
 export function endAhead(partition: HostedPartition, onDiskError: (partition: HostedPartition, error: DiskError) => void): void {
   try {
     partition.log.forgetAhead()
@@ -47,7 +50,7 @@ export function endAhead(partition: HostedPartition, onDiskError: (partition: Ho
   }
 }
 
-/** Who appends to a partition while a long append is under way there waits for its end: first come, first served. */
+/** Runs sliced appends to the same partition one at a time, in arrival order. */
 export class AppendQueues {
   private readonly ends = new Map<HostedPartition, Promise<void>>()
 

@@ -28,7 +28,7 @@ export interface ProduceSurroundings {
   readonly hosted: HostedPartitions
   readonly settings: SettingsOfTopics
   readonly longAppends: LongAppendOptions
-  /** A write failed: the directory may be full or broken. */
+  /** Reports a failed write. The directory may be full or faulty. */
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
@@ -40,13 +40,13 @@ type RetainedPartitionRequest = RequestOf<'produce'>['topicData'][number]['parti
 type Settle = (final: PartitionResult) => void
 type Append = (settle: Settle) => PartitionResult
 
-/** Where records are to go, and what is asked of them there. */
+/** The target partition and the validation rules for its records. */
 interface Place {
   readonly partition: HostedPartition
   readonly rules: ProduceRules
 }
 
-/** What may be appended, if the partition is still led here. */
+/** Validated records, to be appended if this broker is still the leader. */
 interface Admitted<Bytes extends BorrowedBytes = BorrowedBytes> {
   readonly partition: HostedPartition
   readonly records: Bytes
@@ -71,9 +71,9 @@ const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
 const ordinaryWorkRatio = 16
 
 /**
- * Produce (0), versions 3–13. Appends each batch in the turn in which it arrives, but for long ones; with acks=all the answer waits until all in-sync
- * replicas have it, and where a topic asks for syncs (`flush.messages`), until they are done: with acks=1 here, with acks=all on each of them. A
- * transactional id is refused: there are no transactions yet.
+ * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large requests. With
+ * acks=all, the response waits for all in-sync replicas. If the topic sets `flush.messages`, it also waits for the fsync: on the leader
+ * with acks=1, and on every in-sync replica with acks=all. Transactions are not supported, so a transactional id is rejected.
  */
 export function produceHandler(around: ProduceSurroundings): Handler<'produce'> {
   const queues = new AppendQueues()
@@ -91,7 +91,7 @@ export function produceHandler(around: ProduceSurroundings): Handler<'produce'> 
   }
 }
 
-/** Others have their turn between its parts, but nothing that comes later over the same connection; while it is written, nothing for the same partition. */
+/** Yields to other connections between slices. Later requests on this connection wait, and so do appends to the partition being written. */
 async function produceInTurns(
   work: ProduceWork,
   request: BorrowedRequest,
@@ -123,7 +123,7 @@ function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: Bor
   })
 }
 
-/** The frame's memory is somebody else's after this turn. */
+/** Takes ownership of the records, because the request frame is reused after this event-loop iteration. */
 function withOwnRecords(request: BorrowedRequest): RequestOf<'produce'> {
   const own = (data: PartitionRequest): RetainedPartitionRequest => ({
     index: data.index,
@@ -168,7 +168,7 @@ class ProduceWork {
     this.hints = new LeaderHints(() => around.image, context.connection.listenerName, { leaders: isTold, endpoints: isTold })
   }
 
-  /** Appends batches without yielding. Returns false if the budget ran out; `appendInTurns` then starts over with the unfinished batch. */
+  /** Appends batches without yielding. Returns false if the budget ran out; `appendInSlices` then starts over with the unfinished batch. */
   appendWithin(budget: WorkBudget): boolean {
     for (const topic of this.request.topicData) {
       const name = nameOf(topic, this.around.image)
@@ -216,7 +216,7 @@ class ProduceWork {
     return results
   }
 
-  /** `append` gives the result so far; with acks=all the final one comes through `settle`. */
+  /** `append` returns the provisional result. If the response must wait, the final result arrives later through its callback. */
   private note(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
     const at = results.length
     const pending = refused(index, ErrorCode.NONE, null)
@@ -224,14 +224,14 @@ class ProduceWork {
     const first = append((final) => (results[at] = final))
     if (first.errorCode !== ErrorCode.NONE)
       this.firstBatches.onRejected(nameOrId(topic), index, viewBytes(records ?? noRecords), first.errorCode)
-    // a commit that needs nobody else is settled already
+    // If the commit needed no follower, the callback has already set the final result.
     if (results[at] === pending) results[at] = first
     this.firstError ??= errorOf(results[at])
   }
 
   answer(): ResponseDraftOf<'produce'> | typeof noResponse | Promise<ResponseDraftOf<'produce'>> {
     if (this.request.acks === 0) {
-      // nobody hears of an error: KafkaApis closes the connection so that the producer looks at the metadata again
+      // With acks=0 there is no response for the error. Like KafkaApis, close the connection so that the producer refreshes its metadata.
       if (this.firstError !== null) throw new MalformedError(`produce with acks=0: ${errorName(this.firstError)}`)
       return noResponse
     }
@@ -300,7 +300,7 @@ class ProduceWork {
     return { partition, rules }
   }
 
-  /** Why nothing may be appended any more to a partition for which it was admitted. */
+  /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */
   private misplaced(name: string, partition: HostedPartition): PartitionResult | null {
     if (this.around.hosted.byName(name, partition.partition) !== partition) return this.notHere(name, partition.partition)
     const standing = partition.replica.appendError(this.request.acks)
@@ -308,8 +308,8 @@ class ProduceWork {
   }
 
   /**
-   * A request that waits for its followers has its memory anyway: what is long is lent to the log, so that it need not be read from the disk for each
-   * of them.
+   * With acks=all, the request holds its memory until the commit anyway. A large batch is therefore lent to the log, so that follower
+   * fetches need not read it from disk.
    */
   private write({ partition, records, now }: Admitted, settle: Settle, isLong = false): PartitionResult {
     const isLent = isLong && this.request.acks === acksAll
@@ -342,7 +342,9 @@ class ProduceWork {
     })
   }
 
-  /** The leader's own sync, where the topic asks for one (`flush.messages`): as Kafka's, which is part of the append, it has no deadline. */
+  /**
+   * Waits for the leader's fsync if `flush.messages` requires one. There is no timeout, as in Kafka, where the flush is part of the append.
+   */
   private awaitSettled(partition: HostedPartition, lastOffset: number, result: PartitionResult, settle: Settle): void {
     this.unfinished += 1
     partition.awaitSettled(lastOffset + 1, (counts) => {
@@ -356,7 +358,7 @@ class ProduceWork {
     if (this.unfinished === 0) this.resolve?.(this.response())
   }
 
-  /** What concerns the request or the topic before any partition is looked at. */
+  /** The request-level and topic-level checks. */
   private refusal(topic: TopicRequest, name: string): { readonly error: ErrorCode; readonly message: string | null } | null {
     const { acks, transactionalId } = this.request
     if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
