@@ -115,7 +115,7 @@ describe('invalid bytes on disk', () => {
     assert.equal((await world.open({ onCorruption: 'refuse' })).logEndOffset, 5)
     world.recoveryPoint = 8
     await assert.rejects(world.open({ onCorruption: 'refuse' }), { name: 'CorruptLogError', soundUntil: 5 })
-    assert.equal((await world.open({ onCorruption: 'cut' })).logEndOffset, 5)
+    assert.equal((await world.open({ onCorruption: 'truncate' })).logEndOffset, 5)
   })
 
   test('in an index cause a rebuild, even after a clean shutdown', async () => {

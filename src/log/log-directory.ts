@@ -1,27 +1,45 @@
 import { assert } from '../base/assert.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
+import { TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
-import type { DirectoryIdentity } from './checkpoints.ts'
-import { placed } from './checkpointed-offsets.ts'
+import { CheckpointError, type DirectoryIdentity, formatMetaProperties, parseMetaProperties } from './checkpoints.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
-import { DirectoryCheckpoints } from './directory/checkpoint-files.ts'
-import type { HighWatermarkOf, LogDirectoryOptions, OpenedLogs } from './directory/directory-options.ts'
 import { renamedPath, safeTopicName } from './directory-names.ts'
-import type { LogConfig } from './log-config.ts'
-import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.ts'
+import { DirectoryCheckpoints, type HighWatermarkOf, placed } from './directory/checkpoint-files.ts'
 import { FutureLogs } from './directory/future-logs.ts'
-import { identityFileName, readIdentity, settleIdentity } from './directory/identity.ts'
-import { flushRolledOf, saveEpochsOf, sideBySide } from './directory/each-log.ts'
-import { openEach } from './directory/opening-logs.ts'
-import { Trust } from './directory/trust.ts'
-import { PartitionLog } from './partition-log.ts'
 import { ShutdownMarks } from './directory/shutdown-marks.ts'
-import { type CorruptLog, findPartitions, type FoundLog, StrayLogs } from './directory/stray-logs.ts'
+import { type CorruptLog, findPartitions, type FoundLog, StrayLogs, type UnopenedLog } from './directory/stray-logs.ts'
+import type { LogConfig } from './log-config.ts'
+import { type LogPorts, type LogShared, NONE_STORED, type PartitionLogOptions } from './options.ts'
+import { CorruptLogError } from './outcomes.ts'
+import { PartitionLog } from './partition-log.ts'
 
 export type { DirectoryIdentity } from './checkpoints.ts'
 
 const lockName = '.lock'
+const identityFileName = 'meta.properties'
 const openRetryMs: Millis = 200
+/** The number of logs opened between two yields to the event loop. */
+const logsPerSlice = 32
+
+export interface LogDirectoryOptions {
+  readonly path: string
+  readonly shared: LogShared
+  readonly producerIdExpirationMs: number
+  readonly onCorruption: 'refuse' | 'truncate'
+  /** The number of logs opened or recovered concurrently (num.recovery.threads.per.data.dir). */
+  readonly openConcurrency: number
+  /** Called when corruption is found in an open log (`PartitionLogOptions.onCorruptionDetected`). */
+  readonly onRot?: (topic: string, partition: number, error: CorruptLogError) => void
+  /** Called once, when the directory goes offline. */
+  readonly onOffline?: (error: DiskError) => void
+}
+
+export interface OpenedLogs {
+  readonly logs: readonly PartitionLog[]
+  /** The partitions that failed to open with CorruptLogError or DiskError. Their directories stay in place. */
+  readonly failed: readonly UnopenedLog[]
+}
 
 /**
  * One entry of `log.dirs`: its lock, its identity (meta.properties), its partitions and their checkpoint files. An I/O error in any of them
@@ -38,7 +56,7 @@ export class LogDirectory {
   private readonly doomed: string[] = []
   private readonly strays: StrayLogs
   private known: DirectoryIdentity | null
-  private readonly trust: Trust
+  private failedWith: DiskError | null = null
   private readonly marks: ShutdownMarks
   private opened = false
   private abandoned = false
@@ -53,9 +71,8 @@ export class LogDirectory {
     this.ports = ports
     this.options = options
     this.lock = lock
-    this.trust = new Trust(options.path, (error) => this.onFailed(error))
     this.marks = new ShutdownMarks(ports, options.path)
-    this.known = readIdentity(ports, options.path)
+    this.known = ports.disk.exists(this.identityPath) ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString()) : null
     this.stored = new DirectoryCheckpoints(ports, options.path, this.isThere)
     this.strays = new StrayLogs(ports, options.path, options.shared.files)
     this.moving = new FutureLogs(ports)
@@ -84,7 +101,7 @@ export class LogDirectory {
 
   /** The error that took the directory offline, or null while it is online. */
   get failure(): DiskError | null {
-    return this.trust.failure
+    return this.failedWith
   }
 
   /** Whether the last shutdown was clean. Valid after `openAll`. */
@@ -129,7 +146,18 @@ export class LogDirectory {
 
   /** Writes meta.properties if it is missing. Throws CheckpointError if the directory belongs to another cluster or node. */
   format(identity: DirectoryIdentity): void {
-    this.known = settleIdentity(this.ports, this.path, this.known, identity)
+    const { known } = this
+    if (known === null) {
+      this.ports.disk.replaceSmallSync(this.identityPath, formatMetaProperties(identity))
+      this.known = identity
+    } else if (known.clusterId !== identity.clusterId || known.nodeId !== identity.nodeId) {
+      const owner = `node ${known.nodeId} of cluster ${known.clusterId}`
+      throw new CheckpointError(`${this.path} belongs to ${owner}, not to node ${identity.nodeId} of cluster ${identity.clusterId}`)
+    }
+  }
+
+  private get identityPath(): string {
+    return `${this.path}/${identityFileName}`
   }
 
   /** Whether `openAll` has finished, so that the directory can be closed cleanly. */
@@ -146,20 +174,14 @@ export class LogDirectory {
     onOpened: (done: number, all: number) => void = () => undefined,
   ): Promise<OpenedLogs> {
     const { descriptors } = this.ports.disk
-    await this.trust.guard(this.readMarks())
-    const found = await this.trust.guard(
+    await this.guard(this.readMarks())
+    const found = await this.guard(
       Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.doomed))),
     )
-    const failed = await openEach(this.ports, found, {
-      concurrency: this.options.openConcurrency,
-      isAbandoned: () => this.abandoned,
-      open: (it) => this.openFound(it, configOf(it.topic)),
-      onOpened,
-    })
-    const unopened = failed.filter(({ place }) => !place.isFuture).map(({ place, error }) => ({ ...place, error }))
+    const unopened = await this.openEach(found, configOf, onOpened)
     this.strays.noteUnopened(unopened)
     this.opened = !this.abandoned
-    if (this.opened) this.trust.guardNow(() => this.stored.noteRefused([...this.corrupt.values()]))
+    if (this.opened) this.guardNow(() => this.stored.noteRefused([...this.corrupt.values()]))
     return { logs: [...this.open.values()], failed: unopened }
   }
 
@@ -197,7 +219,7 @@ export class LogDirectory {
   /** Returns the path of the partition's own directory. */
   private prepareName(topic: string, partition: number): string {
     const name = partitionName(topic, partition)
-    this.trust.check()
+    this.checkOnline()
     this.removeReplaced(topic, partition)
     assert(!this.moving.has(name), 'a directory never holds both the current and the future log of a partition')
     return `${this.path}/${name}`
@@ -205,7 +227,7 @@ export class LogDirectory {
 
   /** Drops the checkpoint entries of a name, so that a new log does not inherit them. */
   private forget(name: string): void {
-    this.trust.guardNow(() => {
+    this.guardNow(() => {
       this.cleaned.drop(name)
       this.stored.drop(name)
     })
@@ -258,8 +280,8 @@ export class LogDirectory {
    * show it.
    */
   checkPresence(): void {
-    const path = `${this.path}/${identityFileName}`
-    if (this.failure === null && !this.ports.disk.exists(path)) this.trust.lose(new DiskError('ENOENT', path, 'find'))
+    const path = this.identityPath
+    if (this.failure === null && !this.ports.disk.exists(path)) this.goOffline(new DiskError('ENOENT', path, 'find'))
   }
 
   /** Throws ENOSPC unless `bytes` are free. Call this before an operation that must not fail halfway. */
@@ -305,11 +327,18 @@ export class LogDirectory {
   }
 
   /** Flushes rolled segments. Rejects with DiskError, which takes the directory offline. */
-  flushRolled(): Promise<void> {
-    return flushRolledOf(this.live(), this.isOpen)
+  async flushRolled(): Promise<void> {
+    for (const log of this.live()) {
+      if (!this.isOpen(log) || log.activeBaseOffset <= log.recoveryPoint) continue
+      await log.flushRolled().catch((error: unknown) => {
+        if (this.isOpen(log)) throw error
+      })
+    }
   }
 
-  private readonly isOpen = (log: PartitionLog): boolean => this.open.get(log.name) === log || this.futures.get(log.name) === log
+  private isOpen(log: PartitionLog): boolean {
+    return this.open.get(log.name) === log || this.futures.get(log.name) === log
+  }
 
   private readonly isThere = (name: string): boolean => this.moving.has(name) || this.holds(name)
 
@@ -328,7 +357,7 @@ export class LogDirectory {
    */
   async closeCleanly(highWatermarkOf: HighWatermarkOf, brokerEpoch: number): Promise<void> {
     try {
-      this.trust.check()
+      this.checkOnline()
       await sideBySide(this.live(), this.options.openConcurrency, (log) => log.close())
       await this.writeCheckpoints(highWatermarkOf)
       await this.marks.noteClean(brokerEpoch)
@@ -349,7 +378,29 @@ export class LogDirectory {
   /** Durably checkpoints the log's cleaned offset. Rejects with DiskError. */
   async noteCleaned(log: PartitionLog): Promise<void> {
     if (log.cleanedOffset === null || !this.isOpen(log)) return
-    await this.trust.guard(this.cleaned.raise(placed(log, log.cleanedOffset)))
+    await this.guard(this.cleaned.raise(placed(log, log.cleanedOffset)))
+  }
+
+  /** Opens the logs concurrently. Returns the current logs that failed with DiskError or CorruptLogError. */
+  private async openEach(
+    found: readonly FoundLog[],
+    configOf: (topic: string) => LogConfig,
+    onOpened: (done: number, all: number) => void,
+  ): Promise<readonly UnopenedLog[]> {
+    const failed: UnopenedLog[] = []
+    let done = 0
+    await sideBySide(found, this.options.openConcurrency, async (it) => {
+      if (this.abandoned) return
+      try {
+        await this.openFound(it, configOf(it.topic))
+      } catch (error) {
+        if (!(error instanceof DiskError) && !(error instanceof CorruptLogError)) throw error
+        if (!it.isFuture) failed.push({ ...it, error })
+      }
+      onOpened(++done, found.length)
+      if (done % logsPerSlice === 0) await yieldToEventLoop(this.ports.clock)
+    })
+    return failed
   }
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
@@ -388,15 +439,15 @@ export class LogDirectory {
       shared: this.options.shared,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
       onCorruption: this.options.onCorruption,
-      onFailure: (error) => this.trust.lose(error),
+      onFailure: (error) => this.goOffline(error),
       // Corruption in a future log is not reported, because the current log still has the data.
       onRot: (error) => (this.open.has(name) ? this.options.onRot?.(topic, partition, error) : undefined),
       cleanedOffset: this.cleaned.offsetOf(name),
-      beforeLowering: (recoveryPoint) => this.trust.guardNow(() => this.stored.lowerRecoveryPoint(name, recoveryPoint)),
+      beforeLowering: (recoveryPoint) => this.guardNow(() => this.stored.lowerRecoveryPoint(name, recoveryPoint)),
       beforeUncleaning: (offset) => this.cleaned.lower(name, offset),
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
-    const log = await this.trust.guard(this.openWithRetries(options))
+    const log = await this.guard(this.openWithRetries(options))
     if (this.abandoned) log.abandon()
     return log
   }
@@ -415,10 +466,18 @@ export class LogDirectory {
   }
 
   private async writeCheckpointsNow(highWatermarkOf: HighWatermarkOf): Promise<void> {
-    this.trust.check()
-    await saveEpochsOf(this.ports, this.live(), this.isOpen)
-    this.trust.check()
-    await this.trust.guard(this.stored.write(this.live(), highWatermarkOf))
+    this.checkOnline()
+    await this.saveEpochs()
+    this.checkOnline()
+    await this.guard(this.stored.write(this.live(), highWatermarkOf))
+  }
+
+  private async saveEpochs(): Promise<void> {
+    const slices = new TimeSlices(this.ports.clock)
+    for (const log of this.live()) {
+      if (this.isOpen(log)) log.saveEpochs()
+      if (slices.isOver) await slices.next()
+    }
   }
 
   private async readMarks(): Promise<void> {
@@ -428,13 +487,54 @@ export class LogDirectory {
       this.cleaned.load()
     })
     const { clean } = await this.marks.take()
-    if (clean) await this.trust.guard(disk.syncDirectory(this.path))
+    if (clean) await this.guard(disk.syncDirectory(this.path))
   }
 
-  private onFailed(error: DiskError): void {
+  private checkOnline(): void {
+    if (this.failedWith !== null) throw this.failedWith
+  }
+
+  /**
+   * Takes the directory offline if `work` rejects with an I/O error. A lack of file descriptors does not count. Nor does a lack of space for
+   * a file, which leaves the old file intact.
+   */
+  private async guard<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work
+    } catch (error) {
+      const isHarmless = (isOutOfSpace(error) && error.path !== this.path) || isOutOfFiles(error)
+      if (error instanceof DiskError && !isHarmless) this.goOffline(error)
+      throw error
+    }
+  }
+
+  /** Takes the directory offline if `work` throws any DiskError. */
+  private guardNow(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      if (error instanceof DiskError) this.goOffline(error)
+      throw error
+    }
+  }
+
+  private goOffline(error: DiskError): void {
+    if (this.failedWith !== null) return
+    this.failedWith = error
     this.marks.onFailure(error)
     for (const log of this.live()) log.distrust(error)
-    this.ports.log.write('error', 'log-directory-offline', `${this.path}: ${error.message}`, { code: error.code })
+    this.ports.log.write('error', 'log-directory-offline', `Log directory ${this.path} has failed and is offline: ${error.message}`, {
+      code: error.code,
+    })
     this.options.onOffline?.(error)
   }
+}
+
+/** Runs `work` on up to `concurrency` items at a time. Rejects with the first failure, without cancelling the other work. */
+async function sideBySide<T>(items: readonly T[], concurrency: number, work: (item: T) => Promise<void>): Promise<void> {
+  let next = 0
+  const worker = async (): Promise<void> => {
+    for (let item = items[next++]; item !== undefined; item = items[next++]) await work(item)
+  }
+  await Promise.all(Array.from({ length: concurrency }, worker))
 }

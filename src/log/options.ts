@@ -43,7 +43,7 @@ export interface PartitionLogOptions {
   /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */
   readonly checksAll?: boolean
   /** The handling of invalid bytes below the recovery point: reject with CorruptLogError, or truncate them as Kafka does. */
-  readonly onCorruption: 'refuse' | 'cut'
+  readonly onCorruption: 'refuse' | 'truncate'
   /**
    * The machine has not rebooted since the log was last written. Invalid bytes can then be a torn write only at the very end of the log
    * (`isTornWrite`).

@@ -108,3 +108,13 @@ export class CorruptLogError extends Error {
     this.reason = reason
   }
 }
+
+/** Returns the result of `read`, or null if it throws CorruptLogError. */
+export function readable<T>(look: () => T): T | null {
+  try {
+    return look()
+  } catch (error) {
+    if (!(error instanceof CorruptLogError)) throw error
+    return null
+  }
+}

@@ -1,19 +1,17 @@
-import type { Int64 } from '../base/int64.ts'
 import { assert } from '../base/assert.ts'
-import { type DiskError, isOutOfSpace } from '../base/ports.ts'
+import { FatalError } from '../base/containment.ts'
+import type { Int64 } from '../base/int64.ts'
+import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
-import { appendAsFollower, appendAsLeader } from './appending/append.ts'
-import { formatPartitionMetadata } from './checkpoints.ts'
+import { BatchSums } from '../protocol/records/batch-sums.ts'
+import { maxTimestampOf, planFollowerAppend, planLeaderAppend, stamp } from './append-plan.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleaningMeans } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaning.ts'
 import { renamedPath, setAsideOnDisk } from './directory-names.ts'
-import { flush, flushNow } from './flushing.ts'
+import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
-import { LogState } from './log-state.ts'
-import { dropAhead, writeAheadAsFollower, writeAheadAsLeader } from './appending/long-writes.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
-import { partitionMetadataName } from './options.ts'
 import type {
   AppendOutcome,
   CorruptLogError,
@@ -23,23 +21,21 @@ import type {
   ReadOutcome,
   TimestampedOffset,
 } from './outcomes.ts'
-import { read } from './reading.ts'
+import { LogReader } from './reader.ts'
 import { recoverLog } from './recovery.ts'
-import { advanceLogStart, deleteOldSegments, totalBytes } from './retention.ts'
-import { roll } from './appending/rolling.ts'
+import { IndexRebuilder } from './scrubbing/index-mending.ts'
 import { type Scrubbed, scrubLog, type ScrubbingMeans } from './scrubbing/scrubbing.ts'
 import { mendSideFiles } from './scrubbing/side-files.ts'
-import { writeSmall } from './small-file.ts'
-import { succeed } from './directory/succession.ts'
+import type { Segment } from './segments/segment.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
 import { settleTopicId } from './topic-id.ts'
-import { truncateFullyAndStartAt, truncateTo } from './truncation.ts'
 
 export type { LogPorts, LogShared, PartitionLogOptions } from './options.ts'
 
 /**
- * One partition on disk (org.apache.kafka.storage.internals.log.UnifiedLog). All calls but those that return a Promise complete in the
- * page cache within the turn. Every call may throw DiskError; state is then what it was before, unless `failure` says otherwise.
+ * The log of one partition (org.apache.kafka.storage.internals.log.UnifiedLog). It validates appends and applies retention; `LocalLog` changes
+ * the files. A method that returns no Promise has written to the page cache when it returns. Any method may throw DiskError; the log is then
+ * unchanged, unless `failure` is set.
  */
 export class PartitionLog {
   readonly topic: string
@@ -47,144 +43,210 @@ export class PartitionLog {
   /** `topic-partition` */
   readonly name: string
   readonly directory: string
-  private readonly state: LogState
+  private readonly local: LocalLog
+  private readonly indexRebuilder: IndexRebuilder
+  private readonly reader: LogReader
   private id: Uuid | null
 
-  private constructor(state: LogState, topicId: Uuid | null) {
-    this.topic = state.options.topic
-    this.partition = state.options.partition
+  private constructor(local: LocalLog, topicId: Uuid | null) {
+    this.topic = local.options.topic
+    this.partition = local.options.partition
     this.name = partitionName(this.topic, this.partition)
-    this.directory = state.options.directory
-    this.state = state
+    this.directory = local.directory
+    this.local = local
+    this.indexRebuilder = new IndexRebuilder(local)
+    this.reader = new LogReader(local, this.indexRebuilder)
     this.id = topicId
   }
 
-  /** Recovers what a crash left (rejects with CorruptLogError, DiskError). Yields, so that many may open at once. */
+  /** Creates the log, or loads and if necessary recovers it. Many logs can open concurrently. Rejects with CorruptLogError, DiskError. */
   static async open(ports: LogPorts, options: PartitionLogOptions): Promise<PartitionLog> {
     const isNew = !ports.disk.exists(options.directory)
     const topicId = isNew ? createDirectory(ports, options) : settleTopicId(ports, options, false)
-    return new PartitionLog(new LogState(ports, options, await recoverLog(ports, options, isNew)), topicId)
+    return new PartitionLog(new LocalLog(ports, options, await recoverLog(ports, options, isNew)), topicId)
   }
 
-  /** Null when partition.metadata does not say. */
+  /** Null if partition.metadata is missing or malformed. */
   get topicId(): Uuid | null {
     return this.id
   }
 
   get config(): LogConfig {
-    return this.state.config
+    return this.local.config
   }
 
-  /** Takes effect with the next append, roll or retention. */
+  /** Takes effect with the next append, roll or retention check. */
   set config(config: LogConfig) {
-    this.state.config = config
+    this.local.config = config
   }
 
   get logStartOffset(): Offset {
-    return this.state.start
+    return this.local.logStartOffset
   }
 
   get logEndOffset(): Offset {
-    return this.state.end
+    return this.local.logEndOffset
   }
 
-  /** All below is on stable storage: what a flush has achieved. */
+  /** Everything below this offset is durable. */
   get flushedOffset(): Offset {
-    return this.state.durable
+    return this.local.flushedOffset
   }
 
-  /** What recovery-point-offset-checkpoint may say: at most `flushedOffset`, and such that recovery looks at every index that is not durable. */
+  /** The entry for recovery-point-offset-checkpoint: at most `flushedOffset`, and low enough that recovery rebuilds every unflushed index. */
   get recoveryPoint(): Offset {
-    return this.state.recoveryPoint
+    return this.local.recoveryPoint
+  }
+
+  /** The entry for cleaner-offset-checkpoint. Null if the log was never cleaned. */
+  get cleanedOffset(): Offset | null {
+    return this.local.cleanedOffset
   }
 
   get sizeBytes(): number {
-    return totalBytes(this.state)
+    return this.local.sizeBytes
   }
 
   get segmentCount(): number {
-    return this.state.segments.length
+    return this.local.segments.length
   }
 
-  /** Base offset of the segment that grows. */
   get activeBaseOffset(): Offset {
-    return this.state.active.baseOffset
+    return this.local.active.baseOffset
   }
 
-  /** Epoch of the last entry of the epoch history; -1 when it is empty. */
+  /** The latest epoch in the leader epoch cache, or -1 if it is empty. */
   get latestEpoch(): Epoch {
-    return this.state.epochs.latestEpoch
+    return this.local.epochs.latestEpoch
   }
 
-  /** Null while the directory can be trusted. */
+  /** The error that made the log unusable, or null. */
   get failure(): DiskError | null {
-    return this.state.failure
+    return this.local.failure
   }
 
-  /** Assigns an id to a log that has none and writes partition.metadata. */
+  /** Evidence of corruption that did not prevent the log from opening. The replica should fetch the log again. */
+  get doubt(): CorruptLogError | null {
+    return this.local.doubt
+  }
+
+  /** A future log must not be promoted while this is true. */
+  get isFlushing(): boolean {
+    return this.local.isFlushing
+  }
+
+  /** Assigns an id to a log that has none, and writes partition.metadata. */
   assignTopicId(topicId: Uuid): void {
     assert(this.id === null || this.id === topicId, 'a log keeps its topic id')
     if (this.id === topicId) return
-    writeSmall(this.state.ports.disk, `${this.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
-    this.state.namesUnsynced = true
+    this.local.saveTopicId(topicId)
     this.id = topicId
   }
 
   /**
-   * Appends whole batches of magic 2 whose headers and CRC the caller has checked (LogValidator's rules). Base offset and leader epoch
-   * (and, for LogAppendTime, the timestamp and CRC) are written into `records`, of which the log keeps nothing but a copy.
-   * Producer ids, epochs and sequences are checked before anything changes (ProducerAppendInfo).
+   * Appends v2 batches whose headers and CRCs the caller has validated (LogValidator). Producer ids, epochs and sequences are checked before
+   * anything changes (ProducerAppendInfo). The base offset and leader epoch, and for LogAppendTime the timestamp and CRC, are written into
+   * `records` in place.
    *
-   * `isLent`: the log reads from `records` itself, which nobody may write any more, until it is told to let go of them (`letGoBelow`).
+   * With `isLent`, the log serves reads from `records` itself instead of a copy. The caller must not modify them until `releaseLentBelow`.
    */
   appendAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, isLent = false): AppendOutcome {
-    return this.state.guarded(() => appendAsLeader(this.state, records, leaderEpoch, now, isLent))
+    const { local } = this
+    return local.guarded(() => {
+      if (leaderEpoch < local.epochs.latestEpoch)
+        throw new FatalError(`log ${this.directory}`, `append under epoch ${leaderEpoch} after ${local.epochs.latestEpoch}`)
+      const baseOffset = local.logEndOffset
+      const append = { records, leaderEpoch, now, logEndOffset: baseOffset, config: local.config }
+      const plan = planLeaderAppend(append, local.producers)
+      if (plan.kind !== 'plan') return plan
+      local.appendAsLeader(records, stamp(append, plan), now, isLent)
+      const lastOffset = local.logEndOffset - 1
+      const logAppendTime = local.config.timestampType === 'LogAppendTime' ? now : -1
+      return { kind: 'appended', baseOffset, lastOffset, logAppendTime, bytes: plan.bytes, recordCount: plan.recordCount }
+    })
   }
 
-  /** Who has lent what was appended below that offset answers for its memory no longer: it is read from the file from now on. */
+  /** Ends the loan of the buffers that were appended below `offset`. Later reads of those offsets use the file. */
   letGoBelow(offset: Offset): void {
-    this.state.tail.dropBelow(offset)
+    this.local.tail.dropBelow(offset)
   }
 
   /**
-   * Appends batches as the leader (or a quorum) made them: offsets and epochs as given, the first at or above logEndOffset.
-   * CRCs are checked; a batch of an epoch above `maxEpoch` and all that follows it are left out; a cut-off last batch is ignored.
+   * Appends batches with the offsets and epochs that the leader assigned. The first must start at or above the log end offset. CRCs are
+   * verified. A batch with an epoch above `maxEpoch` and all batches after it are skipped, as is an incomplete last batch.
    */
   appendAsFollower(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
-    return this.state.guarded(() => appendAsFollower(this.state, records, maxEpoch, this.state.ports.clock.wall()))
+    const { local } = this
+    return local.guarded(() => {
+      const now = local.ports.clock.wall()
+      const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, local.verifyChunkedCrcs(records))
+      if (plan.kind === 'refused') return plan
+      local.appendAsFollower(records, plan, now)
+      return {
+        kind: 'appended',
+        batches: plan.batches.length,
+        bytes: plan.bytes,
+        baseOffset: plan.batches[0]?.baseOffset ?? local.logEndOffset,
+        lastOffset: local.logEndOffset - 1,
+        maxTimestamp: maxTimestampOf(plan),
+        skippedBatches: plan.skippedBatches,
+      }
+    })
   }
 
   /**
-   * Before an append that would keep the turn for too long: writes a piece of it, and is called turn after turn until it says true. The same
-   * buffer is then appended, or `forgetAhead` called. Nothing is to be seen of it before.
+   * Writes one chunk of an append that would block the event loop for too long. Call it once per iteration until it returns true; then
+   * append the same buffer, or call `abortChunkedAppend`. Readers see nothing before that append. It also returns true if the records
+   * cannot be chunked, or if the append will be rejected.
    */
-  writeAheadAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, pieceBytes: number): boolean {
-    return this.state.guarded(() => writeAheadAsLeader(this.state, records, leaderEpoch, now, pieceBytes))
+  writeAheadAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, chunkBytes: number): boolean {
+    const { local } = this
+    return local.guarded(() => {
+      if (!local.isWritingChunks(records)) {
+        const append = { records, leaderEpoch, now, logEndOffset: local.logEndOffset, config: local.config }
+        const plan = planLeaderAppend(append, local.producers)
+        // The final append rewrites only the first header, so a leader chunks only single batches.
+        if (plan.kind !== 'plan' || plan.batches.length > 1) return true
+        local.beginChunkedAppend(records, null, stamp(append, plan), now)
+      }
+      return local.writeChunk(chunkBytes)
+    })
   }
 
-  writeAheadAsFollower(records: Buffer, maxEpoch: Epoch, pieceBytes: number): boolean {
-    return this.state.guarded(() => writeAheadAsFollower(this.state, records, maxEpoch, this.state.ports.clock.wall(), pieceBytes))
+  /** Like `writeChunkAsLeader`. CRCs are verified chunk by chunk, and the final append reports a mismatch. */
+  writeAheadAsFollower(records: Buffer, maxEpoch: Epoch, chunkBytes: number): boolean {
+    const { local } = this
+    return local.guarded(() => {
+      const now = local.ports.clock.wall()
+      if (!local.isWritingChunks(records)) {
+        const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, true)
+        if (plan.kind === 'refused' || plan.bytes < records.length) return true
+        local.beginChunkedAppend(records, new BatchSums(records), plan, now)
+      }
+      return local.writeChunk(chunkBytes)
+    })
   }
 
-  /** The append does not come. */
+  /** Discards the chunks of an append that will not be completed. */
   forgetAhead(): void {
-    const { state } = this
-    if (state.ahead === null || state.closed || state.failure !== null) return
-    state.guarded(() => dropAhead(state, state.ports.clock.wall()))
+    const { local } = this
+    if (!local.hasChunkedAppend || local.closed || local.failure !== null) return
+    local.guarded(() => local.abortChunkedAppend(local.ports.clock.wall()))
   }
 
   /**
-   * Whole batches from the one that holds `offset`, none that reaches `untilOffset` or beyond. About `maxBytes` at most;
-   * with `minOneMessage` the first batch comes whatever its size. At once from the tail in memory, otherwise from the file
-   * (rejects with DiskError, CorruptLogError).
+   * Reads whole batches, starting with the one that holds `offset` and stopping before one that reaches `untilOffset` or exceeds `maxBytes`.
+   * With `minOneMessage`, the first batch is returned whatever its size. A read from the tail is synchronous; a read from a file returns a
+   * Promise, which may reject with DiskError or CorruptLogError.
    */
   read(offset: Offset, maxBytes: number, untilOffset: Offset, minOneMessage: boolean): ReadOutcome | Promise<ReadOutcome> {
-    return read(this.state, { offset, maxBytes, untilOffset, minOneMessage, isToSend: false, isToReplica: false })
+    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: false, isToReplica: false })
   }
 
   /**
-   * As read; what comes may go into one `Connection.write` and nowhere else, for its memory is then used again. `isToReplica`: what is in memory may come as it
-   * lies there, and keeps far more memory than it has until it is sent. There are few replicas; a thousand slow consumers would take all there is.
+   * Like `read`, but the result may only be passed to one `Connection.write`, after which its memory is reused. With `isToReplica`, batches
+   * in the tail may be returned without a copy. That retains their whole blocks until they are sent, which is acceptable for a few
+   * replicas but not for a thousand slow consumers.
    */
   readToSend(
     offset: Offset,
@@ -193,229 +255,225 @@ export class PartitionLog {
     minOneMessage: boolean,
     isToReplica = false,
   ): ReadOutcome | Promise<ReadOutcome> {
-    return read(this.state, { offset, maxBytes, untilOffset, minOneMessage, isToSend: true, isToReplica })
+    return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: true, isToReplica })
   }
 
-  /** What its start found that cannot be: whoever relies on it should fetch it anew. */
-  get doubt(): CorruptLogError | null {
-    return this.state.doubt
-  }
-
-  /** What a read from there to the end could give, at most; Infinity where it would have to be looked for in a file. */
+  /** An upper bound on the bytes from `offset` to the log end. Infinity if `offset` is not in the tail. */
   bytesFrom(offset: Offset): number {
-    const { tail } = this.state
+    const { tail } = this.local
     return offset < tail.startOffset ? Infinity : tail.bytesFrom(offset)
   }
 
-  /** Cuts all at and above `offset`; only epochs that begin there when the log ends before it. A DiskError is final: see `failure`. */
+  /** Removes all batches and leader epochs at or above `offset`. A DiskError during the truncation fails the log. */
   truncateTo(offset: Offset): void {
-    if (offset < this.state.end) this.state.ports.disk.descriptors.checkAvailable(this.directory)
-    this.truncate(() => truncateTo(this.state, offset))
+    if (offset < this.logEndOffset) this.local.ports.disk.descriptors.checkAvailable(this.directory)
+    this.truncate(() => this.local.truncateTo(offset))
   }
 
-  /** Drops everything; the log is empty and starts at `offset`. A DiskError is final: see `failure`. */
+  /** Deletes all data, and starts an empty log at `offset`. A DiskError during the truncation fails the log. */
   truncateFullyAndStartAt(offset: Offset): void {
-    this.state.ports.disk.descriptors.checkAvailable(this.directory)
-    this.truncate(() => truncateFullyAndStartAt(this.state, offset))
+    this.local.ports.disk.descriptors.checkAvailable(this.directory)
+    this.truncate(() => this.local.truncateFullyAndStartAt(offset))
   }
 
   private truncate(work: () => void): void {
-    const { state } = this
-    state.guarded(() => state.wholly(() => state.ports.disk.descriptors.waitingIfShort(work)))
+    const { local } = this
+    local.guarded(() => local.failOnError(() => local.ports.disk.descriptors.waitingIfShort(work)))
   }
 
   /** LeaderEpochFileCache.endOffsetFor */
   endOffsetForEpoch(epoch: Epoch): EpochEnd {
-    return this.state.epochs.endOffsetFor(epoch, this.state.end)
+    return this.local.epochs.endOffsetFor(epoch, this.logEndOffset)
   }
 
-  /** The epoch under which the batch that holds `offset` was (or would be) appended; -1 when unknown. */
+  /** The leader epoch that covers `offset`, or -1 if it is unknown. */
   epochForOffset(offset: Offset): Epoch {
-    return this.state.epochs.epochForOffset(offset)
+    return this.local.epochs.epochForOffset(offset)
   }
 
-  /** A new leader notes where its epoch begins, before it serves. Later epochs, and those that begin there or later, are dropped. */
+  /** A new leader records the start offset of its epoch before it serves requests. Conflicting entries are dropped. */
   assignEpochStart(epoch: Epoch, startOffset: Offset): void {
-    this.state.epochs.assign(epoch, startOffset)
+    this.local.epochs.assign(epoch, startOffset)
   }
 
-  /** The first record whose timestamp is at or after `timestamp`; null when there is none. */
+  /** Updates leader-epoch-checkpoint without fsync, unless the log has always been empty. */
+  saveEpochs(): void {
+    if (this.logEndOffset > 0) this.local.saveEpochs()
+  }
+
+  /** The first record whose timestamp is at or after `timestamp`, or null. */
   offsetForTimestamp(timestamp: Int64): Promise<TimestampedOffset | null> {
-    return findTimestamp(this.state, timestamp)
+    return findTimestamp(this.local, timestamp)
   }
 
-  /** The first record with the greatest timestamp; null when the log is empty. */
+  /** The first record with the max timestamp, or null if no record has a timestamp. */
   offsetOfMaxTimestamp(): Promise<TimestampedOffset | null> {
-    return findMaxTimestamp(this.state)
-  }
-
-  /** DeleteRecords, a follower's learning of it, a snapshot: whole segments below go. False when it is not an advance. At most logEndOffset. */
-  advanceLogStartOffset(offset: Offset): boolean {
-    return this.state.guarded(() => advanceLogStart(this.state, offset))
-  }
-
-  /** Deletes whole segments that retention.ms, retention.bytes or the log start allow, below `highWatermark`. Returns how many. */
-  deleteOldSegments(highWatermark: Offset, now: Timestamp): number {
-    return this.state.guarded(() => deleteOldSegments(this.state, highWatermark, now))
-  }
-
-  /** What a cleaning would do now; null for a log that is not compacted, or that is not served. `committed` is the high watermark. Throws DiskError. */
-  planCleaning(committed: Offset, now: Timestamp): CleaningPlan | null {
-    const { state } = this
-    if (!state.config.cleanupCompact || state.closed || state.failure !== null) return null
-    return planCleaning(state, committed, now)
+    return findMaxTimestamp(this.local)
   }
 
   /**
-   * Cleans the log once: of each key the last record stays. Everything else may be done with the log meanwhile; a truncation, a deletion, and a
-   * rise of the log start that takes segments away end the cleaning. Only one at a time.
+   * Raises the log start offset, at most to the log end offset, and deletes the segments entirely below it. Returns false if it did not rise.
+   * Used for DeleteRecords, by followers, and after a metadata snapshot.
    */
-  clean(means: CleaningMeans, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
-    return cleanLog(this.state, means, committed, now)
+  advanceLogStartOffset(offset: Offset): boolean {
+    const { local } = this
+    return local.guarded(() => {
+      const start = Math.min(offset, local.logEndOffset)
+      if (start <= local.logStartOffset) return false
+      local.raiseLogStartOffset(start)
+      while (local.segments.length > 1 && local.segmentEnd(0) <= start) local.deleteOldestSegment()
+      return true
+    })
   }
 
-  /** Reads and checks every batch, and every other file. Only one at a time. Rejects with DiskError. */
-  async scrub(means: ScrubbingMeans): Promise<Scrubbed> {
-    await mendSideFiles(this.state, this.id, () => means.pause(0))
-    return scrubLog(this.state, means)
+  /**
+   * Deletes the oldest segments while they are below the high watermark and breach retention.ms, retention.bytes or the log start offset
+   * (UnifiedLog.deleteOldSegments). The active segment is rolled before it is deleted. Returns the number of segments deleted.
+   */
+  deleteOldSegments(highWatermark: Offset, now: Timestamp): number {
+    const { local } = this
+    return local.guarded(() => {
+      let deleted = 0
+      let excessBytes = local.sizeBytes - local.config.retentionBytes
+      for (;;) {
+        const oldest = local.segments[0]
+        // Apache Kafka's cleaner leaves empty segments. They are deleted together with the next non-empty one.
+        const nonEmpty = local.segments.find((segment) => segment.size > 0)
+        if (oldest === undefined || nonEmpty === undefined) break
+        if (local.segmentEnd(0) > highWatermark) break
+        if (!this.breachesRetention(nonEmpty, excessBytes, now)) break
+        if (local.segments.length === 1) local.roll(local.logEndOffset, now)
+        excessBytes -= oldest.size
+        local.deleteOldestSegment()
+        // Raised after each segment, because a later roll may fail on a full disk.
+        local.raiseLogStartOffset(Math.max(local.logStartOffset, local.segments[0]?.baseOffset ?? 0))
+        deleted += 1
+      }
+      return deleted
+    })
   }
 
-  /** Something may have been taken out of what it was copied from, below `offset`: gaps between batches mean nothing. Before the first is copied. */
+  private breachesRetention(segment: Segment, excessBytes: number, now: Timestamp): boolean {
+    const { config } = this
+    if (this.local.segmentEnd(0) <= this.logStartOffset) return true
+    if (!config.cleanupDelete) return false
+    if (config.retentionBytes >= 0 && excessBytes >= segment.size) return true
+    return config.retentionMs >= 0 && now - segment.retentionTimestamp() > config.retentionMs
+  }
+
+  /** The range that can be cleaned now. Null if the log is not compacted, is closed or has failed. Throws DiskError. */
+  planCleaning(highWatermark: Offset, now: Timestamp): CleaningPlan | null {
+    const { local } = this
+    if (!local.config.cleanupCompact || local.closed || local.failure !== null) return null
+    return planCleaning(local, highWatermark, now)
+  }
+
+  /** Runs one compaction pass. The log stays in use; a truncation, a segment deletion or a close aborts the pass. Calls must not overlap. */
+  clean(means: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+    return cleanLog(this.local, means, highWatermark, now)
+  }
+
+  /** Call this before copying from a log that is compacted below `offset`, so that offset gaps do not count as corruption. */
   noteCleanedSource(offset: Offset): void {
-    this.state.cleanedOffset ??= offset
+    if (this.cleanedOffset === null) this.local.markCleaned(offset)
   }
 
-  /** Below it the log was cleaned: what cleaner-offset-checkpoint may say. Null: never. */
-  get cleanedOffset(): Offset | null {
-    return this.state.cleanedOffset
+  /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */
+  async scrub(means: ScrubbingMeans): Promise<Scrubbed> {
+    await mendSideFiles(this.local, this.id, () => means.pause(0))
+    return scrubLog(this.local, this.indexRebuilder, means)
   }
 
-  /** Closes the active segment, if it has records, and starts a new one at the log end. */
+  /** Starts a new segment at the log end offset, unless the active segment is empty. */
   roll(now: Timestamp): void {
-    this.state.guarded(() => roll(this.state, this.state.end, now))
+    this.local.guarded(() => this.local.roll(this.logEndOffset, now))
   }
 
-  /** fdatasync of all that is not known to be durable, then advances the recovery point. A failure is final: see `failure`. */
+  /** Fsyncs all unflushed data, then advances `flushedOffset`. A failed fsync fails the log. */
   flush(scope: 'all' | 'records' = 'all'): Promise<void> {
-    return flush(this.state, scope)
+    return this.local.flush(scope)
   }
 
-  /** As flush, only up to the active segment: what a roll leaves to do. */
+  /** Like `flush`, for the segments before the active one. */
   flushRolled(): Promise<void> {
-    return flush(this.state, 'rolled')
+    return this.local.flush('rolled')
   }
 
-  /** As flush, blocking: for the metadata quorum. */
+  /** Like `flush`, but blocking: for the metadata quorum. */
   flushNow(): void {
-    this.state.ports.disk.descriptors.waitingIfShort(() => flushNow(this.state))
+    this.local.ports.disk.descriptors.waitingIfShort(() => this.local.flushNow())
   }
 
-  /** Brings leader-epoch-checkpoint up to date without waiting for the disk; not for a log that never held anything. */
-  saveEpochs(): void {
-    if (this.state.end > 0) this.state.saveEpochs()
-  }
-
-  /** Forgets producers that were silent too long; `expirationMs` where it has changed since the log was opened. */
+  /** Removes idle producers. Pass `expirationMs` if the setting has changed since the log was opened. */
   expireProducers(now: Timestamp, expirationMs?: Millis): void {
-    this.state.producers.expire(now, expirationMs)
+    this.local.producers.expire(now, expirationMs)
   }
 
   hasProducer(producerId: number): boolean {
-    return this.state.producers.entry(producerId) !== undefined
+    return this.local.producers.entry(producerId) !== undefined
   }
 
   describeProducers(): readonly ProducerDescription[] {
-    return this.state.producers.describe()
+    return this.local.producers.describe()
   }
 
-  /** Writes what a clean start trusts (indexes, epochs, producer snapshot), durably, and closes the files. */
-  async close(): Promise<void> {
-    const { state } = this
-    if (state.closed) return
-    state.checkUsable()
-    state.guarded(() => state.cutAhead())
-    if (state.active.size > 0) state.active.finishIndexes()
-    if (state.end > 0 && state.snapshots.latest !== state.end) this.writeSnapshot()
-    this.saveEpochs()
-    await flush(state, 'close')
-    this.letGo()
+  /** Flushes everything that a startup after a clean shutdown relies on, and closes the files. */
+  close(): Promise<void> {
+    return this.local.close()
   }
 
-  /** It only saves the next start some reading: where there is no room it goes without. */
-  private writeSnapshot(): void {
-    const { snapshots, end, producers } = this.state
-    try {
-      snapshots.write(end, producers.list())
-    } catch (error) {
-      if (!isOutOfSpace(error)) throw error
-    }
-  }
-
-  /** The directory failed elsewhere: nothing more is written here, nothing is synced (S-6). `onFailure` is not told. */
-  distrust(error: DiskError): void {
-    this.state.failure ??= error
-  }
-
-  /** Closes without writing anything, as after a failure. */
+  /** Closes the log without writing anything, as after a failure. */
   abandon(): void {
-    if (!this.state.closed) this.letGo()
+    if (!this.local.closed) this.local.closeFiles()
+  }
+
+  /** Stops all writes and fsyncs, because the log directory has gone offline (S-6). Does not call `onFailure`. */
+  distrust(error: DiskError): void {
+    this.local.markOffline(error)
   }
 
   /**
-   * Takes the place of `current`, of which it is a copy in another log directory, under the partition's own name in its own. Nothing else may
-   * be done with it before or after, but by the log that is returned; `current` is closed, its files stay as they are. See `succeed`. Throws DiskError,
-   * with nothing changed.
+   * Renames this future log to `directory`, and returns the log that replaces `current` (`LocalLog.promote`). Both old objects are closed.
+   * The files of `current` stay on disk, and its reads are redirected. Throws DiskError, with nothing changed.
    */
   succeed(current: PartitionLog, directory: string): PartitionLog {
-    const state = succeed(this.state, current.state, directory)
+    const promoted = new PartitionLog(this.local.promote(current.local, directory), this.id)
     this.abandon()
     current.abandon()
-    current.state.successor = state
-    return new PartitionLog(state, this.id)
+    current.reader.redirectTo(promoted.reader)
+    return promoted
   }
 
-  /** What is done with the log now, a flush, ends before another may have its files. */
-  get isFlushing(): boolean {
-    return this.state.flushes.size > 0
-  }
-
-  /** Renames the directory to its `-delete` name and returns that path, which `Disk.discardTree` may remove. */
+  /** Closes the log, renames its directory to a `-delete` name, and returns that path for `Disk.discardTree`. */
   deleteOnDisk(): string {
     this.abandon()
-    const doomed = renamedPath(this.directory, this.state.ports.clock.wall(), '-delete')
-    this.state.ports.disk.rename(this.directory, doomed)
-    return doomed
+    const path = renamedPath(this.directory, this.local.ports.clock.wall(), '-delete')
+    this.local.ports.disk.rename(this.directory, path)
+    return path
   }
 
-  /** Renames the directory to a `-stray` name, which is kept for whoever wants to look at it; the log is closed. Throws DiskError. */
+  /** Closes the log, and renames its directory to a `-stray` name so that an operator can inspect it. Throws DiskError. */
   setAsideOnDisk(): void {
     this.abandon()
-    setAsideOnDisk(this.state.ports, this.directory)
+    setAsideOnDisk(this.local.ports, this.directory)
   }
 
   describe(): Record<string, unknown> {
-    const { state } = this
+    const { local } = this
     return {
       partition: this.name,
-      start: state.start,
-      end: state.end,
-      flushed: state.durable,
-      bytes: totalBytes(state),
-      segments: state.segments.map((segment) => segment.baseOffset),
-      epochs: state.epochs.list(),
-      producers: state.producers.size,
+      start: local.logStartOffset,
+      end: local.logEndOffset,
+      flushed: local.flushedOffset,
+      bytes: local.sizeBytes,
+      segments: local.segments.map((segment) => segment.baseOffset),
+      epochs: local.epochs.list(),
+      producers: local.producers.size,
     }
-  }
-
-  private letGo(): void {
-    this.state.closed = true
-    this.state.forgetReads()
-    this.state.tail.clear()
-    for (const segment of this.state.segments) segment.close()
   }
 }
 
-/** A directory without its partition.metadata would be taken for another topic's, so a lack of descriptors must not separate the two. */
+/** A directory without its partition.metadata would be mistaken for another topic's, so a lack of descriptors must not separate the two. */
 function createDirectory(ports: LogPorts, options: PartitionLogOptions): Uuid | null {
   const { disk } = ports
   disk.descriptors.checkAvailable(options.directory)

@@ -1,3 +1,4 @@
+import { assert } from '../base/assert.ts'
 import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
 import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
@@ -6,50 +7,166 @@ import { batchHeaderBytes, type BatchHeader } from '../protocol/records/batch-he
 import { BatchSums } from '../protocol/records/batch-sums.ts'
 import { headerOrProblem } from './segments/batch.ts'
 import type { OpenFiles } from './open-files.ts'
-import type { Read } from './outcomes.ts'
-import { CorruptLogError } from './outcomes.ts'
+import type { LocalLog } from './local-log.ts'
+import { CorruptLogError, type Read, type ReadOutcome } from './outcomes.ts'
+import type { IndexRebuilder } from './scrubbing/index-mending.ts'
+import { indexedPlace } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
 import { type Place, sendAsTheyAre } from './tail-memory.ts'
 import type { Taken } from './tail.ts'
 
-/** Read beyond what was asked for, as an index leads only to somewhere before the batch that is looked for. */
+/** Extra bytes to read, because the sparse index points to a position before the requested batch. */
 const searchBytes = 8 * 1024
-/** From here on, a piece of an answer costs less than a copy. */
+/** From this size, sending a slice as its own buffer costs less than copying it. */
 const sentAsItIsBytesMin = 8 * 1024
-/** So much is looked at in one turn: two milliseconds. */
+/** Bytes verified between two yields to the event loop: about two milliseconds of work. */
 const turnBytes = 4 * 1024 * 1024
+const readHintsMax = 8
 
 export interface ReadBounds {
   readonly offset: Offset
   readonly maxBytes: number
   readonly untilOffset: Offset
   readonly minOneMessage: boolean
-  /** What is read goes to one connection, and nowhere else (`Disk.bufferToSend`). */
+  /** The result is passed to one connection and nowhere else (`Disk.bufferToSend`). */
   readonly isToSend: boolean
-  /** As above, and to another replica. */
+  /** That connection leads to another replica. */
   readonly isToReplica: boolean
+}
+
+/** The position at which an earlier read ended. It saves a sequential reader the index lookup. */
+interface ReadHint {
+  readonly offset: Offset
+  readonly segment: Segment
+  readonly position: number
+}
+
+/** Serves the reads of one log, from the tail or from the segment files. It verifies everything that it reads from a file. */
+export class LogReader {
+  private readonly log: LocalLog
+  private readonly indexRebuilder: IndexRebuilder
+  /** Most recent first. They are valid while the log's generation equals `hintsGeneration`. */
+  private hints: readonly ReadHint[] = []
+  private hintsGeneration = 0
+  private successor: LogReader | null = null
+
+  constructor(log: LocalLog, indexRebuilder: IndexRebuilder) {
+    this.log = log
+    this.indexRebuilder = indexRebuilder
+  }
+
+  read(bounds: ReadBounds): ReadOutcome | Promise<ReadOutcome> {
+    const { log } = this
+    const { offset } = bounds
+    if (this.successor !== null) return this.successor.read(bounds)
+    log.checkOpen()
+    const { logStartOffset, logEndOffset } = log
+    if (offset < logStartOffset || offset > logEndOffset) return { kind: 'out-of-range', logStartOffset, logEndOffset }
+    if (offset >= Math.min(logEndOffset, bounds.untilOffset)) return emptyRead(offset)
+    if (offset >= log.tail.startOffset) return readFromTail(log.options.shared.files, log.tail.take(offset, bounds.maxBytes), bounds)
+    return this.readFromFiles(bounds)
+  }
+
+  /** Call this after a future log has replaced the closed log. Later reads, and reads in progress, continue in `successor`. */
+  redirectTo(successor: LogReader): void {
+    this.successor = successor
+  }
+
+  private async readFromFiles(bounds: ReadBounds): Promise<ReadOutcome> {
+    const { log } = this
+    for (let i = log.segmentIndexFor(bounds.offset); ; i++) {
+      const segment = log.segments[i]
+      if (segment === undefined) return emptyRead(bounds.offset)
+      const { generation } = log
+      const found = await log.options.shared.files.readSlots
+        .run(async () => (log.generation === generation ? this.readThroughIndex(segment, i, bounds) : null))
+        .catch((error: unknown) => {
+          if (log.generation === generation) throw log.reportIfCorrupt(error)
+          return null
+        })
+      // The bytes may have been truncated or deleted during the read, so start over.
+      if (found === null || log.generation !== generation) return this.read(bounds)
+      if (found.exhausted) continue
+      if (found.read.sizeBytes > 0) this.addHint({ offset: found.read.endOffset, segment, position: found.nextPosition })
+      return found.read
+    }
+  }
+
+  /** If the index leads to invalid bytes, the segment is read from its start to find out whether the index or the segment is corrupt. */
+  private async readThroughIndex(segment: Segment, i: number, bounds: ReadBounds): Promise<SegmentRead> {
+    const { log } = this
+    const { generation } = log
+    const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
+    const hint = this.validHints().find((it) => it.offset === bounds.offset && it.segment === segment)
+    const segmentStart = this.startAt(i, 0, segment.baseOffset, null)
+    const entry = indexedPlace(segment, bounds.offset)
+    if (entry.isAstray) this.dropCorruptIndex(segment)
+    const isAtStart = hint === undefined && entry.position === 0
+    const start =
+      hint === undefined
+        ? this.startAt(i, entry.position, segment.baseOffset, isAtStart ? null : entry.offset)
+        : this.startAt(i, hint.position, hint.offset, null)
+    let isIndexSuspect = false
+    try {
+      const found = await readFromSegment(source, start, bounds)
+      if (found !== 'unconfirmed') return found
+    } catch (error) {
+      if (!(error instanceof CorruptLogError) || isAtStart || hint !== undefined || log.generation !== generation) throw error
+      isIndexSuspect = true
+    }
+    const found = await readFromSegment(source, segmentStart, bounds)
+    assert(found !== 'unconfirmed', 'a read from the start of a segment uses no index entry')
+    if (isIndexSuspect && log.generation === generation) this.dropCorruptIndex(segment)
+    return found
+  }
+
+  private startAt(segmentIndex: number, position: number, from: Offset, entry: Offset | null): Footing {
+    const { log } = this
+    const until = log.segmentEnd(segmentIndex)
+    return { position, from, entry, until, isContiguous: log.isContiguous, epochOf: (offset) => log.epochs.epochForOffset(offset) }
+  }
+
+  /** Empties the offset index and starts its rebuild. Until that is done, lookups scan the segment from its start. */
+  private dropCorruptIndex(segment: Segment): void {
+    this.log.ports.log.write('warn', 'index-rotten', `Found a corrupt offset index (${segment.index.file.path}). Dropping its entries.`)
+    segment.resetOffsetIndex()
+    void this.indexRebuilder.rebuild(segment, () => Promise.resolve())
+  }
+
+  private validHints(): readonly ReadHint[] {
+    return this.hintsGeneration === this.log.generation ? this.hints : []
+  }
+
+  private addHint(hint: ReadHint): void {
+    const others = this.validHints().filter((it) => it.offset !== hint.offset)
+    this.hints = [hint, ...others.slice(0, readHintsMax - 1)]
+    this.hintsGeneration = this.log.generation
+  }
 }
 
 export function emptyRead(offset: Offset): Read {
   return { kind: 'read', records: [], sizeBytes: 0, startOffset: offset, endOffset: offset }
 }
 
-/** The whole batches of a stretch that a read may return: bytes [from, to). */
+/** The whole batches in a buffer that a read may return: bytes [from, to). */
 interface Cut {
   readonly from: number
   readonly to: number
   readonly baseOffset: Offset
   readonly endOffset: Offset
-  /** Where the batch begins that ended the walk; may lie behind the stretch. */
+  /** The position of the batch that ended the selection. It may lie beyond the buffer. */
   readonly at: number
-  /** Why it ended: a bound of the read; the end of the bytes; or a batch of `needs` bytes that would be returned but is not all there. */
+  /** The reason why the selection ended: a bound of the read, the end of the buffer, or an incomplete batch that needs `needs` bytes. */
   readonly ended: 'bound' | 'bytes' | 'within-batch'
   readonly needs: number
-  /** The batch at `at`, if there is one, does not begin below this. */
+  /** The lowest valid base offset for the batch at `at`. */
   readonly next: Offset
 }
 
-/** `next`: no batch here begins below. Throws CorruptLogError for what cannot stand where it stands; its position counts from the start of `bytes`. */
+/**
+ * Selects the batches to return. `first` is the lowest valid base offset. Throws CorruptLogError, with a position relative to `bytes`, for
+ * a malformed or out-of-order batch.
+ */
 function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne: boolean, first: Offset): Cut {
   let at = 0
   let next = first
@@ -62,7 +179,7 @@ function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne:
     if (typeof header === 'string') throw new CorruptLogError('', at, bounds.offset, header)
     const { sizeBytes, lastOffset } = header
     if (header.baseOffset < next)
-      throw new CorruptLogError('', at, bounds.offset, `offset ${header.baseOffset} where ${next} or a later one belongs`)
+      throw new CorruptLogError('', at, bounds.offset, `found offset ${header.baseOffset}, expected ${next} or later`)
     if (lastOffset >= bounds.offset) {
       const fits = to - from + sizeBytes <= room || (to === 0 && atLeastOne)
       if (!fits || lastOffset >= bounds.untilOffset) return { from, to, baseOffset, endOffset, at, ended: 'bound', needs: 0, next }
@@ -81,10 +198,10 @@ function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne:
 }
 
 /**
- * From appends kept in memory. What is returned is a copy, unless they are lent, or large and on their way to a replica: that memory is the tail's, and many small ones are
- * better sent as one.
+ * Reads from the tail. The tail reuses its memory, and many small batches are cheaper to send as one buffer, so the result is a copy. Lent
+ * buffers, and large slices for a replica, are returned in place.
  */
-export function readFromTail(files: OpenFiles, { appends, isLent }: Taken, bounds: ReadBounds): Read {
+function readFromTail(files: OpenFiles, { appends, isLent }: Taken, bounds: ReadBounds): Read {
   const pieces: BorrowedBytes[] = []
   const places: Place[] = []
   let sizeBytes = 0
@@ -118,44 +235,43 @@ function bufferFor(files: OpenFiles, bytes: number, { isToSend }: ReadBounds): B
   return isToSend ? files.bufferToSend(bytes) : Buffer.allocUnsafe(bytes)
 }
 
-export interface SegmentRead {
+interface SegmentRead {
   readonly read: Read
-  /** Byte behind the last batch returned. */
+  /** The position after the last batch returned. */
   readonly nextPosition: number
-  /** Nothing in this segment from `position` on holds the offset: look in the next one. */
+  /** The rest of the segment has no batch at or after the offset, so the read continues in the next segment. */
   readonly exhausted: boolean
 }
 
-/** Whose bytes are read, and by what means. */
-export interface Source {
+interface Source {
   readonly files: OpenFiles
   readonly segment: Segment
   readonly clock: Clock
 }
 
-/** What is known of the place where a read of a file begins, and of what comes after the segment. */
-export interface Footing {
-  /** A byte at which a batch begins. */
+/** The position at which a file read starts, and the facts against which its batches are verified. */
+interface Footing {
+  /** A batch boundary. */
   readonly position: number
-  /** No batch from there on begins below. */
+  /** The lowest valid base offset from `position` on. */
   readonly from: Offset
-  /** The batch there ends with this offset, says an index entry; null: `from` is certain. */
+  /** The offset of the index entry that gave `position`. Null if the position did not come from the index. */
   readonly entry: Offset | null
-  /** The next segment, or the next append, begins here. */
+  /** The base offset of the next segment, or the log end offset. */
   readonly until: Offset
-  /** Nothing was ever taken out of the log: the segment reaches to `until`. */
-  readonly isWhole: boolean
-  /** Of the epoch history; -1: it does not say. */
+  /** The log was never compacted, so the segment must end at `until`. */
+  readonly isContiguous: boolean
+  /** Looks up the leader epoch cache. Returns -1 if the epoch is unknown. */
   epochOf(offset: Offset): Epoch
 }
 
 /**
- * From a segment's file. Nothing leaves here that is not what was once appended at that place: a batch that is returned has its checksum, comes after
- * the one before and before the one after it, and is of the leader epoch that the history has there. A batch that would have been passed over
- * unseen is checked too, where an offset is missing. 'doubtful': there is a gap behind an index entry that does not fit; ask again from
- * the start of the segment. Rejects with DiskError, CorruptLogError.
+ * Reads from a segment file, and returns only verified batches: each has a valid CRC, is in order with both its neighbours, and has the
+ * expected leader epoch. If the requested offset is missing, the skipped batches are verified too. Returns 'unconfirmed' for an offset gap
+ * after an index entry that the segment does not confirm; the caller must then read from the start of the segment. Rejects with DiskError,
+ * CorruptLogError.
  */
-export async function readFromSegment(source: Source, footing: Footing, bounds: ReadBounds): Promise<SegmentRead | 'doubtful'> {
+async function readFromSegment(source: Source, footing: Footing, bounds: ReadBounds): Promise<SegmentRead | 'unconfirmed'> {
   const { files, segment } = source
   const until = segment.size
   let { position, from: next } = footing
@@ -168,7 +284,7 @@ export async function readFromSegment(source: Source, footing: Footing, bounds: 
     if (position === footing.position && footing.entry !== null) fits = fitsEntry(segment, footing, bytes, bounds)
     if (cut.to > cut.from) {
       const isGap = cut.baseOffset > bounds.offset
-      if (isGap && !fits) return 'doubtful'
+      if (isGap && !fits) return 'unconfirmed'
       await checkBatches(source, position, bytes, isGap ? 0 : cut.from, cut.to, footing)
       await checkWhatFollows(source, position, bytes, cut, footing, until, bounds)
       return { read: oneBuffer(bytes, cut), nextPosition: position + cut.to, exhausted: false }
@@ -181,10 +297,10 @@ export async function readFromSegment(source: Source, footing: Footing, bounds: 
     next = cut.next
     if (cut.ended === 'within-batch') wanted = Math.max(cut.needs, searchBytes)
     if (position < until && cut.needs > until - position) {
-      throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch reaches beyond the end of the log')
+      throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch extends beyond the end of its segment')
     }
   }
-  if (footing.isWhole && next !== footing.until)
+  if (footing.isContiguous && next !== footing.until)
     throw new CorruptLogError(segment.logPath, position, bounds.offset, `the segment ends at offset ${next}, not at ${footing.until}`)
   return { read: emptyRead(bounds.offset), nextPosition: position, exhausted: true }
 }
@@ -204,15 +320,23 @@ function cutOrExplain(segment: Segment, position: number, bytes: Buffer, bounds:
   }
 }
 
-/** An entry of ours names the last offset of the batch that it leads to; one of Kafka's may name that of a later one, appended with it. */
+/**
+ * Whether the first batch confirms the index entry. Odradek's entries name that batch's last offset; Kafka's may name a later batch of the
+ * same append.
+ */
 function fitsEntry(segment: Segment, { entry, position }: Footing, bytes: Buffer, bounds: ReadBounds): boolean {
   const header = headerOrProblem(bytes, 0)
   if (typeof header === 'string' || entry === null) return true
   if (header.baseOffset <= entry) return header.lastOffset === entry
-  throw new CorruptLogError(segment.logPath, position, bounds.offset, `offset ${header.baseOffset} where an index has ${entry}`)
+  throw new CorruptLogError(
+    segment.logPath,
+    position,
+    bounds.offset,
+    `found offset ${header.baseOffset} at the position of index entry ${entry}`,
+  )
 }
 
-/** Checksums and epochs of the batches in [from, to). Others have their turn when there is much to look at. */
+/** Verifies the CRCs and leader epochs of the batches in [from, to). Yields to the event loop during a large range. */
 async function checkBatches(
   { segment, clock }: Source,
   position: number,
@@ -237,10 +361,10 @@ async function checkBatches(
 function misplaced(header: BatchHeader, footing: Footing): string | null {
   const epoch = footing.epochOf(header.baseOffset)
   if (epoch < 0 || header.leaderEpoch === epoch) return null
-  return `a batch of leader epoch ${header.leaderEpoch} where the history has ${epoch}`
+  return `the batch has leader epoch ${header.leaderEpoch}, but the leader epoch cache has ${epoch}`
 }
 
-/** A valid batch in the wrong place may show only by the one after it. */
+/** A valid batch at the wrong position may be detectable only from the batch after it. */
 async function checkWhatFollows(
   source: Source,
   position: number,
@@ -253,27 +377,37 @@ async function checkWhatFollows(
   const { segment } = source
   const after = position + cut.to
   if (after === until) {
-    if (cut.endOffset <= footing.until && (!footing.isWhole || cut.endOffset === footing.until)) return
-    throw new CorruptLogError(segment.logPath, position + cut.from, cut.baseOffset, `offset ${cut.endOffset - 1} before ${footing.until}`)
+    if (cut.endOffset <= footing.until && (!footing.isContiguous || cut.endOffset === footing.until)) return
+    throw new CorruptLogError(
+      segment.logPath,
+      position + cut.from,
+      cut.baseOffset,
+      `the segment ends at offset ${cut.endOffset}, not at ${footing.until}`,
+    )
   }
   const isHere = cut.to + batchHeaderBytes <= bytes.length
   if (!isHere && after + batchHeaderBytes > until)
-    throw new CorruptLogError(segment.logPath, after, cut.endOffset, 'a batch reaches beyond the end of the log')
+    throw new CorruptLogError(segment.logPath, after, cut.endOffset, 'a batch extends beyond the end of its segment')
   const header = isHere
     ? headerOrProblem(bytes, cut.to)
     : headerOrProblem(await bytesAt(source, after, Buffer.allocUnsafe(batchHeaderBytes), bounds), 0)
-  // What is wrong with the next batch itself is found when it is read
+  // A malformed next batch is reported when it is read.
   if (typeof header === 'string' || header.baseOffset >= cut.endOffset) return
-  throw new CorruptLogError(segment.logPath, after, cut.baseOffset, `offset ${header.baseOffset} after ${cut.endOffset - 1}`)
+  throw new CorruptLogError(
+    segment.logPath,
+    after,
+    cut.baseOffset,
+    `offset ${header.baseOffset} is out of order after ${cut.endOffset - 1}`,
+  )
 }
 
-/** A reader that is told to wait must not wait for a batch whose header lies. */
+/** Verifies the batch that made a read return nothing. Otherwise a corrupt header could make a consumer wait forever. */
 async function checkBound(source: Source, position: number, until: number, bounds: ReadBounds, footing: Footing): Promise<void> {
   const { segment } = source
   const header = headerOrProblem(await bytesAt(source, position, Buffer.allocUnsafe(batchHeaderBytes), bounds), 0)
   if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position, bounds.offset, header)
   if (header.sizeBytes > until - position)
-    throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch reaches beyond the end of the log')
+    throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch extends beyond the end of its segment')
   const bytes = await bytesAt(source, position, Buffer.allocUnsafe(header.sizeBytes), bounds)
   await checkBatches(source, position, bytes, 0, bytes.length, footing)
 }

@@ -306,7 +306,7 @@ async function beginAnew(recovery: Recovery, offset: Offset): Promise<void> {
  * survived, it explains only a torn last write.
  */
 async function refuseRot({ options, logEndOffset }: Recovery, segment: Segment, end: FoundEnd, isBad: boolean): Promise<void> {
-  if (options.onCorruption === 'cut') return
+  if (options.onCorruption === 'truncate') return
   const refuse = (why: string): never => {
     throw new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
   }
@@ -353,7 +353,7 @@ function dropFrom(recovery: Recovery, first: number): void {
 /** A log that ends below its recovery point has lost durable data. */
 function refuseLoss(recovery: Recovery): void {
   const { options, logEndOffset } = recovery
-  if (options.onCorruption === 'cut' || logEndOffset >= options.recoveryPoint) return
+  if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return
   if (options.recoveryPoint <= options.logStartOffset) return
   throw new CorruptLogError(
     options.directory,

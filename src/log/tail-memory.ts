@@ -5,28 +5,28 @@ import { hold, largeFrames, letGo } from '../protocol/frame-memory.ts'
 
 const blockBytesMax = 1024 * 1024
 const blockBytesMin = 4 * 1024
-/** A budget is divided into so many blocks. */
+/** The number of blocks into which the budget is divided. */
 const blocksOfBudget = 32
 
 interface Block {
   readonly memory: Buffer
-  /** Gives the memory to whoever needs some. */
+  /** Returns the memory to its pool. */
   readonly giveBack: (memory: Buffer) => void
   used: number
-  /** Appends here that are still remembered. */
+  /** The number of cached appends in this block. */
   live: number
-  /** Parts of it that connections have been given, and have not sent yet. */
+  /** The number of slices that connections have not finished sending. */
   onItsWay: number
 }
 
-/** Where an append lies: a copy of it, or what it was received in. */
+/** The location of a cached append: a copy, or the frame in which it arrived. */
 export interface Place {
   readonly records: BorrowedBytes
-  /** Null: no copy, but memory that is lent (`Tail.lend`). */
+  /** Null for a lent buffer (`Tail.lend`). */
   readonly block: Block | null
 }
 
-/** Where the tails of a process lie: who sends parts of them tells when they have left. */
+/** Reports when a connection has sent a slice of the tail's memory. */
 export type Sender = Pick<Disk, 'watchSent'>
 
 /** Retains `places` until a connection has sent `slices`, one slice of each, and returns the slices as Buffers for that write. */
@@ -39,11 +39,11 @@ export function sendAsTheyAre(places: readonly Place[], slices: readonly Borrowe
 }
 
 /**
- * Where the tails of all logs lie: blocks that are filled one after the other in the order of appends, and used again when nothing in them is
- * remembered any more, nor on its way to somebody. Else nobody sees this memory for longer than a turn. What is never sent (its connection broke) leaves its block
- * to the collector. A large append stays where it was received, if it may (`hold`).
+ * The memory of all tails of a process. Blocks are filled in append order, and are reused once they hold no cached append and no unsent
+ * slice. Any other reference is valid only within the current event-loop iteration. If a connection breaks before it has sent a slice, that
+ * block is left to the garbage collector. A large append stays in the frame in which it arrived, if the frame can be retained.
  *
- * A single append that is remembered keeps its whole block: the blocks together are bounded too (`isFull`), at twice the budget.
+ * One cached append keeps its whole block alive, so the total size of the blocks is limited too, to twice the budget (`isFull`).
  */
 export class TailMemory {
   private readonly blockBytes: number
@@ -61,7 +61,7 @@ export class TailMemory {
     this.pool = new BufferPool({ largestBytes: 8 * blockBytesMax, keptBytesMax: budgetBytes })
   }
 
-  /** More blocks are held than a budget of this size should need: the oldest appends have to go. */
+  /** The blocks exceed their limit, so the oldest appends must be evicted. */
   get isFull(): boolean {
     return this.heldBytes > this.heldBytesMax
   }
@@ -77,7 +77,10 @@ export class TailMemory {
     return { records: block.memory.subarray(from, block.used), block }
   }
 
-  /** No copy, however long it is. Where it lies in a large frame, no other is put together there before it has left, and all that was sent of it. */
+  /**
+   * Uses the buffer without copying it. If it lies in a large frame, that frame is not reused until the append is evicted and all its
+   * slices are sent.
+   */
   borrow(records: Buffer): Place {
     if (largeFrames.retain(records)) this.sender.watchSent(records, () => largeFrames.release(records))
     return { records, block: null }
@@ -93,7 +96,7 @@ export class TailMemory {
     block.used = 0
   }
 
-  /** What would take half of a block or more has one of its own. */
+  /** An append larger than half a block gets its own block. */
   private blockFor(bytes: number): Block {
     if (bytes * 2 > this.blockBytes) return this.take(bytes)
     const { current } = this
@@ -104,7 +107,7 @@ export class TailMemory {
   }
 
   private take(bytes: number): Block {
-    // Smaller ones would be parts of memory that is Node's, and others' too
+    // Node allocates smaller buffers from a shared pool.
     return this.begin(this.pool.take(Math.max(bytes, blockBytesMin)), this.giveToPool, 0)
   }
 

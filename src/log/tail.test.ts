@@ -6,7 +6,7 @@ import { largeFrames } from '../protocol/frame-memory.ts'
 import { type Place, type Sender, sendAsTheyAre } from './tail-memory.ts'
 import { Tail, TailBudget } from './tail.ts'
 
-/** Sends when it is told to. */
+/** Reports slices as sent when the test calls `sent`. */
 class Connections implements Sender {
   readonly watched = new Map<ArrayBufferLike, () => void>()
 
@@ -19,7 +19,7 @@ class Connections implements Sender {
   }
 }
 
-test('the tails of all logs together stay within their budget, the oldest append going first', () => {
+test('all tails together stay within the budget, and the oldest append is evicted first', () => {
   const budget = new TailBudget({ tailBytesMax: 10_000, tailBytesPerLogMax: 6_000 }, new Connections())
   const tails = [new Tail(budget), new Tail(budget)]
   for (let i = 0; i < 100; i++) {
@@ -35,7 +35,7 @@ test('the tails of all logs together stay within their budget, the oldest append
   assert.equal(budget.bytes, 0)
 })
 
-test('a tail gives back what was appended, whatever came and went beside it, and knows how much there is', () => {
+test('a tail returns the appended bytes and their size despite appends and evictions in other tails', () => {
   const budget = new TailBudget({ tailBytesMax: 400_000, tailBytesPerLogMax: 150_000 }, new Connections())
   const tails = [0, 1, 2].map(() => new Tail(budget))
   const sizes = tails.map((): number[] => [])
@@ -70,7 +70,7 @@ test('a tail gives back what was appended, whatever came and went beside it, and
   }
 })
 
-test('an append that is remembered for long does not keep the memory of all that came with it', () => {
+test('small appends to idle logs are evicted, so that they do not keep whole blocks alive', () => {
   const budget = new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 17 }, new Connections())
   const busy = new Tail(budget)
   const quiet = Array.from({ length: 500 }, () => new Tail(budget))
@@ -81,14 +81,14 @@ test('an append that is remembered for long does not keep the memory of all that
   assert.ok(quiet.at(-1)?.startOffset === 0 && quiet[0]?.startOffset === Infinity)
 })
 
-test('many tiny appends are kept within bounds as well', () => {
+test('the number of tiny appends is bounded too', () => {
   const budget = new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 16 }, new Connections())
   const tail = new Tail(budget)
   for (let i = 0; i < 10_000; i++) tail.push(i, i, Buffer.alloc(70))
   assert.ok(tail.take(0, Infinity).appends.length < 250)
 })
 
-test('what is on its way to somebody is not written over, and its memory is used again when it has left', () => {
+test('a slice is not overwritten until it is sent, and its memory is then reused', () => {
   const connections = new Connections()
   const tail = new Tail(new TailBudget({ tailBytesMax: 1 << 18, tailBytesPerLogMax: 1 << 18 }, connections))
   const chance = new Prng(7)
@@ -108,7 +108,7 @@ test('what is on its way to somebody is not written over, and its memory is used
   assert.ok(connections.watched.size < 200, `${connections.watched.size} blocks`)
 })
 
-test('a large frame that has lent an append serves the next one when the tail has let go of it and all that was read has left', () => {
+test('a lent large frame is reused once the tail has released it and all its slices are sent', () => {
   const connections = new Connections()
   const tail = new Tail(new TailBudget({ tailBytesMax: 1 << 18, tailBytesPerLogMax: 1 << 18 }, connections))
   const frame = largeFrames.take(17_000_000)

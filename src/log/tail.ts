@@ -1,14 +1,14 @@
 import type { Offset } from '../base/units.ts'
 import { type Place, type Sender, TailMemory } from './tail-memory.ts'
 
-/** Bytes that a chunk costs besides its records, roughly: it keeps many tiny batches from being many without bound. */
+/** The approximate overhead of one entry. It bounds the number of tiny batches. */
 const chunkOverheadBytes = 256
 
-/** One append, as it was written. Linked to its neighbours in the order of appends over all logs. */
+/** One cached append. The entries of all logs form a linked list in append order. */
 export interface Chunk {
   readonly lastOffset: Offset
   readonly place: Place
-  /** Bytes of all appends to its log before it, since the log was opened. */
+  /** The total size of the earlier appends to this tail. */
   readonly bytesBefore: number
   readonly owner: Tail
   older: Chunk | null
@@ -16,8 +16,8 @@ export interface Chunk {
 }
 
 /**
- * How many bytes of recent batches all the logs of a process keep in memory together. The oldest append of all goes first, which is
- * always the oldest of its log.
+ * Limits the bytes that the tails of all logs hold together. It evicts the oldest append of the process, which is also the oldest of its
+ * log.
  */
 export class TailBudget {
   readonly tailBytesMax: number
@@ -58,44 +58,47 @@ export class TailBudget {
   }
 }
 
-/** What is lent is on the account of whoever lends it. */
+/** A lent buffer counts against its owner, not against the budget. */
 function chunkBytes({ place }: Chunk): number {
   return (place.block === null ? 0 : place.records.length) + chunkOverheadBytes
 }
 
-/** Appends one after the other, of which the first holds an offset or is the first after it. */
+/** Consecutive appends, of which the first holds or follows the requested offset. */
 export interface Taken {
   readonly appends: readonly Place[]
-  /** It is a single one, and what it lies in is not written again until it was sent (`sendAsTheyAre`): it may be kept. All others are good in this turn only, until the next append to any log. */
+  /**
+   * True for a single lent append, which is not overwritten until it is sent (`retainForSend`). Other appends are valid only until the next
+   * append to any log.
+   */
   readonly isLent: boolean
 }
 
-/** Copies of the most recent appends of one log: all there is from `startOffset` to the log end. */
+/** A cache of the most recent appends of one log. It covers everything from `startOffset` to the log end offset. */
 export class Tail {
   private readonly budget: TailBudget
   private chunks: Chunk[] = []
   private head = 0
   private bytes = 0
   private bytesEver = 0
-  /** The log end before the first chunk that is still here: no batch lies between it and that chunk. */
+  /** The log end offset before the oldest cached append. */
   private from: Offset = Infinity
 
   constructor(budget: TailBudget) {
     this.budget = budget
   }
 
-  /** Every batch that holds an offset at or above this is in memory; Infinity when none is. */
+  /** Every batch at or above this offset is cached. Infinity if the tail is empty. */
   get startOffset(): Offset {
     return this.from
   }
 
-  /** What was appended at the end of the log, without a gap. */
+  /** Caches an append, which must directly follow the previous one. */
   push(baseOffset: Offset, lastOffset: Offset, records: Buffer): void {
     if (records.length + chunkOverheadBytes > this.budget.tailBytesPerLogMax) return this.clear()
     this.add(baseOffset, lastOffset, this.budget.memory.keep(records))
   }
 
-  /** As `push`, of an append whose memory nobody writes any more, and which its owner holds until `dropBelow`: nothing is copied, however long it is. */
+  /** Like `push`, but never copies. The owner must keep the buffer unchanged until `dropBelow`. */
   lend(baseOffset: Offset, lastOffset: Offset, records: Buffer): void {
     this.add(baseOffset, lastOffset, this.budget.memory.borrow(records))
   }
@@ -130,7 +133,7 @@ export class Tail {
     }
   }
 
-  /** Appends that lie wholly below `offset` go: they are not what the files hold any more. */
+  /** Evicts the appends that lie entirely below `offset`. */
   dropBelow(offset: Offset): void {
     for (let oldest = this.chunks[this.head]; oldest !== undefined && oldest.lastOffset < offset; oldest = this.chunks[this.head])
       this.dropOldest()
@@ -140,7 +143,7 @@ export class Tail {
     while (this.chunks.length > 0) this.dropOldest()
   }
 
-  /** The appends from the one that holds `offset` or is the first after it, up to `bytesMax` bytes and at least one. */
+  /** Returns at least one append, and about `bytesMax` bytes, starting with the one that holds or follows `offset`. */
   take(offset: Offset, bytesMax: number): Taken {
     const taken: Place[] = []
     let bytes = 0
@@ -155,13 +158,13 @@ export class Tail {
     return { appends: taken, isLent: false }
   }
 
-  /** What a read from there to the end of the log could give, at most. */
+  /** An upper bound on the bytes from `offset` to the log end. */
   bytesFrom(offset: Offset): number {
     const first = this.chunks[this.indexOf(offset)]
     return first === undefined ? 0 : this.bytesEver - first.bytesBefore
   }
 
-  /** The first chunk whose last offset is at or above `offset`. */
+  /** The first entry whose last offset is at or above `offset`. */
   private indexOf(offset: Offset): number {
     let low = this.head
     let high = this.chunks.length

@@ -1,7 +1,7 @@
 import type { Int64 } from '../base/int64.ts'
 import type { Offset } from '../base/units.ts'
 import type { BatchHeader } from '../protocol/records/batch-header.ts'
-import type { LogState } from './log-state.ts'
+import type { LocalLog } from './local-log.ts'
 import type { TimestampedOffset } from './outcomes.ts'
 import { CorruptLogError } from './outcomes.ts'
 import type { RecordTime } from './record-times.ts'
@@ -12,14 +12,14 @@ import type { Segment } from './segments/segment.ts'
 import { runInSlices } from './run-in-slices.ts'
 
 /** The first record at or above the log start whose timestamp is at or after `timestamp` (UnifiedLog.searchOffsetInLocalLog). */
-export function findTimestamp(log: LogState, timestamp: Int64): Promise<TimestampedOffset | null> {
+export function findTimestamp(log: LocalLog, timestamp: Int64): Promise<TimestampedOffset | null> {
   return untilUndisturbed(log, async () => {
     for (const segment of [...log.segments]) {
       if (segment.size === 0 || segment.greatestTimestamp().timestamp < timestamp) continue
       const found = await searchSegment(log, segment, {
-        from: Math.max(offsetBefore(segment, timestamp), log.start),
-        mayHold: (header) => header.exactMaxTimestamp >= timestamp && header.lastOffset >= log.start,
-        isWanted: (record) => record.timestamp >= timestamp && record.offset >= log.start,
+        from: Math.max(offsetBefore(segment, timestamp), log.logStartOffset),
+        mayHold: (header) => header.exactMaxTimestamp >= timestamp && header.lastOffset >= log.logStartOffset,
+        isWanted: (record) => record.timestamp >= timestamp && record.offset >= log.logStartOffset,
       })
       if (found !== null) return found
     }
@@ -28,7 +28,7 @@ export function findTimestamp(log: LogState, timestamp: Int64): Promise<Timestam
 }
 
 /** The first record with the log's max timestamp, or null if no record has a timestamp. */
-export function findMaxTimestamp(log: LogState): Promise<TimestampedOffset | null> {
+export function findMaxTimestamp(log: LocalLog): Promise<TimestampedOffset | null> {
   return untilUndisturbed(log, async () => {
     const latest = segmentWithGreatestTimestamp(log)
     if (latest === null) return null
@@ -41,7 +41,7 @@ export function findMaxTimestamp(log: LogState): Promise<TimestampedOffset | nul
   })
 }
 
-function segmentWithGreatestTimestamp(log: LogState): Segment | null {
+function segmentWithGreatestTimestamp(log: LocalLog): Segment | null {
   let latest: Segment | null = null
   let greatest: Int64 = -1
   for (const segment of log.segments) {
@@ -54,12 +54,12 @@ function segmentWithGreatestTimestamp(log: LogState): Segment | null {
 }
 
 /** Repeats the search if a truncation, deletion or cleaning changes the segments while it runs. */
-async function untilUndisturbed(log: LogState, search: () => Promise<TimestampedOffset | null>): Promise<TimestampedOffset | null> {
+async function untilUndisturbed(log: LocalLog, search: () => Promise<TimestampedOffset | null>): Promise<TimestampedOffset | null> {
   for (;;) {
     log.checkOpen()
     const { generation } = log
     const found = await search().catch((error: unknown) => {
-      if (log.generation === generation) throw log.noted(error)
+      if (log.generation === generation) throw log.reportIfCorrupt(error)
       return null
     })
     if (log.generation === generation) return found
@@ -73,7 +73,7 @@ interface Search {
 }
 
 /** Scans the headers, and reads and decompresses only batches that may hold the record. Rejects with DiskError, CorruptLogError. */
-async function searchSegment(log: LogState, segment: Segment, search: Search): Promise<TimestampedOffset | null> {
+async function searchSegment(log: LocalLog, segment: Segment, search: Search): Promise<TimestampedOffset | null> {
   const { files } = log.options.shared
   const until = segment.size
   let position = positionOf(segment, search.from)
@@ -95,7 +95,7 @@ async function searchSegment(log: LogState, segment: Segment, search: Search): P
 }
 
 async function searchBatch(
-  log: LogState,
+  log: LocalLog,
   segment: Segment,
   position: number,
   header: BatchHeader,

@@ -22,7 +22,7 @@ export function settleTopicId(ports: LogPorts, options: PartitionLogOptions, isN
   } catch (error) {
     if (error instanceof DiskError && error.code === 'ENOENT') return null
     if (!(error instanceof CheckpointError)) throw error
-    ports.log.write('warn', 'checkpoint-unreadable', `${path}: ${error.message}`)
+    ports.log.write('warn', 'checkpoint-unreadable', `Cannot parse ${path}: ${error.message}`)
     return null
   }
 }

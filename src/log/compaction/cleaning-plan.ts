@@ -1,5 +1,5 @@
 import type { Millis, Offset, Timestamp } from '../../base/units.ts'
-import type { LogState } from '../log-state.ts'
+import type { LocalLog } from '../local-log.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /** The range of a log that can be cleaned now (LogToClean). */
@@ -28,7 +28,7 @@ export function isDueForCleaning(plan: CleaningPlan, minCleanableDirtyRatio: num
  * Computes the cleanable range (LogCleanerManager.cleanableOffsets). The range ends before the active segment, at or below the last stable
  * offset, and before the first segment with a record younger than min.compaction.lag.ms. Throws DiskError.
  */
-export function planCleaning(log: LogState, committed: Offset, now: Timestamp): CleaningPlan {
+export function planCleaning(log: LocalLog, committed: Offset, now: Timestamp): CleaningPlan {
   const firstDirtyOffset = firstDirty(log)
   const untouchable = Math.max(
     firstDirtyOffset,
@@ -49,28 +49,30 @@ export function planCleaning(log: LogState, committed: Offset, now: Timestamp): 
 }
 
 /** A checkpointed offset outside the log's range is ignored. */
-function firstDirty(log: LogState): Offset {
+function firstDirty(log: LocalLog): Offset {
   const { cleanedOffset } = log
-  return cleanedOffset === null || cleanedOffset < log.start || cleanedOffset > log.end ? log.start : cleanedOffset
+  return cleanedOffset === null || cleanedOffset < log.logStartOffset || cleanedOffset > log.logEndOffset
+    ? log.logStartOffset
+    : cleanedOffset
 }
 
 /** The high watermark, or the first offset of an open transaction if that is lower. */
-function stableEnd(log: LogState, committed: Offset): Offset {
+function stableEnd(log: LocalLog, committed: Offset): Offset {
   return Math.min(committed, log.producers.firstOpenTransaction)
 }
 
 /** The base offset of the segment that holds `offset`; that of the active segment for offsets beyond the log end. */
-export function segmentStart(log: LogState, offset: Offset): Offset {
+export function segmentStart(log: LocalLog, offset: Offset): Offset {
   return log.segments[log.segmentIndexFor(offset)]?.baseOffset ?? 0
 }
 
-function tooYoungFrom(log: LogState, firstDirtyOffset: Offset, now: Timestamp): Offset {
+function tooYoungFrom(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp): Offset {
   const lag: Millis = Math.max(log.config.minCompactionLagMs, 0)
   if (lag === 0) return Infinity
   return dirtySegments(log, firstDirtyOffset).find((segment) => segment.retentionTimestamp() > now - lag)?.baseOffset ?? Infinity
 }
 
-function isOverdue(log: LogState, firstDirtyOffset: Offset, now: Timestamp): boolean {
+function isOverdue(log: LocalLog, firstDirtyOffset: Offset, now: Timestamp): boolean {
   const lag: Millis = Math.max(log.config.maxCompactionLagMs, 0)
   if (now - lag <= 0) return false
   return dirtySegments(log, firstDirtyOffset).some((segment) => {
@@ -79,17 +81,17 @@ function isOverdue(log: LogState, firstDirtyOffset: Offset, now: Timestamp): boo
   })
 }
 
-function dirtySegments(log: LogState, firstDirtyOffset: Offset): readonly Segment[] {
+function dirtySegments(log: LocalLog, firstDirtyOffset: Offset): readonly Segment[] {
   return log.segments.slice(log.segmentIndexFor(firstDirtyOffset), -1)
 }
 
 /** The segments that overlap [from, to). */
-export function segmentsBetween(log: LogState, from: Offset, to: Offset): readonly Segment[] {
+export function segmentsBetween(log: LocalLog, from: Offset, to: Offset): readonly Segment[] {
   if (to <= from) return []
   const first = log.segmentIndexFor(from)
   return log.segments.slice(first).filter((segment) => segment.baseOffset < to)
 }
 
-function bytesBetween(log: LogState, from: Offset, to: Offset): number {
+function bytesBetween(log: LocalLog, from: Offset, to: Offset): number {
   return segmentsBetween(log, from, to).reduce((sum, segment) => sum + segment.size, 0)
 }

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
-import type { LogState } from '../log-state.ts'
+import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -58,7 +58,7 @@ export interface CleaningMeans {
 
 /** The state that all steps of one cleaning pass share: time slicing, throttling, the read buffer and the abort check. */
 export class CleaningRun {
-  readonly log: LogState
+  readonly log: LocalLog
   readonly means: CleaningMeans
   bytesRead = 0
   private readonly clock: Clock
@@ -66,7 +66,7 @@ export class CleaningRun {
   private sliceEnds: Millis
   private window: Buffer = Buffer.alloc(0)
 
-  constructor(log: LogState, means: CleaningMeans) {
+  constructor(log: LocalLog, means: CleaningMeans) {
     this.log = log
     this.means = means
     this.clock = log.ports.clock

@@ -2,13 +2,12 @@ import { DiskError } from '../../base/ports.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../../protocol/compression/compression.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import type { LogState } from '../log-state.ts'
+import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { type CleaningPlan, planCleaning, segmentsBetween, segmentStart } from './cleaning-plan.ts'
 import { CleaningAborted, type CleaningMeans, CleaningRun } from './cleaning-run.ts'
 import { buildOffsetMap } from './offset-map-building.ts'
 import { OffsetMap } from './offset-map.ts'
-import { replaceSegments } from './replacing.ts'
 import { type CleaningTally, Rewriting } from './rewriting.ts'
 import { groupSegments } from './segment-groups.ts'
 import { readTransactionEnds } from './transactions.ts'
@@ -37,7 +36,7 @@ export type CleaningOutcome =
  * then rewrites all segments from the log start to that point. Reads, appends, truncations and deletions may run concurrently, but a second
  * pass on the same log must not.
  */
-export async function cleanLog(log: LogState, means: CleaningMeans, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
+export async function cleanLog(log: LocalLog, means: CleaningMeans, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
   const run = new CleaningRun(log, means)
   try {
     run.check()
@@ -47,7 +46,7 @@ export async function cleanLog(log: LogState, means: CleaningMeans, committed: O
     if (!(error instanceof DiskError) && !isUnreadable(error)) throw error
     // A segment was deleted or truncated during the pass.
     if (run.isDisturbed && log.failure === null) return { kind: 'aborted' }
-    return error instanceof DiskError ? { kind: 'failed', error } : { kind: 'uncleanable', error: log.noted(error) }
+    return error instanceof DiskError ? { kind: 'failed', error } : { kind: 'uncleanable', error: log.reportIfCorrupt(error) }
   }
 }
 
@@ -78,22 +77,13 @@ async function clean(run: CleaningRun, plan: CleaningPlan, committed: Offset, no
     if (cleaned === null) continue
     if (run.isDisturbed) rewriting.discard(cleaned)
     run.check()
-    replaceSegments(log, cleaned, group)
+    log.replaceSegments(cleaned, group)
     run.goOn()
   }
-  if (log.replacedUnsynced) await syncNames(run)
+  // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
+  // pass has already removed.
+  if (log.hasUnsyncedReplacements) await log.syncReplacements(() => run.check())
   run.check()
-  log.cleanedOffset = cleanedOffset
+  log.markCleaned(cleanedOffset)
   return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriting.tally }
-}
-
-/**
- * The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
- * pass has already removed. Rejects with CleaningAborted, or with DiskError, which fails the log.
- */
-async function syncNames(run: CleaningRun): Promise<void> {
-  const { log } = run
-  await log.ports.disk.syncDirectory(log.directory).catch((error: unknown) => log.failWith(error))
-  run.check()
-  log.replacedUnsynced = false
 }

@@ -1,8 +1,6 @@
 import { isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
-import { placed, readOffsets } from '../checkpointed-offsets.ts'
-import { type CheckpointedOffset, formatOffsets } from '../checkpoints.ts'
-import type { HighWatermarkOf } from './directory-options.ts'
+import { byName, CheckpointError, type CheckpointedOffset, formatOffsets, parseOffsets } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { CorruptLog } from './stray-logs.ts'
@@ -12,6 +10,9 @@ const fileNames = {
   logStarts: 'log-start-offset-checkpoint',
   highWatermarks: 'replication-offset-checkpoint',
 } as const
+
+/** Returns a log's entry for replication-offset-checkpoint, or null to keep the stored entry. */
+export type HighWatermarkOf = (log: PartitionLog) => Offset | null
 
 export type Checkpoint = keyof typeof fileNames
 
@@ -164,4 +165,20 @@ export class DirectoryCheckpoints {
 function saysTheSame(one: Said, other: Said): boolean {
   if (one.logs.length !== other.logs.length) return false
   return one.logs.every((log, at) => log === other.logs[at] && one.offsets[at] === other.offsets[at])
+}
+
+/** Reads an offset checkpoint file. A missing or malformed file has no entries. Throws DiskError. */
+function readOffsets(ports: LogPorts, path: string): Map<string, CheckpointedOffset> {
+  if (!ports.disk.exists(path)) return new Map()
+  try {
+    return byName(parseOffsets(ports.disk.readSmall(path).toString()))
+  } catch (error) {
+    if (!(error instanceof CheckpointError)) throw error
+    ports.log.write('warn', 'checkpoint-unreadable', `Cannot parse ${path}: ${error.message}. Ignoring its entries.`)
+    return new Map()
+  }
+}
+
+export function placed(log: PartitionLog, offset: Offset): CheckpointedOffset {
+  return { topic: log.topic, partition: log.partition, offset }
 }

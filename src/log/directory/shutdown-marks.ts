@@ -67,7 +67,7 @@ export class ShutdownMarks {
       await this.ports.disk.replaceSmall(this.runningPath, formatRunning({ bootId, brokerEpoch }))
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.ports.log.write('warn', 'running-mark-unwritten', `${this.runningPath}: ${error.message}`)
+      this.ports.log.write('warn', 'running-mark-unwritten', `Cannot write ${this.runningPath}: ${error.message}`)
     }
     // The directory may have gone offline during the write.
     if (this.isForgotten) this.removeRunning()
@@ -94,7 +94,7 @@ export class ShutdownMarks {
       this.ports.disk.remove(this.runningPath)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.ports.log.write('error', 'running-mark-stays', `${this.runningPath}: ${error.message}`)
+      this.ports.log.write('error', 'running-mark-stays', `Cannot delete ${this.runningPath}: ${error.message}`)
     }
   }
 }

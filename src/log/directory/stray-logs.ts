@@ -1,11 +1,14 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
 import { partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
 import { isDeletedName, isStrayName, parseFutureName, parsePartitionName, parseSetAsideName, setAsideOnDisk } from '../directory-names.ts'
-import type { OpenedLogs } from './directory-options.ts'
 import type { OpenFiles } from '../open-files.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { PartitionLog } from '../partition-log.ts'
+
+export interface UnopenedLog extends TopicPartition {
+  readonly error: Error
+}
 
 /** A log that failed to open because of corruption that a torn write cannot explain. */
 export interface CorruptLog {
@@ -29,7 +32,7 @@ export class StrayLogs {
     this.path = path
   }
 
-  noteUnopened(failed: OpenedLogs['failed']): void {
+  noteUnopened(failed: readonly UnopenedLog[]): void {
     for (const { topic, partition, error } of failed) {
       const at = { topic, partition }
       if (error instanceof CorruptLogError) this.corrupt.set(partitionName(topic, partition), { at, error })

@@ -1,5 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
-import type { LogState } from '../log-state.ts'
+import type { Offset } from '../../base/units.ts'
+import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { replayWindowBytes, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -7,40 +8,52 @@ import type { Segment } from '../segments/segment.ts'
 /** Accounts for bytes read, and resolves when the caller may continue. */
 export type Pause = (bytes: number) => Promise<void>
 
-/**
- * Rebuilds the indexes of a rolled segment in temporary files, fsyncs them, and swaps them in synchronously. The log stays in use. A
- * truncation, a cleaning pass or a close aborts the rebuild without effect. Corruption in the segment itself is reported to
- * `onCorruptionDetected`.
- */
-export async function mendIndexes(log: LogState, segment: Segment, pause: Pause): Promise<void> {
-  const { baseOffset } = segment
-  if (segment === log.active || segment.size === 0 || log.mending.has(baseOffset)) return
-  log.mending.add(baseOffset)
-  const { generation } = log
-  const isThere = (): boolean => log.generation === generation && !log.closed && log.failure === null
-  const made = segment.beside()
-  try {
-    if (!(await fill(log, segment, made, pause, isThere))) return
-    for (const path of made.indexPaths())
-      await log.options.shared.files.pinned(path, (file) => file.sync().catch((error: unknown) => log.failWith(error)))
-    if (!isThere()) return
-    segment.takeIndexes(made, log.ports.disk)
-    log.namesUnsynced = true
-    log.ports.log.write('info', 'index-mended', `Rebuilt index file ${segment.index.file.path} from its segment`)
-  } catch (error) {
-    if (!isThere()) return
-    if (error instanceof CorruptLogError) log.noted(error)
-    else if (error instanceof DiskError) log.ports.log.write('warn', 'index-not-mended', error.message)
-    else throw error
-  } finally {
-    made.close()
-    log.mending.delete(baseOffset)
-    if (isThere()) discard(log, made)
+/** Rebuilds the corrupt indexes of one log, for the scrubber and for reads. */
+export class IndexRebuilder {
+  private readonly log: LocalLog
+  /** The base offsets of the segments whose indexes are being rebuilt. */
+  private readonly inProgress = new Set<Offset>()
+
+  constructor(log: LocalLog) {
+    this.log = log
+  }
+
+  /**
+   * Rebuilds the indexes of a rolled segment in temporary files, fsyncs them, and swaps them in synchronously. The log stays in use. A
+   * truncation, a cleaning pass or a close aborts the rebuild without effect. Corruption in the segment itself is reported to
+   * `onCorruptionDetected`.
+   */
+  async rebuild(segment: Segment, pause: Pause): Promise<void> {
+    const { log } = this
+    const { baseOffset } = segment
+    if (segment === log.active || segment.size === 0 || this.inProgress.has(baseOffset)) return
+    this.inProgress.add(baseOffset)
+    const { generation } = log
+    const isThere = (): boolean => log.generation === generation && !log.closed && log.failure === null
+    const made = segment.beside()
+    try {
+      if (!(await fill(log, segment, made, pause, isThere))) return
+      for (const path of made.indexPaths())
+        await log.options.shared.files.pinned(path, (file) => file.sync().catch((error: unknown) => log.failWith(error)))
+      if (!isThere()) return
+      log.replaceIndexes(segment, made)
+      log.ports.log.write('info', 'index-mended', `Rebuilt index file ${segment.index.file.path} from its segment`)
+    } catch (error) {
+      if (!isThere()) return
+      if (error instanceof CorruptLogError) log.reportIfCorrupt(error)
+      else if (error instanceof DiskError)
+        log.ports.log.write('warn', 'index-not-mended', `Cannot rebuild the indexes of ${segment.logPath}: ${error.message}`)
+      else throw error
+    } finally {
+      made.close()
+      this.inProgress.delete(baseOffset)
+      if (isThere()) discard(log, made)
+    }
   }
 }
 
 /** If this fails, the next startup deletes the files. */
-function discard(log: LogState, made: Segment): void {
+function discard(log: LocalLog, made: Segment): void {
   try {
     for (const path of made.indexPaths()) log.ports.disk.remove(path)
   } catch (error) {
@@ -48,7 +61,7 @@ function discard(log: LogState, made: Segment): void {
   }
 }
 
-async function fill(log: LogState, segment: Segment, made: Segment, pause: Pause, isThere: () => boolean): Promise<boolean> {
+async function fill(log: LocalLog, segment: Segment, made: Segment, pause: Pause, isThere: () => boolean): Promise<boolean> {
   made.resetIndexes()
   const scan = scanBatches({ from: 0, until: segment.size, checkCrc: false, windowBytes: replayWindowBytes }, (header, position) => {
     made.noteBatch(header, position, log.config.indexIntervalBytes)

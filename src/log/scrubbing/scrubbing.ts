@@ -1,10 +1,9 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
-import { mendIndexes } from './index-mending.ts'
-import type { LogState } from '../log-state.ts'
+import type { IndexRebuilder } from './index-mending.ts'
+import type { LocalLog } from '../local-log.ts'
 import { OldFormatError } from '../old-format.ts'
 import { CorruptLogError } from '../outcomes.ts'
-import { isWholeLog } from '../reading.ts'
 import { IndexCheck } from './index-check.ts'
 import { type ScanEnd, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
@@ -30,20 +29,20 @@ const windowBytes = 256 * 1024
  * corruption while other replicas still have the data. The log stays in use, so each step looks up its segment again. Corruption is
  * reported to `onCorruptionDetected` and ends the scrub. Invalid indexes of rolled segments are rebuilt. Rejects with DiskError.
  */
-export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Scrubbed> {
+export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, means: ScrubbingMeans): Promise<Scrubbed> {
   let bytes = 0
   if (log.doubt !== null) return { bytes, rot: corruptionOf(log, log.doubt) }
-  const end = log.end
-  for (let next = 0; next < Math.min(end, log.end);) {
+  const end = log.logEndOffset
+  for (let next = 0; next < Math.min(end, log.logEndOffset);) {
     if (means.isStopped() || log.closed) break
     const { generation } = log
     const at = log.segmentIndexFor(next)
     const segment = log.segments[at]
     if (segment === undefined) break
-    next = log.segments[at + 1]?.baseOffset ?? log.end
+    next = log.segmentEnd(at)
     const isThere = (): boolean => log.generation === generation && !log.closed
     try {
-      bytes += (await checkSegment(log, segment, next, means, isThere)).position
+      bytes += (await checkSegment(log, rebuilder, segment, next, means, isThere)).position
     } catch (error) {
       // The segment was truncated, replaced or deleted in the meantime. The next scrub covers the new content.
       if (!isThere()) continue
@@ -57,8 +56,8 @@ export async function scrubLog(log: LogState, means: ScrubbingMeans): Promise<Sc
 }
 
 /** Null for an old message format, which is no corruption: the scrubber continues with the next segment. Throws DiskError. */
-function corruptionOf(log: LogState, finding: CorruptLogError): CorruptLogError | null {
-  const cause = log.noted(finding)
+function corruptionOf(log: LocalLog, finding: CorruptLogError): CorruptLogError | null {
+  const cause = log.reportIfCorrupt(finding)
   if (cause instanceof DiskError) throw cause
   return cause instanceof OldFormatError ? null : cause
 }
@@ -70,7 +69,8 @@ function unreadable(segment: Segment, error: DiskError): CorruptLogError {
 
 /** `limit` is the base offset of the next segment, or the log end offset. */
 async function checkSegment(
-  log: LogState,
+  log: LocalLog,
+  rebuilder: IndexRebuilder,
   segment: Segment,
   limit: Offset,
   means: ScrubbingMeans,
@@ -112,19 +112,19 @@ async function checkSegment(
       'index-rotten',
       `Found a corrupt offset index or time index (${segment.index.file.path}). Rebuilding both from the segment.`,
     )
-    await mendIndexes(log, segment, (read) => means.pause(read))
+    await rebuilder.rebuild(segment, (read) => means.pause(read))
   }
   return end
 }
 
 /** In a log that was never compacted, each segment must end where the next one begins. */
-function checkReach(log: LogState, segment: Segment, position: number, next: Offset, limit: Offset): void {
-  if (isWholeLog(log) && next !== limit)
+function checkReach(log: LocalLog, segment: Segment, position: number, next: Offset, limit: Offset): void {
+  if (log.isContiguous && next !== limit)
     throw new CorruptLogError(segment.logPath, position, next, `the segment ends at offset ${next}, not at ${limit}`)
 }
 
 /** Returns 'wrong-size' if an index file is missing or has an unexpected length. */
-async function checkOfIndexes(log: LogState, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'wrong-size'> {
+async function checkOfIndexes(log: LocalLog, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'wrong-size'> {
   const [offsets, times] = [await index.file.content(), await timeIndex.file.content()]
   return offsets === null || times === null ? 'wrong-size' : new IndexCheck(baseOffset, { offsets, times }, log.config.indexIntervalBytes)
 }

@@ -1,15 +1,15 @@
 import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Uuid } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../checkpoints.ts'
-import type { LogState } from '../log-state.ts'
+import type { LocalLog } from '../local-log.ts'
 import { partitionMetadataName } from '../options.ts'
 
 /**
  * Verifies leader-epoch-checkpoint, partition.metadata and the producer snapshots. The first two are rewritten from memory if they are
  * corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them. Rejects with DiskError.
  */
-export async function mendSideFiles(log: LogState, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
-  if (log.end > 0 && !log.epochsAreUnsaved) await mend(log, log.epochPath, log.epochsText())
+export async function mendSideFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
+  if (log.logEndOffset > 0 && !log.epochsAreUnsaved) await mend(log, log.epochPath, log.epochsText())
   if (topicId !== null) await mend(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
   for (const offset of [...log.snapshots.list()]) {
     await pause()
@@ -24,13 +24,13 @@ export async function mendSideFiles(log: LogState, topicId: Uuid | null, pause: 
   }
 }
 
-async function mend(log: LogState, path: string, content: string): Promise<void> {
+async function mend(log: LocalLog, path: string, content: string): Promise<void> {
   if (log.closed || log.failure !== null || read(log, path) === content) return
   log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is missing or corrupt. Rewriting it from memory.`)
   await log.ports.disk.replaceSmall(path, content)
 }
 
-function read(log: LogState, path: string): string | null {
+function read(log: LocalLog, path: string): string | null {
   try {
     return log.ports.disk.readSmall(path).toString()
   } catch (error) {

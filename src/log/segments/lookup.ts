@@ -1,10 +1,9 @@
 import { exactInt64At, type Int64, toInt64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
-import { CorruptLogError } from '../outcomes.ts'
+import { CorruptLogError, readable } from '../outcomes.ts'
 import { lookupWindowBytes, runNow, scanBatches } from './scan.ts'
 import type { Segment } from './segment.ts'
-import { readable } from './segment-parts.ts'
 import type { TimeIndexEntry } from './time-index.ts'
 
 // Lookups use an index entry only if the segment confirms it. Otherwise they scan the segment from its start.

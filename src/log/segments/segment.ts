@@ -1,17 +1,16 @@
 import { assert } from '../../base/assert.ts'
 import { int64At } from '../../base/big-endian.ts'
-import type { Disk, File } from '../../base/ports.ts'
-import { NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
+import { type Disk, DiskError, type File } from '../../base/ports.ts'
+import { type Epoch, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
 import { type LogConfig, maxSegmentMs } from '../log-config.ts'
 import { OffsetIndex, offsetIndexEntryBytes } from './offset-index.ts'
 import type { OpenFiles } from '../open-files.ts'
+import { readable } from '../outcomes.ts'
 import { confirmed, ledAstray } from './lookup.ts'
 import { lookupWindowBytes, replayWindowBytes, runNow, scanBatches } from './scan.ts'
-import { emptySizes, readable, type SegmentEnd, type SegmentPlace, type SegmentSizes, type SegmentStage } from './segment-parts.ts'
-import { orCut } from './undo.ts'
 import { TimeIndex, type TimeIndexEntry, timeIndexEntryBytes } from './time-index.ts'
 
 export const segmentSuffix = {
@@ -28,6 +27,45 @@ export const relativeOffsetMax = 0x7fff_ffff
 /** Kafka's file names: the base offset in 20 digits. */
 export function segmentName(baseOffset: Offset): string {
   return String(baseOffset).padStart(20, '0')
+}
+
+export interface SegmentEnd {
+  readonly nextOffset: Offset
+  /** The leader epoch of the last batch, or -1. */
+  readonly leaderEpoch: Epoch
+  readonly position: number
+  readonly problem: string | null
+}
+
+/**
+ * The suffix of a segment's file names: none for a live segment, `.cleaned` and `.swap` during cleaning, `.tmp` during an index rebuild.
+ */
+export type SegmentStage = '' | '.cleaned' | '.swap' | '.tmp'
+
+interface SegmentPlace {
+  readonly files: OpenFiles
+  readonly directory: string
+  readonly baseOffset: Offset
+  readonly stage: SegmentStage
+}
+
+interface SegmentSizes {
+  readonly logBytes: number
+  readonly indexEntries: number
+  readonly timeIndexEntries: number
+  readonly indexFilesExist: boolean
+}
+
+const emptySizes: SegmentSizes = { logBytes: 0, indexEntries: 0, timeIndexEntries: 0, indexFilesExist: true }
+
+/** A write failed and could not be rolled back, so the log's state on disk is unknown. */
+export class UndoError extends Error {
+  override readonly name = 'UndoError'
+  readonly disk: DiskError
+  constructor(disk: DiskError) {
+    super(`a failed write could not be undone: ${disk.message}`)
+    this.disk = disk
+  }
 }
 
 /**
@@ -338,6 +376,12 @@ export class Segment {
     else this.readEnd()
   }
 
+  /** Empties a corrupt offset index. Throws DiskError. */
+  resetOffsetIndex(): void {
+    this.indexesUnsynced = true
+    this.index.file.reset()
+  }
+
   /** Empties the indexes before they are rebuilt. Throws DiskError. */
   resetIndexes(): void {
     this.indexesUnsynced = true
@@ -396,5 +440,24 @@ export class Segment {
     this.unsynced = true
     this.indexesUnsynced = true
     orCut(this.files, this.logPath, this.size, (file) => file.truncate(this.size))
+  }
+}
+
+/**
+ * Runs a write past the end of a file of `size` bytes, and truncates the file to `size` if the write fails. Throws DiskError, or UndoError
+ * if the truncation fails too.
+ */
+function orCut(files: OpenFiles, path: string, size: number, write: (file: File) => void): void {
+  const file = files.use(path, size === 0)
+  try {
+    write(file)
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    try {
+      file.truncate(size)
+    } catch {
+      throw new UndoError(error)
+    }
+    throw error
   }
 }

@@ -2,7 +2,7 @@ import { exactInt64At, type Int64, putExactInt64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
 import { IndexFile } from './index-file.ts'
 import type { OpenFiles } from '../open-files.ts'
-import { readable } from './segment-parts.ts'
+import { readable } from '../outcomes.ts'
 
 export const timeIndexEntryBytes = 12
 

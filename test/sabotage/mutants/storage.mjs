@@ -3,9 +3,8 @@ const log = (seeds) => ({ simulation: 'log', seeds })
 const compaction = [{ test: 'log/compaction/model.test.ts' }, { test: 'log/compaction/crash.test.ts' }]
 const disturbed = [...compaction, { test: 'log/compaction/disturbed.test.ts' }, { test: 'log/compaction/cleaning.test.ts' }]
 
-const flushing = 'log/flushing.ts'
+const localLog = 'log/local-log.ts'
 const recovery = 'log/recovery.ts'
-const truncation = 'log/truncation.ts'
 const producers = 'log/producers/producer-state.ts'
 const filter = 'log/compaction/batch-filter.ts'
 const plan = 'log/compaction/cleaning-plan.ts'
@@ -37,14 +36,14 @@ export const storageMutants = [
     name: 'a flush does not fsync the directory',
     history: 'Without a directory fsync after a create or rename, a power loss drops the whole segment (S-7)',
     rule: 'S-1',
-    edits: [{ file: flushing, find: '  await disk.syncDirectory(log.directory)\n', replace: '' }],
+    edits: [{ file: localLog, find: '  await disk.syncDirectory(this.directory)\n', replace: '' }],
     hunters: [log(500)],
   },
   {
     name: 'a flush marks data durable without an fsync',
     history: 'The recovery point runs ahead of the disk',
     rule: 'S-1',
-    edits: [{ file: flushing, find: 'paths: [grown.logPath] }', replace: 'paths: [] }' }],
+    edits: [{ file: localLog, find: 'paths: [grown.logPath] }', replace: 'paths: [] }' }],
     hunters: [log(300)],
   },
   {
@@ -53,8 +52,8 @@ export const storageMutants = [
     rule: 'S-6',
     edits: [
       {
-        file: flushing,
-        find: '    if (error instanceof DiskError && !isHarmless) log.fail(error)\n    throw error\n  } finally {',
+        file: localLog,
+        find: '      if (error instanceof DiskError && !isHarmless) this.fail(error)\n      throw error\n    } finally {',
         replace: '  } finally {',
       },
     ],
@@ -85,7 +84,7 @@ export const storageMutants = [
       },
       {
         file: recovery,
-        find: "if (options.onCorruption === 'cut' || logEndOffset >= options.recoveryPoint) return",
+        find: "if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return",
         replace: "if (options.onCorruption !== '') return",
       },
     ],
@@ -97,7 +96,7 @@ export const storageMutants = [
     rule: 'S-4',
     edits: [
       {
-        file: 'log/appending/append-plan.ts',
+        file: 'log/append-plan.ts',
         find: 'if (!isSound && !batchCrcIsValid(records, at, header.sizeBytes))',
         replace: 'if (header.sizeBytes < 0)',
       },
@@ -110,7 +109,7 @@ export const storageMutants = [
     rule: 'REP-5',
     edits: [
       {
-        file: 'log/appending/append-plan.ts',
+        file: 'log/append-plan.ts',
         find: 'if (header.leaderEpoch > maxEpoch) {',
         replace: 'if (header.leaderEpoch > maxEpoch + 1_000_000) {',
       },
@@ -121,7 +120,7 @@ export const storageMutants = [
     name: 'a truncation does not lower the recovery point',
     history: 'After the next crash, recovery skips a range that was rewritten but not flushed',
     rule: 'S-1',
-    edits: [{ file: truncation, find: '  log.options.beforeLowering?.(offset)\n', replace: '' }],
+    edits: [{ file: localLog, find: '  this.options.beforeLowering?.(offset)\n', replace: '' }],
     hunters: [log(500)],
   },
   {
@@ -130,9 +129,9 @@ export const storageMutants = [
     rule: 'REP-12',
     edits: [
       {
-        file: truncation,
-        find: '  log.saveEpochs()\n  reloadProducers(log)\n  startSegment',
-        replace: '  log.saveEpochs()\n  startSegment',
+        file: localLog,
+        find: '    this.reloadProducers()\n    this.rollAfterTruncation()',
+        replace: '    this.rollAfterTruncation()',
       },
     ],
     hunters: [log(200)],
@@ -175,7 +174,13 @@ export const storageMutants = [
     name: 'retention deletes records above the high watermark',
     history: 'The leader deletes records before the followers have fetched them',
     rule: 'S-9',
-    edits: [{ file: 'log/retention.ts', find: 'if (nextBase(log) > highWatermark) break', replace: 'if (nextBase(log) > log.end) break' }],
+    edits: [
+      {
+        file: 'log/partition-log.ts',
+        find: 'if (local.segmentEnd(0) > highWatermark) break',
+        replace: 'if (local.segmentEnd(0) > local.logEndOffset) break',
+      },
+    ],
     hunters: [{ test: 'log/partition-log.test.ts' }, { test: 'log/bounds.test.ts' }],
   },
   {
@@ -232,7 +237,7 @@ export const storageMutants = [
       {
         file: plan,
         find: 'return Math.min(committed, log.producers.firstOpenTransaction)',
-        replace: 'return Math.max(committed, log.end)',
+        replace: 'return Math.max(committed, log.logEndOffset)',
       },
     ],
     hunters: disturbed,
@@ -243,9 +248,9 @@ export const storageMutants = [
     rule: 'S-10',
     edits: [
       {
-        file: 'log/compaction/replacing.ts',
-        find: "    const swap = cleaned.renamed(disk, '.swap')\n    for (const segment of [...old].reverse()) segment.remove(disk)\n",
-        replace: "    for (const segment of [...old].reverse()) segment.remove(disk)\n    const swap = cleaned.renamed(disk, '.swap')\n",
+        file: localLog,
+        find: "    const swap = cleaned.renamed(disk, '.swap')\n      for (const segment of [...old].reverse()) segment.remove(disk)\n",
+        replace: "    for (const segment of [...old].reverse()) segment.remove(disk)\n      const swap = cleaned.renamed(disk, '.swap')\n",
       },
     ],
     hunters: compaction,

@@ -1,14 +1,14 @@
-import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import { batchCrcIsValid, batchHeaderBytes, readBatchHeader, stampBatch, stampLogAppendTime } from '../../protocol/records/batch-header.ts'
-import { describeOldFormat, oldFormatAt } from '../../protocol/records/old-format.ts'
-import { headerOrProblem } from '../segments/batch.ts'
-import { producerAppendOf } from '../producers/end-marker.ts'
-import type { LogConfig } from '../log-config.ts'
-import type { Duplicate, Refused } from '../outcomes.ts'
-import type { ProducerAppend, ProducerEntry, ProducerState } from '../producers/producer-state.ts'
-import { nextEntry } from '../producers/producer-state.ts'
+import type { Epoch, Offset, Timestamp } from '../base/units.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { BatchHeader } from '../protocol/records/batch-header.ts'
+import { batchCrcIsValid, batchHeaderBytes, readBatchHeader, stampBatch, stampLogAppendTime } from '../protocol/records/batch-header.ts'
+import { describeOldFormat, oldFormatAt } from '../protocol/records/old-format.ts'
+import { headerOrProblem } from './segments/batch.ts'
+import { producerAppendOf } from './producers/end-marker.ts'
+import type { LogConfig } from './log-config.ts'
+import type { Duplicate, Refused } from './outcomes.ts'
+import type { ProducerAppend, ProducerEntry, ProducerState } from './producers/producer-state.ts'
+import { nextEntry } from './producers/producer-state.ts'
 
 export interface AppendPlan {
   readonly kind: 'plan'
@@ -145,4 +145,10 @@ function wholeBatch(records: Buffer, at: number): BatchHeader | null {
 
 export function refused(error: ErrorCode, message: string): Refused {
   return { kind: 'refused', error, message }
+}
+
+export function maxTimestampOf(plan: AppendPlan): Timestamp {
+  let max = -1
+  for (const batch of plan.batches) if (batch.maxTimestamp > max) max = batch.maxTimestamp
+  return max
 }

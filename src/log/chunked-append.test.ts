@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { LogWorld, makeBatch, readAll } from '../../sim/log-world.ts'
-import type { PartitionLog } from '../partition-log.ts'
+import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
+import type { PartitionLog } from './partition-log.ts'
 
 const pieceBytes = 300
 const long = (): Buffer => makeBatch({ valueBytes: 2000 })

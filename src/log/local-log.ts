@@ -1,0 +1,915 @@
+import { assert } from '../base/assert.ts'
+import { asFatal } from '../base/containment.ts'
+import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
+import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
+import type { BatchSums } from '../protocol/records/batch-sums.ts'
+import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
+import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
+import { EpochHistory } from './epoch-history.ts'
+import type { LogConfig } from './log-config.ts'
+import { explainUnreadable, OldFormatError } from './old-format.ts'
+import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
+import { CorruptLogError } from './outcomes.ts'
+import { producerAppendOf } from './producers/end-marker.ts'
+import { ProducerSnapshots } from './producers/producer-snapshots.ts'
+import { ProducerState } from './producers/producer-state.ts'
+import { replayProducers, rotIn } from './producers/replay.ts'
+import { epochFileName, type RecoveredLog } from './recovery.ts'
+import { endBelow, positionOf } from './segments/lookup.ts'
+import { runNow } from './segments/scan.ts'
+import { relativeOffsetMax, Segment, UndoError } from './segments/segment.ts'
+import { writeSmall } from './small-file.ts'
+import { Tail } from './tail.ts'
+
+/**
+ * The files that a flush covers:
+ * - `all`: everything up to the log end offset, except the indexes of the active segment. They keep growing, and recovery rebuilds them.
+ * - `records`: like `all`, but a new leader epoch alone does not cause a checkpoint write (see `syncDirectoryNow`).
+ * - `rolled`: everything before the active segment.
+ * - `close`: like `all`, including the indexes of the active segment.
+ */
+export type FlushScope = 'all' | 'records' | 'rolled' | 'close'
+
+/** The delay before a flush that ran out of file descriptors is retried. */
+const flushRetryMs: Millis = 1_000
+
+/** An append whose first chunks lie past the end of the active segment. See `LocalLog.beginChunkedAppend`. */
+interface ChunkedAppend {
+  readonly segment: Segment
+  /** The append must pass this same Buffer object. */
+  readonly records: Buffer
+  /** Verifies the CRCs of a follower's batches chunk by chunk. Null on a leader, which has verified them already. */
+  readonly sums: BatchSums | null
+  written: number
+  /** The chunks were truncated, or may have been. */
+  isTruncated: boolean
+}
+
+interface UnsyncedFiles {
+  readonly segment: Segment
+  /** The segment's dirty flag for these files. */
+  readonly flag: 'unsynced' | 'indexesUnsynced'
+  readonly paths: readonly string[]
+}
+
+/**
+ * The segments of one partition and the state derived from them (org.apache.kafka.storage.internals.log.LocalLog). This class makes every
+ * change to the segment list and the log's offsets, in an order that is safe against a crash at any point. `PartitionLog` decides which
+ * changes to make. The reader, the cleaner and the scrubber read the segments, and watch `generation` for concurrent changes.
+ *
+ * Invariants:
+ * 1. `segments` is never empty and is sorted by base offset. Only the last, active segment grows.
+ * 2. Every batch below the log end offset is completely written. Offsets increase, and leader epochs never decrease.
+ * 3. The log start offset and the flushed offset never exceed the log end offset. Below the flushed offset, both the data and the directory
+ *    entries are durable.
+ * 4. `epochs` and `producers` reflect all batches below the log end offset, including those that retention has deleted.
+ * 5. `generation` changes whenever bytes that a read in progress may need are removed.
+ * 6. The tail is empty or ends at the log end offset. It holds only batches that were appended as the leader.
+ */
+export class LocalLog {
+  readonly ports: LogPorts
+  readonly options: PartitionLogOptions
+  readonly epochs: EpochHistory
+  readonly producers: ProducerState
+  readonly snapshots: ProducerSnapshots
+  readonly tail: Tail
+  /** Evidence of corruption that loading found. */
+  readonly doubt: CorruptLogError | null
+  config: LogConfig
+  private readonly segmentList: Segment[]
+  private start: Offset
+  private end: Offset
+  private flushed: Offset
+  private cleanedUpTo: Offset | null
+  private removals = 0
+  private failedWith: DiskError | null = null
+  private isClosed = false
+  /** Directory entries have changed since the directory was last fsynced. */
+  private directoryUnsynced = true
+  /** The cleaner has replaced segments since the directory was last fsynced. */
+  private replacementsUnsynced = false
+  /** The offsets that flushes in progress will report as durable. A truncation lowers them. */
+  private readonly flushes = new Set<{ target: Offset }>()
+  /** Resolves when the most recently requested flush has succeeded or failed. */
+  private lastFlush: Promise<void> = Promise.resolve()
+  private chunked: ChunkedAppend | null = null
+  /** The version of `epochs` in the checkpoint file. */
+  private savedEpochsVersion: number
+  private hasWarnedOfOldFormat = false
+
+  constructor(ports: LogPorts, options: PartitionLogOptions, loaded: RecoveredLog) {
+    this.ports = ports
+    this.options = options
+    this.config = options.config
+    this.segmentList = loaded.segments
+    this.epochs = loaded.epochs
+    this.producers = loaded.producers
+    this.doubt = loaded.doubt
+    this.snapshots = loaded.snapshots
+    this.tail = new Tail(options.shared.tail)
+    this.start = loaded.logStartOffset
+    this.end = loaded.logEndOffset
+    this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.start), this.end)
+    this.savedEpochsVersion = this.epochs.version
+    this.cleanedUpTo = options.cleanedOffset ?? null
+    for (const [i, segment] of this.segments.entries()) {
+      segment.unsynced = this.segmentEnd(i) > this.flushed
+      segment.indexesUnsynced = segment.unsynced
+    }
+  }
+
+  get directory(): string {
+    return this.options.directory
+  }
+
+  get segments(): readonly Segment[] {
+    return this.segmentList
+  }
+
+  get active(): Segment {
+    const active = this.segmentList.at(-1)
+    assert(active !== undefined, 'a log has a segment')
+    return active
+  }
+
+  get logStartOffset(): Offset {
+    return this.start
+  }
+
+  get logEndOffset(): Offset {
+    return this.end
+  }
+
+  get flushedOffset(): Offset {
+    return this.flushed
+  }
+
+  /**
+   * The offset to checkpoint as the recovery point. Recovery starts with the segment that holds it, so it stays inside any segment whose
+   * indexes are not durable, such as the active one.
+   */
+  get recoveryPoint(): Offset {
+    let point = this.flushed
+    for (const [i, segment] of this.segments.entries()) {
+      if (segment.indexesUnsynced && segment.size > 0) point = Math.min(point, this.segmentEnd(i) - 1)
+    }
+    return point
+  }
+
+  /** The log is compacted below this offset. Null if it was never cleaned. */
+  get cleanedOffset(): Offset | null {
+    return this.cleanedUpTo
+  }
+
+  /** The log was never compacted, so each segment must end where the next one begins. */
+  get isContiguous(): boolean {
+    return this.cleanedUpTo === null && !this.config.cleanupCompact
+  }
+
+  /** Changes when batches are removed or the log is closed. An asynchronous reader that sees a change must start over. */
+  get generation(): number {
+    return this.removals
+  }
+
+  get failure(): DiskError | null {
+    return this.failedWith
+  }
+
+  /** The files are closed, and another log may already own the directory. */
+  get closed(): boolean {
+    return this.isClosed
+  }
+
+  get sizeBytes(): number {
+    let bytes = 0
+    for (const segment of this.segments) bytes += segment.size
+    return bytes
+  }
+
+  /** The index of the segment whose range holds `offset`; 0 for an offset below all segments. */
+  segmentIndexFor(offset: Offset): number {
+    let low = 0
+    let high = this.segmentList.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.segmentList[middle]?.baseOffset ?? Infinity) <= offset) low = middle + 1
+      else high = middle
+    }
+    return Math.max(0, low - 1)
+  }
+
+  /** The base offset of the segment after `index`, or the log end offset. */
+  segmentEnd(index: number): Offset {
+    return this.segmentList[index + 1]?.baseOffset ?? this.end
+  }
+
+  // Appending
+
+  /** Appends validated batches, and adds them to the tail for followers to fetch. Throws DiskError, UndoError. */
+  appendAsLeader(records: Buffer, plan: AppendPlan, now: Timestamp, isLent: boolean): void {
+    const baseOffset = this.end
+    this.append(records, plan, now)
+    if (isLent) this.tail.lend(baseOffset, this.end - 1, records)
+    else this.tail.push(baseOffset, this.end - 1, records)
+  }
+
+  /** Appends the validated prefix of `records`. Throws DiskError, UndoError. */
+  appendAsFollower(records: Buffer, plan: AppendPlan, now: Timestamp): void {
+    if (plan.batches.length > 0) this.append(plan.bytes === records.length ? records : records.subarray(0, plan.bytes), plan, now)
+    // A follower has no readers to cache for. If it becomes the leader, its followers catch up from the files.
+    this.tail.clear()
+  }
+
+  /** Writes the bytes first, and updates the state only after the write has succeeded. */
+  private append(records: Buffer, plan: AppendPlan, now: Timestamp): void {
+    const first = plan.batches[0]
+    const last = plan.batches.at(-1)
+    assert(first !== undefined && last !== undefined && first.baseOffset >= this.end, 'an append starts at or after the log end offset')
+    const written = this.endChunkedAppend(records, now)
+    if (written === 0) this.maybeRoll(plan, now)
+    if (this.active.size === 0) this.directoryUnsynced = true
+    try {
+      this.active.append(records, plan.batches, this.config, written)
+      this.active.modifiedAt = now
+      this.end = last.lastOffset + 1
+      this.updateEpochsAndProducers(records, plan)
+    } catch (error) {
+      // After any other error the file, its indexes and the producer state may disagree.
+      throw error instanceof UndoError || error instanceof CorruptLogError ? error : asFatal(`log ${this.directory}`, error)
+    }
+  }
+
+  private updateEpochsAndProducers(records: Buffer, plan: AppendPlan): void {
+    let at = 0
+    for (const batch of plan.batches) {
+      this.epochs.assign(batch.leaderEpoch, batch.baseOffset)
+      const append = producerAppendOf(batch, batch.isControl ? records.subarray(at, at + batch.sizeBytes) : null)
+      if (append !== null) this.producers.apply(append)
+      at += batch.sizeBytes
+    }
+  }
+
+  // Chunked appends
+
+  /**
+   * Starts an append that is too large for one event-loop iteration. `writeChunk` writes its chunks past the end of the active segment,
+   * where no reader sees them. The final append writes the last chunk and makes the records part of the log.
+   *
+   * 1. A crash before the final append leaves an ordinary torn write. The batch is never complete on disk before it is appended, so
+   *    recovery cannot find a batch that was not appended.
+   * 2. Any other append discards the chunks and continues in a new file, for the reason given at `truncateTo`.
+   *
+   * Throws DiskError, UndoError.
+   */
+  beginChunkedAppend(records: Buffer, sums: BatchSums | null, plan: AppendPlan, now: Timestamp): void {
+    this.abortChunkedAppend(now)
+    this.maybeRoll(plan, now)
+    this.chunked = { segment: this.active, records, sums, written: 0, isTruncated: false }
+  }
+
+  get hasChunkedAppend(): boolean {
+    return this.chunked !== null
+  }
+
+  /** Whether a chunked append of this same Buffer object is in progress and can continue. */
+  isWritingChunks(records: Buffer): boolean {
+    const { chunked } = this
+    return chunked !== null && !chunked.isTruncated && chunked.records === records && chunked.segment === this.active
+  }
+
+  /** Finishes the CRC check of a follower's chunked append. False if `records` was not written in chunks, or if a CRC is wrong. */
+  verifyChunkedCrcs(records: Buffer): boolean {
+    return this.isWritingChunks(records) && this.chunked?.sums?.upTo(records.length) === true
+  }
+
+  /** Returns true when the final append may follow: only the last chunk remains, or a CRC is wrong. Throws DiskError, UndoError. */
+  writeChunk(chunkBytes: number): boolean {
+    const { chunked } = this
+    if (chunked === null || chunked.records.length - chunked.written <= chunkBytes) return true
+    if (chunked.sums?.upTo(chunked.written + chunkBytes) === false) return true
+    chunked.isTruncated = true // Stays set if the write throws.
+    chunked.segment.writeBehindEnd(chunked.written, chunked.records.subarray(chunked.written, chunked.written + chunkBytes))
+    chunked.isTruncated = false
+    chunked.written += chunkBytes
+    return chunked.records.length - chunked.written <= chunkBytes
+  }
+
+  /** Discards the chunks written so far, and continues in a new file. Throws DiskError, UndoError. */
+  abortChunkedAppend(now: Timestamp): void {
+    const { chunked, active } = this
+    if (chunked !== null && chunked.written > 0 && chunked.segment === active) {
+      this.truncateChunks()
+      if (active.size > 0) this.roll(this.end, now)
+      else this.recreateEmptySegment(now)
+    }
+    this.chunked = null
+  }
+
+  /** Returns how many bytes of `records` are already written. Discards the chunks of any other append. */
+  private endChunkedAppend(records: Buffer, now: Timestamp): number {
+    if (this.chunked === null) return 0
+    const written = this.isWritingChunks(records) ? this.chunked.written : 0
+    if (written === 0) this.abortChunkedAppend(now)
+    this.chunked = null
+    return written
+  }
+
+  private truncateChunks(): void {
+    const { chunked, active } = this
+    if (chunked === null || chunked.written === 0 || chunked.isTruncated || chunked.segment !== active) return
+    active.cutBehindEnd()
+    chunked.isTruncated = true
+  }
+
+  private recreateEmptySegment(now: Timestamp): void {
+    const { active } = this
+    active.remove(this.ports.disk)
+    this.segmentList[this.segmentList.length - 1] = this.createSegment(active.baseOffset, now)
+    this.directoryUnsynced = true
+  }
+
+  // Rolling
+
+  /** Starts a new active segment at `baseOffset`. Throws DiskError; the old segment then stays active. */
+  roll(baseOffset: Offset, now: Timestamp): void {
+    const { active } = this
+    assert(baseOffset >= this.end, 'a new segment starts at or after the log end offset')
+    this.truncateChunks()
+    if (active.size === 0) {
+      this.rebaseEmptySegment(baseOffset, now)
+      return
+    }
+    active.finishIndexes()
+    this.snapshots.write(baseOffset, this.producers.list())
+    this.saveEpochs()
+    this.segmentList.push(this.createSegment(baseOffset, now))
+    this.directoryUnsynced = true
+    this.ports.log.write('debug', 'log-rolled', `Rolled new log segment at offset ${baseOffset} in ${this.directory}`, {
+      offset: baseOffset,
+    })
+  }
+
+  private maybeRoll(plan: AppendPlan, now: Timestamp): void {
+    const first = plan.batches[0]
+    const last = plan.batches.at(-1)
+    if (first === undefined || last === undefined) return
+    if (!this.active.shouldRoll(this.config, plan.bytes, maxTimestampOf(plan), last.lastOffset, now)) return
+    // Segments stay contiguous even across a compaction gap, so that recovery can distinguish such a gap from a lost end of a segment.
+    const tooFar = last.lastOffset - this.end > relativeOffsetMax
+    this.roll(tooFar ? first.baseOffset : this.end, now)
+  }
+
+  /** Replaces the empty active segment with one at `baseOffset`. */
+  private rebaseEmptySegment(baseOffset: Offset, now: Timestamp): void {
+    const { active } = this
+    if (active.baseOffset === baseOffset) return
+    const replacement = this.createSegment(baseOffset, now)
+    active.remove(this.ports.disk)
+    this.segmentList[this.segmentList.length - 1] = replacement
+    this.directoryUnsynced = true
+  }
+
+  private createSegment(baseOffset: Offset, now: Timestamp): Segment {
+    return Segment.create(this.options.shared.files, this.directory, baseOffset, now, true)
+  }
+
+  // Truncation
+
+  /**
+   * Removes everything at and above `offset`, and continues in a new segment. Truncated bytes are never overwritten in the same file:
+   * a power failure could then mix old and new sectors, and leave batches of two histories in one log, all with valid CRCs.
+   *
+   * A crash at any step is safe:
+   * 1. The stored recovery point is lowered below the new end, so that recovery scans the truncated segment.
+   * 2. Later segments are deleted durably.
+   * 3. The segment is truncated.
+   * 4. The new segment is created. Recovery drops any old batches that it finds at or above the new segment's base offset.
+   *
+   * Throws DiskError.
+   */
+  truncateTo(offset: Offset): void {
+    assert(offset >= 0, `truncate to ${offset}`)
+    if (offset >= this.end) {
+      this.epochs.truncateFromEnd(offset)
+      return
+    }
+    if (offset <= (this.segments[0]?.baseOffset ?? 0)) {
+      this.truncateFullyAndStartAt(offset)
+      return
+    }
+    // The new end may be below `offset`: compaction leaves gaps, and a batch that spans `offset` is removed entirely.
+    const segment = this.segments[this.segmentIndexFor(offset - 1)]
+    const expectedEnd = segment === undefined ? offset : Math.min(offset, endBelow(segment, offset))
+    this.lowerFlushedOffset(Math.max(0, expectedEnd - 1))
+    // For the same reason, the whole truncated segment counts as dirty.
+    this.lowerCleanedOffset(segment?.baseOffset ?? 0)
+    this.syncReplacementsNow()
+    this.invalidateReads()
+    this.tail.clear()
+    this.epochs.truncateFromEnd(offset)
+    this.removeLaterSegments(this.segmentIndexFor(offset - 1) + 1)
+    const end = this.truncateActive(offset)
+    this.start = Math.min(this.start, end)
+    this.flushed = Math.min(this.flushed, end)
+    this.end = end
+    this.epochs.truncateFromEnd(end)
+    this.saveEpochs()
+    this.reloadProducers()
+    this.rollAfterTruncation()
+  }
+
+  /**
+   * Deletes all segments, and starts an empty log at `offset`. A crash halfway leaves a shorter log or no segment at all, so the stored
+   * recovery point is lowered first. Throws DiskError.
+   */
+  truncateFullyAndStartAt(offset: Offset): void {
+    this.lowerFlushedOffset(0)
+    this.lowerCleanedOffset(offset)
+    this.syncReplacementsNow()
+    this.invalidateReads()
+    this.tail.clear()
+    this.removeSegmentsFrom(0)
+    this.snapshots.removeAbove(-1)
+    this.segmentList.push(this.createSegment(offset, this.ports.clock.wall()))
+    this.start = offset
+    this.end = offset
+    this.flushed = offset
+    this.epochs.clear()
+    this.producers.clear()
+    this.saveEpochs()
+  }
+
+  /** Returns the new log end offset. */
+  private truncateActive(offset: Offset): Offset {
+    const { active } = this
+    active.truncate(positionOf(active, offset), offset)
+    return active.size === 0 ? active.baseOffset : Math.min(offset, active.readEnd().nextOffset)
+  }
+
+  private rollAfterTruncation(): void {
+    const { active } = this
+    if (active.size === 0) active.remove(this.ports.disk)
+    else active.finishIndexes()
+    const segment = this.createSegment(this.end, this.ports.clock.wall())
+    if (active.size === 0) this.segmentList.pop()
+    else this.snapshots.write(this.end, this.producers.list())
+    this.segmentList.push(segment)
+    this.directoryUnsynced = true
+  }
+
+  /** The deletions must be durable before the segment is truncated, because a hole between two segments would look like a compaction gap. */
+  private removeLaterSegments(first: number): void {
+    if (first >= this.segmentList.length) return
+    this.removeSegmentsFrom(first)
+    this.saveEpochsAndSyncDirectory()
+  }
+
+  /** Deletes from the last segment backwards, so that a crash leaves no hole in the log. */
+  private removeSegmentsFrom(first: number): void {
+    while (this.segmentList.length > first) {
+      this.segmentList.at(-1)?.remove(this.ports.disk)
+      this.segmentList.pop()
+      this.directoryUnsynced = true
+    }
+  }
+
+  private lowerFlushedOffset(offset: Offset): void {
+    for (const flush of this.flushes) flush.target = Math.min(flush.target, offset)
+    if (offset >= this.flushed) return
+    this.options.beforeLowering?.(offset)
+    this.flushed = offset
+  }
+
+  private lowerCleanedOffset(offset: Offset): void {
+    if (this.cleanedUpTo === null || this.cleanedUpTo <= offset) return
+    this.options.beforeUncleaning?.(offset)
+    this.cleanedUpTo = offset
+  }
+
+  /**
+   * Rebuilds the producer state for the new log end. After a short truncation the retained batch metadata usually suffices. Otherwise it
+   * loads the newest snapshot and replays the batches after it, which may be a whole segment.
+   */
+  private reloadProducers(): void {
+    const { snapshots, producers } = this
+    if (producers.size === 0 && snapshots.latest < 0) return
+    snapshots.removeAbove(this.end)
+    if (producers.forgetFrom(this.end)) return
+    const snapshot = snapshots.readNewest(this.end)
+    producers.load(snapshot?.entries ?? [], this.ports.clock.wall())
+    for (const step of replayProducers(this.segments, snapshot?.offset ?? 0, this.end, producers)) {
+      this.reportIfCorrupt(rotIn(step, runNow(step.scan, this.options.shared.files.use(step.segment.logPath))))
+    }
+  }
+
+  private invalidateReads(): void {
+    this.removals += 1
+  }
+
+  // Deleting old segments
+
+  /**
+   * The flushed offset does not follow, although data below the log start need not be durable. If a higher recovery point were
+   * checkpointed without the new log start offset, the next startup would report an unflushed tail as data loss.
+   */
+  raiseLogStartOffset(offset: Offset): void {
+    this.start = offset
+    this.epochs.truncateFromStart(offset)
+  }
+
+  /** Throws DiskError. */
+  deleteOldestSegment(): void {
+    const [oldest] = this.segmentList
+    assert(oldest !== undefined && this.segmentList.length > 1, 'the active segment is never deleted')
+    this.failOnError(() => oldest.remove(this.ports.disk))
+    this.segmentList.shift()
+    this.invalidateReads()
+    this.directoryUnsynced = true
+    this.snapshots.removeBelow(this.segmentList[0]?.baseOffset ?? 0)
+  }
+
+  // Changes requested by the cleaner and the scrubber
+
+  /**
+   * Replaces adjacent segments with the fsynced `cleaned` segment (UnifiedLog.replaceSegments). It is synchronous, so no read or truncation
+   * sees it half done. Directory operations become durable in order, so a crash leaves one of these states (`segments/leftovers.ts`):
+   *
+   * 1. `.cleaned` files beside the old segments. Startup deletes them.
+   * 2. Only `.swap` files of the new segment, and possibly some old segments. The last rename to `.swap` is the commit point: startup
+   *    deletes the old segments in its range, and moves it into place.
+   * 3. The new segment under its final name, possibly with `.swap` indexes. Startup renames them.
+   *
+   * The renames are not durable until `syncReplacements`. Throws DiskError, which fails the log.
+   */
+  replaceSegments(cleaned: Segment, old: readonly Segment[]): void {
+    const [first] = old
+    const at = first === undefined ? -1 : this.segments.indexOf(first)
+    assert(at >= 0 && old.every((segment, i) => this.segments[at + i] === segment), 'the segments to replace are adjacent in the log')
+    assert(at + old.length < this.segments.length, 'the active segment is never replaced')
+    const { disk } = this.ports
+    this.failOnError(() => {
+      const swap = cleaned.renamed(disk, '.swap')
+      for (const segment of [...old].reverse()) segment.remove(disk)
+      this.segmentList.splice(at, old.length, swap.renamed(disk, ''))
+    })
+    this.invalidateReads()
+    this.tail.dropBelow(this.segments[at + 1]?.baseOffset ?? 0)
+    // A replay that starts inside a cleaned range would miss the markers that were removed from it.
+    this.snapshots.removeAt(new Set(old.map((segment) => segment.baseOffset)))
+    this.directoryUnsynced = true
+    this.replacementsUnsynced = true
+  }
+
+  get hasUnsyncedReplacements(): boolean {
+    return this.replacementsUnsynced
+  }
+
+  /** Makes replaced segments durable. `checkAborted` runs after the fsync, and may throw. Rejects with DiskError, which fails the log. */
+  async syncReplacements(checkAborted: () => void): Promise<void> {
+    await this.ports.disk.syncDirectory(this.directory).catch((error: unknown) => this.failWith(error))
+    checkAborted()
+    this.replacementsUnsynced = false
+  }
+
+  /** Runs before a truncation, so that a power failure cannot restore the replaced segments in their untruncated state. */
+  private syncReplacementsNow(): void {
+    if (!this.replacementsUnsynced) return
+    this.saveEpochsAndSyncDirectory()
+    this.replacementsUnsynced = false
+  }
+
+  /** Records that the log is durably compacted below `offset`. */
+  markCleaned(offset: Offset): void {
+    this.cleanedUpTo = offset
+  }
+
+  /** Swaps in rebuilt, fsynced indexes. Throws DiskError. */
+  replaceIndexes(segment: Segment, rebuilt: Segment): void {
+    segment.takeIndexes(rebuilt, this.ports.disk)
+    this.directoryUnsynced = true
+  }
+
+  // Metadata files
+
+  get epochPath(): string {
+    return `${this.directory}/${epochFileName}`
+  }
+
+  get epochsAreUnsaved(): boolean {
+    return this.savedEpochsVersion !== this.epochs.version
+  }
+
+  epochsText(): string {
+    return formatEpochs(this.epochs.list())
+  }
+
+  /** Writes leader-epoch-checkpoint atomically, without fsync: recovery rebuilds the entries above the recovery point. Throws DiskError. */
+  saveEpochs(): void {
+    if (!this.epochsAreUnsaved) return
+    writeSmall(this.ports.disk, this.epochPath, this.epochsText())
+    this.savedEpochsVersion = this.epochs.version
+    this.directoryUnsynced = true
+  }
+
+  /** Replacing a file durably also fsyncs its directory, and with it all earlier creations, renames and deletions. */
+  private saveEpochsAndSyncDirectory(): void {
+    this.ports.disk.replaceSmallSync(this.epochPath, this.epochsText())
+    this.savedEpochsVersion = this.epochs.version
+  }
+
+  /** Writes partition.metadata. The next flush makes it durable. Throws DiskError. */
+  saveTopicId(topicId: Uuid): void {
+    writeSmall(this.ports.disk, `${this.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
+    this.directoryUnsynced = true
+  }
+
+  // Flushing
+
+  get isFlushing(): boolean {
+    return this.flushes.size > 0
+  }
+
+  /**
+   * Fsyncs the files in `scope`, then advances the flushed offset. It covers everything appended before it starts, and appends may continue
+   * meanwhile. Rejects with ENOENT if the log is closed or deleted meanwhile.
+   *
+   * A failed fsync is final: the kernel may have dropped the dirty pages, so a later fsync proves nothing (S-6). A lack of file descriptors
+   * is not a failure, and the flush waits until there are some.
+   *
+   * Flushes run one at a time. A flush clears a file's dirty flag before its fsync, so a concurrent flush would find nothing to do, and
+   * would report data as durable too early.
+   */
+  flush(scope: FlushScope): Promise<void> {
+    const flushed = this.lastFlush.then(() => this.flushWithRetries(scope))
+    this.lastFlush = flushed.catch(() => undefined)
+    return flushed
+  }
+
+  /** Like `flush`, but blocking: for the metadata quorum, whose responses wait for it. Throws DiskError. */
+  flushNow(): void {
+    this.checkUsable()
+    if (this.isFlushing) this.markUnsynced()
+    try {
+      for (const { paths } of this.unsyncedFiles('all', this.end)) {
+        for (const path of paths) this.options.shared.files.use(path).syncNow()
+      }
+      if (this.directoryUnsynced) this.syncDirectoryNow()
+    } catch (error) {
+      if (error instanceof DiskError) this.fail(error)
+      throw error
+    }
+    this.flushed = this.end
+  }
+
+  private async flushWithRetries(scope: FlushScope): Promise<void> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await this.options.shared.files.flushSlots.run(() => this.flushOnce(scope))
+      } catch (error) {
+        if (!isOutOfFiles(error) || this.failedWith !== null) throw error
+      }
+      if (attempt === 0) {
+        const message = `Too many open files: the flush of ${this.directory} is waiting for a file descriptor. Raise the limit (ulimit -n).`
+        this.ports.log.write('warn', 'flush-waits-for-files', message)
+      }
+      await new Promise<void>((resolve) => void this.ports.clock.after(flushRetryMs, resolve))
+    }
+  }
+
+  private async flushOnce(scope: FlushScope): Promise<void> {
+    this.checkUsable()
+    const flush = { target: scope === 'rolled' ? this.active.baseOffset : this.end }
+    this.flushes.add(flush)
+    try {
+      for (const { segment, flag, paths } of this.unsyncedFiles(scope, flush.target)) {
+        for (const path of paths) {
+          this.checkOpen()
+          // The segment was deleted or replaced during the previous fsync.
+          if (!this.segments.includes(segment)) break
+          await this.options.shared.files
+            .pinned(path, (file) => file.sync())
+            .catch((error: unknown) => {
+              segment[flag] = true
+              throw error
+            })
+        }
+      }
+      this.checkOpen()
+      if (scope !== 'records' || this.directoryUnsynced) await this.syncDirectory()
+      this.checkUsable()
+      this.flushed = Math.max(this.flushed, flush.target)
+    } catch (error) {
+      // If the epoch checkpoint cannot be replaced for lack of space, the old file is intact and no log data is lost.
+      const isHarmless = isOutOfFiles(error) || (isOutOfSpace(error) && error.path.startsWith(this.epochPath))
+      if (error instanceof DiskError && !isHarmless) this.fail(error)
+      throw error
+    } finally {
+      this.flushes.delete(flush)
+    }
+  }
+
+  /**
+   * Yields each dirty file once. It searches again after each, because segments may be rolled or deleted meanwhile. A dirty flag is cleared
+   * before the fsync, so that a concurrent write sets it again for the next flush. The caller must set it again if the fsync fails.
+   */
+  private *unsyncedFiles(scope: FlushScope, target: Offset): Generator<UnsyncedFiles> {
+    const syncedLogs = new Set<Segment>()
+    const syncedIndexes = new Set<Segment>()
+    for (;;) {
+      const inScope = this.segments.filter((segment) => segment.baseOffset < target)
+      const grown = inScope.find((segment) => segment.unsynced && !syncedLogs.has(segment))
+      if (grown !== undefined) {
+        syncedLogs.add(grown)
+        grown.unsynced = false
+        yield { segment: grown, flag: 'unsynced', paths: [grown.logPath] }
+        continue
+      }
+      const sealed = (segment: Segment): boolean => scope === 'close' || segment !== this.active
+      const indexed = inScope.find((segment) => segment.indexesUnsynced && sealed(segment) && !syncedIndexes.has(segment))
+      if (indexed === undefined) return
+      syncedIndexes.add(indexed)
+      indexed.indexesUnsynced = false
+      yield { segment: indexed, flag: 'indexesUnsynced', paths: indexed.indexPaths() }
+    }
+  }
+
+  /** Sets the dirty flags of everything above the flushed offset, including those that a flush in progress has cleared. */
+  private markUnsynced(): void {
+    for (const [i, segment] of this.segments.entries()) {
+      if (this.segmentEnd(i) <= this.flushed) continue
+      segment.unsynced = true
+      segment.indexesUnsynced = true
+    }
+    this.directoryUnsynced = true
+  }
+
+  /** Makes the epoch checkpoint, partition.metadata and the directory entries durable. */
+  private async syncDirectory(): Promise<void> {
+    const { disk } = this.ports
+    const { files } = this.options.shared
+    // An empty log needs no epoch checkpoint: the next startup would only remove its entries again.
+    if (this.end > 0 && this.epochsAreUnsaved) {
+      const { version } = this.epochs
+      await disk.replaceSmall(this.epochPath, this.epochsText())
+      this.savedEpochsVersion = version
+    }
+    if (!this.directoryUnsynced) return
+    this.directoryUnsynced = false
+    const metadata = `${this.directory}/${partitionMetadataName}`
+    try {
+      if (disk.exists(metadata)) await files.pinned(metadata, (file) => file.sync())
+      files.forget(metadata)
+      await disk.syncDirectory(this.directory)
+      await disk.syncDirectory(parentOf(this.directory))
+    } catch (error) {
+      this.directoryUnsynced = true
+      throw error
+    }
+  }
+
+  /**
+   * A new leader epoch alone does not trigger this. Recovery rebuilds epochs from the batches, and an election of the metadata quorum must
+   * not wait for an extra fsync on every node.
+   */
+  private syncDirectoryNow(): void {
+    this.saveEpochsAndSyncDirectory()
+    this.directoryUnsynced = false
+  }
+
+  // Closing and promotion
+
+  /** Durably writes the indexes, epochs and producer snapshot that a startup after a clean shutdown relies on, and closes the files. */
+  async close(): Promise<void> {
+    if (this.isClosed) return
+    this.checkUsable()
+    this.guarded(() => this.truncateChunks())
+    if (this.active.size > 0) this.active.finishIndexes()
+    if (this.end > 0 && this.snapshots.latest !== this.end) this.tryWriteSnapshot()
+    if (this.end > 0) this.saveEpochs()
+    await this.flush('close')
+    this.closeFiles()
+  }
+
+  /** Closes the log without writing anything. */
+  closeFiles(): void {
+    this.isClosed = true
+    this.invalidateReads()
+    this.tail.clear()
+    for (const segment of this.segments) segment.close()
+  }
+
+  /** The snapshot only speeds up the next startup, so it is skipped on a full disk. */
+  private tryWriteSnapshot(): void {
+    try {
+      this.snapshots.write(this.end, this.producers.list())
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error
+    }
+  }
+
+  /**
+   * Renames this future log to `directory`, and returns the log that replaces `current` (LogManager.replaceCurrentWithFutureLog).
+   *
+   * 1. The future log must have all of `current`'s records and be flushed at least as far, so that earlier flushes keep their guarantee.
+   * 2. State that the batches do not determine is copied from `current`: producers whose batches were deleted, and epochs without batches.
+   * 3. All writes precede the rename, so running out of space changes nothing. The rename and the switch in memory are one synchronous step.
+   * 4. The new log reports `current`'s flushed offset until a flush has made the rename durable. If a power failure undoes the rename,
+   *    `current` still holds all flushed data, so its files may be deleted only after that flush.
+   *
+   * Throws DiskError.
+   */
+  promote(current: LocalLog, directory: string): LocalLog {
+    this.checkUsable()
+    assert(this.end === current.end && this.start === current.start, 'the future log has caught up')
+    assert(this.flushed >= current.flushed && !this.isFlushing, 'the future log is flushed as far as the current log')
+    const { ports, options } = this
+    const epochs = new EpochHistory(current.epochs.list())
+    const producers = new ProducerState(options.producerIdExpirationMs)
+    producers.load(current.producers.list(), ports.clock.wall())
+    this.active.finishIndexes()
+    writeSmall(ports.disk, this.epochPath, formatEpochs(epochs.list()))
+    if (this.end > 0) this.snapshots.write(this.end, producers.list())
+    const snapshots = new ProducerSnapshots(ports.disk, directory, ports.disk.list(this.directory))
+    ports.disk.rename(this.directory, directory)
+
+    const segments = this.segments.map((segment) => segment.movedTo(directory))
+    const offsets = { logStartOffset: this.start, logEndOffset: this.end, recoveryPoint: current.flushed }
+    const loaded = { ...offsets, segments, epochs, producers, snapshots, doubt: null }
+    const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo }, loaded)
+    promoted.config = current.config
+    for (const [i, segment] of segments.entries()) if (this.segments[i]?.indexesUnsynced === true) segment.indexesUnsynced = true
+    return promoted
+  }
+
+  // Failures
+
+  /** Throws if the log has failed or is closed. Every change starts with this check. */
+  checkUsable(): void {
+    if (this.failedWith !== null) throw this.failedWith
+    this.checkOpen()
+  }
+
+  checkOpen(): void {
+    if (this.isClosed) throw new DiskError('ENOENT', this.directory, 'use after close of')
+  }
+
+  /** Runs a change. It reports any corruption that the change finds, and fails the log if a write could not be rolled back. */
+  guarded<T>(change: () => T): T {
+    this.checkUsable()
+    try {
+      return change()
+    } catch (error) {
+      if (!(error instanceof UndoError)) throw this.reportIfCorrupt(error)
+      this.fail(error.disk)
+      throw error.disk
+    }
+  }
+
+  /** Runs a removal, which cannot be rolled back. After a DiskError, memory and disk may disagree, so the log fails. */
+  failOnError<T>(removal: () => T): T {
+    try {
+      return removal()
+    } catch (error) {
+      if (error instanceof DiskError) this.fail(error)
+      throw error instanceof CorruptLogError || error instanceof UndoError ? error : asFatal(`log ${this.directory}`, error)
+    }
+  }
+
+  /** The rejection handler of an fsync: fails the log and rethrows. */
+  failWith(error: unknown): never {
+    if (error instanceof DiskError) this.fail(error)
+    throw error
+  }
+
+  /** Fails the log without calling `onFailure`, because its directory is already offline. */
+  markOffline(error: DiskError): void {
+    this.failedWith ??= error
+  }
+
+  /** Reports a CorruptLogError to the log's owner, unless its cause is an old message format. Returns the error to throw. */
+  reportIfCorrupt<T>(error: T): T | CorruptLogError | DiskError {
+    if (!(error instanceof CorruptLogError) || this.isClosed) return error
+    const cause = explainUnreadable(this.options.shared.files, error)
+    if (cause instanceof OldFormatError) this.warnOfOldFormat(cause)
+    else if (cause instanceof CorruptLogError) this.options.onRot?.(cause)
+    return cause
+  }
+
+  private fail(error: DiskError): void {
+    if (this.failedWith !== null || this.isClosed) return
+    this.failedWith = error
+    this.options.onFailure?.(error)
+  }
+
+  /** Warns once per log, because a consumer repeats its fetch many times a second. */
+  private warnOfOldFormat(error: OldFormatError): void {
+    if (this.hasWarnedOfOldFormat) return
+    this.hasWarnedOfOldFormat = true
+    this.ports.log.write('warn', 'message-format-unsupported', error.message)
+  }
+}
+
+function parentOf(path: string): string {
+  const slash = path.lastIndexOf('/')
+  return slash <= 0 ? '/' : path.slice(0, slash)
+}
