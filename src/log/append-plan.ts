@@ -80,7 +80,7 @@ function checkProducer(
 }
 
 /** Writes base offsets, the leader epoch and any LogAppendTime into the batches in place. Returns the plan with the updated headers. */
-export function stamp(append: LeaderAppend, plan: AppendPlan): AppendPlan {
+export function assignOffsets(append: LeaderAppend, plan: AppendPlan): AppendPlan {
   const { records, leaderEpoch, config, now } = append
   const batches: BatchHeader[] = []
   let offset = append.logEndOffset
@@ -104,7 +104,7 @@ export interface FollowerPlan extends AppendPlan {
  * Validates a follower's append, without changing anything. It accepts the batches that are complete, have a valid CRC, are in order and
  * have an epoch of at most `maxEpoch`. `crcVerified` skips the CRC check.
  */
-export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpoch: Epoch, isSound = false): FollowerPlan | Refused {
+export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpoch: Epoch, crcVerified = false): FollowerPlan | Refused {
   const batches: BatchHeader[] = []
   let next = logEndOffset
   let recordCount = 0
@@ -114,7 +114,7 @@ export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpo
     const header = headerOrProblem(records, at)
     if (typeof header === 'string') return oldFormatRefusal(records, at) ?? refused(ErrorCode.CORRUPT_MESSAGE, header)
     if (at + header.sizeBytes > records.length) break
-    if (!isSound && !batchCrcIsValid(records, at, header.sizeBytes))
+    if (!crcVerified && !batchCrcIsValid(records, at, header.sizeBytes))
       return refused(ErrorCode.CORRUPT_MESSAGE, `CRC-32C does not match in the batch at offset ${header.baseOffset}`)
     if (header.leaderEpoch > maxEpoch) {
       skippedBatches = 1

@@ -35,7 +35,7 @@ test('OpenFiles keeps a frequently used file open', () => {
   assert.equal(files.size, 3)
 })
 
-async function nextTurns(count: number): Promise<void> {
+async function yieldTimes(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await yieldToEventLoop(new StillClock())
 }
 
@@ -68,7 +68,7 @@ test('a log can be truncated and flushed while cached files hold all descriptors
   holdAll()
   log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: 12 }), 2, 0)
   const flushed = log.flush().catch(() => undefined)
-  await Promise.race([flushed, nextTurns(100)])
+  await Promise.race([flushed, yieldTimes(100)])
   log.abandon()
   assert.deepEqual([log.flushedOffset, disk.descriptorWaits], [13, 0])
 })

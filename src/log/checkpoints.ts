@@ -1,5 +1,5 @@
 import { type NodeId, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
-import type { EpochStart } from './epoch-history.ts'
+import type { EpochStart } from './leader-epoch-cache.ts'
 
 /** A checkpoint or metadata file is malformed, or belongs to another node. */
 export class CheckpointError extends Error {
@@ -16,7 +16,7 @@ function parseLines(text: string): readonly (readonly string[])[] {
   if (!text.endsWith('\n')) throw new CheckpointError('the checkpoint file does not end with a newline')
   const lines = text.split('\n')
   if (lines[0]?.trim() !== '0') throw new CheckpointError(`unrecognized checkpoint file version '${lines[0] ?? ''}', expected 0`)
-  const count = wholeNumber(lines[1])
+  const count = parseNonNegativeInt(lines[1])
   const body = lines.slice(2, 2 + count)
   if (body.length !== count) throw new CheckpointError(`expected ${count} entries in the checkpoint file, but found only ${body.length}`)
   if (lines.slice(2 + count).some((line) => line.trim() !== ''))
@@ -24,7 +24,7 @@ function parseLines(text: string): readonly (readonly string[])[] {
   return body.map((line) => line.trim().split(/\s+/))
 }
 
-function wholeNumber(text: string | undefined): number {
+function parseNonNegativeInt(text: string | undefined): number {
   const value = Number(text)
   if (text === undefined || text.trim() === '' || !Number.isSafeInteger(value) || value < 0) {
     throw new CheckpointError(`expected a non-negative integer, but found '${text ?? ''}'`)
@@ -38,7 +38,7 @@ export function formatEpochs(entries: readonly EpochStart[]): string {
 }
 
 export function parseEpochs(text: string): readonly EpochStart[] {
-  return parseLines(text).map((words) => ({ epoch: wholeNumber(words[0]), startOffset: wholeNumber(words[1]) }))
+  return parseLines(text).map((words) => ({ epoch: parseNonNegativeInt(words[0]), startOffset: parseNonNegativeInt(words[1]) }))
 }
 
 export interface CheckpointedOffset extends TopicPartition {
@@ -56,7 +56,7 @@ export function parseOffsets(text: string): readonly CheckpointedOffset[] {
   return parseLines(text).map((words) => {
     const [topic, partition, offset] = words
     if (topic === undefined || words.length !== 3) throw new CheckpointError(`'${words.join(' ')}' is not 'topic partition offset'`)
-    return { topic, partition: wholeNumber(partition), offset: wholeNumber(offset) }
+    return { topic, partition: parseNonNegativeInt(partition), offset: parseNonNegativeInt(offset) }
   })
 }
 
@@ -111,7 +111,7 @@ export function parseEarlierMetaProperties(text: string): Pick<DirectoryIdentity
   const clusterId = properties.get('cluster.id')
   if (properties.get('version') !== '0') return null
   if (clusterId === undefined) throw new CheckpointError('meta.properties without cluster.id')
-  return { clusterId, nodeId: wholeNumber(properties.get('broker.id')) }
+  return { clusterId, nodeId: parseNonNegativeInt(properties.get('broker.id')) }
 }
 
 export function parseMetaProperties(text: string): DirectoryIdentity {
@@ -124,7 +124,7 @@ export function parseMetaProperties(text: string): DirectoryIdentity {
   const clusterId = properties.get('cluster.id')
   const directoryId = properties.get('directory.id')
   if (clusterId === undefined || directoryId === undefined) throw new CheckpointError('meta.properties without cluster.id or directory.id')
-  const identity = { clusterId, directoryId, nodeId: wholeNumber(properties.get('node.id')) }
+  const identity = { clusterId, directoryId, nodeId: parseNonNegativeInt(properties.get('node.id')) }
   return properties.get(quorumKey) === 'zookeeper' ? { ...identity, quorum: 'zookeeper' } : identity
 }
 
@@ -137,18 +137,18 @@ export function formatCleanShutdown(brokerEpoch: number): string {
 }
 
 /** The marker that a running broker writes to its log directories: the machine's boot id and the broker epoch. */
-export interface RunningMark {
+export interface RunningMarker {
   readonly bootId: string
   readonly brokerEpoch: number
 }
 
 /** .odradek_running, which Kafka ignores. */
-export function formatRunning({ bootId, brokerEpoch }: RunningMark): string {
+export function formatRunning({ bootId, brokerEpoch }: RunningMarker): string {
   return JSON.stringify({ version: 0, bootId, brokerEpoch })
 }
 
 /** Returns null if the marker is malformed. */
-export function parseRunning(text: string): RunningMark | null {
+export function parseRunning(text: string): RunningMarker | null {
   const brokerEpoch = parseCleanShutdown(text)
   if (brokerEpoch < 0) return null
   const mark: unknown = JSON.parse(text)

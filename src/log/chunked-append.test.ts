@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
-const pieceBytes = 300
+const chunkBytes = 300
 const long = (): Buffer => makeBatch({ valueBytes: 2000 })
 
 async function opened(): Promise<{ readonly world: LogWorld; readonly log: PartitionLog }> {
@@ -14,9 +14,9 @@ async function opened(): Promise<{ readonly world: LogWorld; readonly log: Parti
 }
 
 /** Reopens the log after kill -9. Opening fails if recovery takes the leftover chunks for corruption. */
-async function afterDeath(world: LogWorld): Promise<PartitionLog> {
+async function afterCrash(world: LogWorld): Promise<PartitionLog> {
   world.disk.kill()
-  return world.open({ machineRanOn: true })
+  return world.open({ pageCacheSurvived: true })
 }
 
 describe('a chunked append', () => {
@@ -26,17 +26,17 @@ describe('a chunked append', () => {
     const expected = await readAll(plain.log)
 
     const records = long()
-    while (!leader.log.writeAheadAsLeader(records, 1, 0, pieceBytes));
+    while (!leader.log.writeAheadAsLeader(records, 1, 0, chunkBytes));
     leader.log.appendAsLeader(records, 1, 0)
 
     const copies = makeBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
-    while (!follower.log.writeAheadAsFollower(copies, 1, pieceBytes));
+    while (!follower.log.writeAheadAsFollower(copies, 1, chunkBytes));
     follower.log.appendAsFollower(copies, 1)
 
     for (const { world, log } of [leader, follower]) {
       assert.deepEqual(await readAll(log), expected)
       assert.equal(log.segmentCount, 1)
-      assert.deepEqual(await readAll(await afterDeath(world)), expected)
+      assert.deepEqual(await readAll(await afterCrash(world)), expected)
     }
   })
 
@@ -44,10 +44,10 @@ describe('a chunked append', () => {
     for (let pieces = 1; pieces < 9; pieces++) {
       const { world, log } = await opened()
       const records = long()
-      for (let i = 0; i < pieces; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
+      for (let i = 0; i < pieces; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
       assert.equal(log.logEndOffset, 3)
       assert.equal((await readAll(log)).length, 3 * makeBatch().length)
-      assert.equal((await afterDeath(world)).logEndOffset, 3, `${pieces} chunks`)
+      assert.equal((await afterCrash(world)).logEndOffset, 3, `${pieces} chunks`)
     }
   })
 
@@ -63,14 +63,14 @@ describe('a chunked append', () => {
     test(`starts over after ${name}`, async () => {
       const { world, log } = await opened()
       const records = long()
-      for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
+      for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
       change(log)
       const before = await readAll(log)
-      while (!log.writeAheadAsLeader(records, 2, 0, pieceBytes));
+      while (!log.writeAheadAsLeader(records, 2, 0, chunkBytes));
       const outcome = log.appendAsLeader(records, 2, 0)
       assert.equal(outcome.kind, 'appended')
       assert.deepEqual(await readAll(log), Buffer.concat([before, records]))
-      const found = await afterDeath(world)
+      const found = await afterCrash(world)
       assert.deepEqual((await readAll(found)).subarray(-records.length), records)
     })
   }
@@ -78,7 +78,7 @@ describe('a chunked append', () => {
   test('leaves no chunks behind after a clean shutdown', async () => {
     const { world, log } = await opened()
     const records = long()
-    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
+    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
     await log.close()
     world.disk.kill()
     const again = await world.open({ cleanShutdown: true, recoveryPoint: 3 })
@@ -90,7 +90,7 @@ describe('a chunked append', () => {
     const { log } = await opened()
     const records = makeBatch({ valueBytes: 2000, producerId: 5, baseSequence: 7 })
     log.appendAsLeader(makeBatch({ producerId: 5 }), 1, 0)
-    assert.equal(log.writeAheadAsLeader(records, 1, 0, pieceBytes), true)
+    assert.equal(log.writeAheadAsLeader(records, 1, 0, chunkBytes), true)
     assert.equal(log.appendAsLeader(records, 1, 0).kind, 'refused')
     assert.equal(log.logEndOffset, 4)
   })
@@ -101,36 +101,36 @@ describe('a chunked append', () => {
       const before = await readAll(log)
       const records = makeBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
       records[at] = (records[at] ?? 0) ^ 1
-      while (!log.writeAheadAsFollower(records, 1, pieceBytes));
+      while (!log.writeAheadAsFollower(records, 1, chunkBytes));
       assert.equal(log.appendAsFollower(records, 1).kind, 'refused')
       log.forgetAhead()
       assert.deepEqual(await readAll(log), before)
-      assert.deepEqual(await readAll(await afterDeath(world)), before)
+      assert.deepEqual(await readAll(await afterCrash(world)), before)
     }
   })
 
   test('leaves no chunks behind on a full disk, and can be retried', async () => {
     const { world, log } = await opened()
     const records = long()
-    log.writeAheadAsLeader(records, 1, 0, pieceBytes)
+    log.writeAheadAsLeader(records, 1, 0, chunkBytes)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
-    assert.throws(() => log.writeAheadAsLeader(records, 1, 0, pieceBytes), { code: 'ENOSPC' })
+    assert.throws(() => log.writeAheadAsLeader(records, 1, 0, chunkBytes), { code: 'ENOSPC' })
     world.disk.fault = () => null
-    while (!log.writeAheadAsLeader(records, 1, 0, pieceBytes));
+    while (!log.writeAheadAsLeader(records, 1, 0, chunkBytes));
     log.appendAsLeader(records, 1, 0)
-    assert.equal((await afterDeath(world)).logEndOffset, 4)
+    assert.equal((await afterCrash(world)).logEndOffset, 4)
   })
 
   test('is discarded by the next append if a full disk prevented the abort', async () => {
     const { world, log } = await opened()
     const [records, other] = [long(), makeBatch()]
-    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, pieceBytes)
+    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
     assert.throws(() => log.forgetAhead(), { code: 'ENOSPC' })
     assert.throws(() => log.appendAsLeader(other, 1, 0), { code: 'ENOSPC' })
     world.disk.fault = () => null
     const before = await readAll(log)
     log.appendAsLeader(other, 1, 0)
-    assert.deepEqual(await readAll(await afterDeath(world)), Buffer.concat([before, other]))
+    assert.deepEqual(await readAll(await afterCrash(world)), Buffer.concat([before, other]))
   })
 })

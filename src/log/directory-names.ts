@@ -4,7 +4,7 @@ import type { LogPorts } from './options.ts'
 const topicNameMax = 249
 
 /** Kafka's rule for topic names (org.apache.kafka.common.internals.Topic). Only a valid name may be used in a path. */
-export function safeTopicName(name: string): boolean {
+export function isValidTopicName(name: string): boolean {
   return name !== '.' && name !== '..' && name.length <= topicNameMax && /^[A-Za-z0-9._-]+$/.test(name)
 }
 
@@ -13,7 +13,7 @@ export function parsePartitionName(name: string): TopicPartition | null {
   const match = /^(.+)-(\d{1,10})$/.exec(name)
   const topic = match?.[1]
   const partition = Number(match?.[2])
-  if (topic === undefined || !safeTopicName(topic) || partition > 0x7fff_ffff || String(partition) !== match?.[2]) return null
+  if (topic === undefined || !isValidTopicName(topic) || partition > 0x7fff_ffff || String(partition) !== match?.[2]) return null
   return { topic, partition }
 }
 
@@ -31,7 +31,7 @@ const strayPattern = /^(.+-\d{1,10})\.([0-9a-f]{16})[0-9a-f]{16}-stray$/
  * Parses the name of a quarantined log into its partition and quarantine time. Returns null for any other name, including Kafka's `-stray`
  * names.
  */
-export function parseSetAsideName(name: string): { readonly partition: string; readonly at: Timestamp } | null {
+export function parseQuarantinedName(name: string): { readonly partition: string; readonly at: Timestamp } | null {
   const match = strayPattern.exec(name)
   const at = Number.parseInt(match?.[2] ?? '', 16)
   return match?.[1] === undefined || !Number.isSafeInteger(at) ? null : { partition: match[1], at }
@@ -47,13 +47,13 @@ export function isDeletedName(name: string): boolean {
 }
 
 /** Renames the directory of a closed log to a `-stray` or `-delete` name, and returns the new path. Throws DiskError. */
-export function setAsideOnDisk(ports: LogPorts, directory: string, kind: '-delete' | '-stray' = '-stray'): string {
+export function renameAside(ports: LogPorts, directory: string, kind: '-delete' | '-stray' = '-stray'): string {
   const path = renamedPath(directory, ports.clock.wall(), kind)
   ports.disk.rename(directory, path)
   return path
 }
 
-let deletions = 0
+let renameCount = 0
 
 /**
  * Builds Kafka's name for a deleted, stray or future log directory. Its 32 hexadecimal digits hold the time and a counter. The partition
@@ -61,7 +61,7 @@ let deletions = 0
  */
 export function renamedPath(directory: string, now: Timestamp, kind: '-delete' | '-stray' | '-future'): string {
   const slash = directory.lastIndexOf('/')
-  deletions += 1
-  const suffix = `.${now.toString(16).padStart(16, '0')}${deletions.toString(16).padStart(16, '0')}${kind}`
+  renameCount += 1
+  const suffix = `.${now.toString(16).padStart(16, '0')}${renameCount.toString(16).padStart(16, '0')}${kind}`
   return directory.slice(0, slash + 1) + directory.slice(slash + 1).slice(0, 255 - suffix.length) + suffix
 }

@@ -110,7 +110,7 @@ describe('invalid bytes on disk', () => {
     const batchBytes = log.sizeBytes / 10
     await log.flush()
     world.disk.kill()
-    world.disk.open('logs/t-0/00000000000000000000.log', { create: false }).write(5 * batchBytes + 70, [Buffer.from('rot')])
+    world.disk.open('logs/t-0/00000000000000000000.log', { create: false }).write(5 * batchBytes + 70, [Buffer.from('bad')])
     world.recoveryPoint = 3
     assert.equal((await world.open({ onCorruption: 'refuse' })).logEndOffset, 5)
     world.recoveryPoint = 8

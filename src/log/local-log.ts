@@ -5,7 +5,7 @@ import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { BatchSums } from '../protocol/records/batch-sums.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
-import { EpochHistory } from './epoch-history.ts'
+import { LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
@@ -13,8 +13,8 @@ import { CorruptLogError } from './outcomes.ts'
 import { producerAppendOf } from './producers/end-marker.ts'
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
 import { ProducerState } from './producers/producer-state.ts'
-import { replayProducers, rotIn } from './producers/replay.ts'
-import { epochFileName, type RecoveredLog } from './recovery.ts'
+import { replayProducers, replayError } from './producers/replay.ts'
+import { epochFileName, type LoadedLog } from './log-loader.ts'
 import { endBelow, positionOf } from './segments/lookup.ts'
 import { runNow } from './segments/scan.ts'
 import { relativeOffsetMax, Segment, UndoError } from './segments/segment.ts'
@@ -69,12 +69,12 @@ interface UnsyncedFiles {
 export class LocalLog {
   readonly ports: LogPorts
   readonly options: PartitionLogOptions
-  readonly epochs: EpochHistory
+  readonly epochs: LeaderEpochCache
   readonly producers: ProducerState
   readonly snapshots: ProducerSnapshots
   readonly tail: Tail
   /** Evidence of corruption that loading found. */
-  readonly doubt: CorruptLogError | null
+  readonly suspectedCorruption: CorruptLogError | null
   config: LogConfig
   private readonly segmentList: Segment[]
   private start: Offset
@@ -97,14 +97,14 @@ export class LocalLog {
   private savedEpochsVersion: number
   private hasWarnedOfOldFormat = false
 
-  constructor(ports: LogPorts, options: PartitionLogOptions, loaded: RecoveredLog) {
+  constructor(ports: LogPorts, options: PartitionLogOptions, loaded: LoadedLog) {
     this.ports = ports
     this.options = options
     this.config = options.config
     this.segmentList = loaded.segments
     this.epochs = loaded.epochs
     this.producers = loaded.producers
-    this.doubt = loaded.doubt
+    this.suspectedCorruption = loaded.suspectedCorruption
     this.snapshots = loaded.snapshots
     this.tail = new Tail(options.shared.tail)
     this.start = loaded.logStartOffset
@@ -288,7 +288,7 @@ export class LocalLog {
     if (chunked === null || chunked.records.length - chunked.written <= chunkBytes) return true
     if (chunked.sums?.upTo(chunked.written + chunkBytes) === false) return true
     chunked.isTruncated = true // Stays set if the write throws.
-    chunked.segment.writeBehindEnd(chunked.written, chunked.records.subarray(chunked.written, chunked.written + chunkBytes))
+    chunked.segment.writeChunk(chunked.written, chunked.records.subarray(chunked.written, chunked.written + chunkBytes))
     chunked.isTruncated = false
     chunked.written += chunkBytes
     return chunked.records.length - chunked.written <= chunkBytes
@@ -317,7 +317,7 @@ export class LocalLog {
   private truncateChunks(): void {
     const { chunked, active } = this
     if (chunked === null || chunked.written === 0 || chunked.isTruncated || chunked.segment !== active) return
-    active.cutBehindEnd()
+    active.truncateChunks()
     chunked.isTruncated = true
   }
 
@@ -482,7 +482,7 @@ export class LocalLog {
 
   private lowerCleanedOffset(offset: Offset): void {
     if (this.cleanedUpTo === null || this.cleanedUpTo <= offset) return
-    this.options.beforeUncleaning?.(offset)
+    this.options.beforeLoweringCleanedOffset?.(offset)
     this.cleanedUpTo = offset
   }
 
@@ -494,11 +494,11 @@ export class LocalLog {
     const { snapshots, producers } = this
     if (producers.size === 0 && snapshots.latest < 0) return
     snapshots.removeAbove(this.end)
-    if (producers.forgetFrom(this.end)) return
+    if (producers.truncateFrom(this.end)) return
     const snapshot = snapshots.readNewest(this.end)
     producers.load(snapshot?.entries ?? [], this.ports.clock.wall())
     for (const step of replayProducers(this.segments, snapshot?.offset ?? 0, this.end, producers)) {
-      this.reportIfCorrupt(rotIn(step, runNow(step.scan, this.options.shared.files.use(step.segment.logPath))))
+      this.reportIfCorrupt(replayError(step, runNow(step.scan, this.options.shared.files.use(step.segment.logPath))))
     }
   }
 
@@ -585,7 +585,7 @@ export class LocalLog {
 
   /** Swaps in rebuilt, fsynced indexes. Throws DiskError. */
   replaceIndexes(segment: Segment, rebuilt: Segment): void {
-    segment.takeIndexes(rebuilt, this.ports.disk)
+    segment.replaceIndexes(rebuilt, this.ports.disk)
     this.directoryUnsynced = true
   }
 
@@ -823,7 +823,7 @@ export class LocalLog {
     assert(this.end === current.end && this.start === current.start, 'the future log has caught up')
     assert(this.flushed >= current.flushed && !this.isFlushing, 'the future log is flushed as far as the current log')
     const { ports, options } = this
-    const epochs = new EpochHistory(current.epochs.list())
+    const epochs = new LeaderEpochCache(current.epochs.list())
     const producers = new ProducerState(options.producerIdExpirationMs)
     producers.load(current.producers.list(), ports.clock.wall())
     this.active.finishIndexes()
@@ -834,7 +834,7 @@ export class LocalLog {
 
     const segments = this.segments.map((segment) => segment.movedTo(directory))
     const offsets = { logStartOffset: this.start, logEndOffset: this.end, recoveryPoint: current.flushed }
-    const loaded = { ...offsets, segments, epochs, producers, snapshots, doubt: null }
+    const loaded = { ...offsets, segments, epochs, producers, snapshots, suspectedCorruption: null }
     const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo }, loaded)
     promoted.config = current.config
     for (const [i, segment] of segments.entries()) if (this.segments[i]?.indexesUnsynced === true) segment.indexesUnsynced = true
@@ -891,7 +891,7 @@ export class LocalLog {
     if (!(error instanceof CorruptLogError) || this.isClosed) return error
     const cause = explainUnreadable(this.options.shared.files, error)
     if (cause instanceof OldFormatError) this.warnOfOldFormat(cause)
-    else if (cause instanceof CorruptLogError) this.options.onRot?.(cause)
+    else if (cause instanceof CorruptLogError) this.options.onCorruptionDetected?.(cause)
     return cause
   }
 

@@ -28,8 +28,8 @@ describe('a log directory', () => {
     await old.close()
     directory.abandon()
     const again = world.open()
-    const anew = await again.create('a', 0, 'dG9waWMtaWQtdHdvLS0tLQ', config)
-    assert.deepEqual([anew.topicId, anew.logEndOffset], ['dG9waWMtaWQtdHdvLS0tLQ', 0])
+    const recreated = await again.create('a', 0, 'dG9waWMtaWQtdHdvLS0tLQ', config)
+    assert.deepEqual([recreated.topicId, recreated.logEndOffset], ['dG9waWMtaWQtdHdvLS0tLQ', 0])
   })
 
   test('writes a checkpoint file only when its content changes', async () => {
@@ -171,7 +171,7 @@ describe('a log directory', () => {
     await directory.writeCheckpoints(() => null)
     world.disk.kill()
     world.files.closeAll()
-    world.disk.open('data/a-0/00000000000000000000.log', { create: false }).write(200, [Buffer.from('rot')])
+    world.disk.open('data/a-0/00000000000000000000.log', { create: false }).write(200, [Buffer.from('bad')])
     const again = world.open()
     const { logs, failed } = await again.openAll(() => config)
     assert.deepEqual([logs.length, failed.length, failed[0]?.topic, failed[0]?.error.name], [1, 1, 'a', 'CorruptLogError'])
@@ -190,7 +190,7 @@ describe('a log directory', () => {
       world.disk.kill()
       world.files.closeAll()
       const file = world.disk.open('data/t-0/00000000000000000000.log', { create: false })
-      file.write(200, [Buffer.from('rot')])
+      file.write(200, [Buffer.from('bad')])
       file.syncNow()
       for (let start = 1; start <= 3; start++) {
         const again = world.open()
@@ -215,7 +215,7 @@ describe('a log directory', () => {
     world.disk.kill()
     world.files.closeAll()
     const file = world.disk.open('data/t-0/00000000000000000000.log', { create: false })
-    file.write(200, [Buffer.from('rot')])
+    file.write(200, [Buffer.from('bad')])
     file.syncNow()
     const again = world.open()
     assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which a process crash cannot cause/)

@@ -4,10 +4,10 @@ import { TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
 import { CheckpointError, type DirectoryIdentity, formatMetaProperties, parseMetaProperties } from './checkpoints.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
-import { renamedPath, safeTopicName } from './directory-names.ts'
-import { DirectoryCheckpoints, type HighWatermarkOf, placed } from './directory/checkpoint-files.ts'
+import { renamedPath, isValidTopicName } from './directory-names.ts'
+import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
 import { FutureLogs } from './directory/future-logs.ts'
-import { ShutdownMarks } from './directory/shutdown-marks.ts'
+import { ShutdownMarkers } from './directory/shutdown-markers.ts'
 import { type CorruptLog, findPartitions, type FoundLog, StrayLogs, type UnopenedLog } from './directory/stray-logs.ts'
 import type { LogConfig } from './log-config.ts'
 import { type LogPorts, type LogShared, NONE_STORED, type PartitionLogOptions } from './options.ts'
@@ -53,16 +53,16 @@ export class LogDirectory {
   private readonly options: LogDirectoryOptions
   private readonly lock: { release(): void }
   private readonly open = new Map<string, PartitionLog>()
-  private readonly doomed: string[] = []
+  private readonly pendingDeletions: string[] = []
   private readonly strays: StrayLogs
-  private known: DirectoryIdentity | null
+  private storedIdentity: DirectoryIdentity | null
   private failedWith: DiskError | null = null
-  private readonly marks: ShutdownMarks
+  private readonly markers: ShutdownMarkers
   private opened = false
   private abandoned = false
-  private readonly stored: DirectoryCheckpoints
-  private readonly cleaned: CleanerCheckpoint
-  private readonly moving: FutureLogs
+  private readonly checkpoints: DirectoryCheckpoints
+  private readonly cleanerCheckpoint: CleanerCheckpoint
+  private readonly futureLogs: FutureLogs
   /** Serializes checkpoint writes. */
   private writing: Promise<void> = Promise.resolve()
 
@@ -71,12 +71,14 @@ export class LogDirectory {
     this.ports = ports
     this.options = options
     this.lock = lock
-    this.marks = new ShutdownMarks(ports, options.path)
-    this.known = ports.disk.exists(this.identityPath) ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString()) : null
-    this.stored = new DirectoryCheckpoints(ports, options.path, this.isThere)
+    this.markers = new ShutdownMarkers(ports, options.path)
+    this.storedIdentity = ports.disk.exists(this.identityPath)
+      ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString())
+      : null
+    this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
     this.strays = new StrayLogs(ports, options.path, options.shared.files)
-    this.moving = new FutureLogs(ports)
-    this.cleaned = new CleanerCheckpoint(ports, options.path, this.isThere)
+    this.futureLogs = new FutureLogs(ports)
+    this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
   }
 
   /**
@@ -96,7 +98,7 @@ export class LogDirectory {
 
   /** Null when the directory was never formatted. */
   get identity(): DirectoryIdentity | null {
-    return this.known
+    return this.storedIdentity
   }
 
   /** The error that took the directory offline, or null while it is online. */
@@ -106,12 +108,12 @@ export class LogDirectory {
 
   /** Whether the last shutdown was clean. Valid after `openAll`. */
   get cleanShutdown(): boolean {
-    return this.marks.earlierRun.clean
+    return this.markers.previousRun.clean
   }
 
   /** The broker epoch of the previous process if all its data is still here; -1 if data may have been lost. Valid after `openAll`. */
   get previousBrokerEpoch(): number {
-    return this.marks.earlierRun.brokerEpoch
+    return this.markers.previousRun.brokerEpoch
   }
 
   /** Open logs by `topic-partition`. */
@@ -121,7 +123,7 @@ export class LogDirectory {
 
   /** Open future logs by `topic-partition`: the destinations of moves from other directories. */
   get futures(): ReadonlyMap<string, PartitionLog> {
-    return this.moving.open
+    return this.futureLogs.open
   }
 
   /** Intact logs that failed to open for lack of disk space. */
@@ -136,7 +138,7 @@ export class LogDirectory {
 
   /** Includes future logs that failed to open. */
   hasFuture(name: string): boolean {
-    return this.moving.has(name)
+    return this.futureLogs.has(name)
   }
 
   /** Logs that failed to open because of corruption. They stay in place until they are quarantined. */
@@ -146,12 +148,12 @@ export class LogDirectory {
 
   /** Writes meta.properties if it is missing. Throws CheckpointError if the directory belongs to another cluster or node. */
   format(identity: DirectoryIdentity): void {
-    const { known } = this
-    if (known === null) {
+    const { storedIdentity } = this
+    if (storedIdentity === null) {
       this.ports.disk.replaceSmallSync(this.identityPath, formatMetaProperties(identity))
-      this.known = identity
-    } else if (known.clusterId !== identity.clusterId || known.nodeId !== identity.nodeId) {
-      const owner = `node ${known.nodeId} of cluster ${known.clusterId}`
+      this.storedIdentity = identity
+    } else if (storedIdentity.clusterId !== identity.clusterId || storedIdentity.nodeId !== identity.nodeId) {
+      const owner = `node ${storedIdentity.nodeId} of cluster ${storedIdentity.clusterId}`
       throw new CheckpointError(`${this.path} belongs to ${owner}, not to node ${identity.nodeId} of cluster ${identity.clusterId}`)
     }
   }
@@ -174,20 +176,20 @@ export class LogDirectory {
     onOpened: (done: number, all: number) => void = () => undefined,
   ): Promise<OpenedLogs> {
     const { descriptors } = this.ports.disk
-    await this.guard(this.readMarks())
+    await this.guard(this.loadCheckpointsAndMarkers())
     const found = await this.guard(
-      Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.doomed))),
+      Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.pendingDeletions))),
     )
     const unopened = await this.openEach(found, configOf, onOpened)
-    this.strays.noteUnopened(unopened)
+    this.strays.addUnopened(unopened)
     this.opened = !this.abandoned
-    if (this.opened) this.guardNow(() => this.stored.noteRefused([...this.corrupt.values()]))
+    if (this.opened) this.guardNow(() => this.checkpoints.markCorrupt([...this.corrupt.values()]))
     return { logs: [...this.open.values()], failed: unopened }
   }
 
   /** The partition's entry in replication-offset-checkpoint, or 0 if it has none. */
   checkpointedHighWatermark(topic: string, partition: number): Offset {
-    return this.stored.offsetOf('highWatermarks', partitionName(topic, partition)) ?? 0
+    return this.checkpoints.offsetOf('highWatermarks', partitionName(topic, partition)) ?? 0
   }
 
   /**
@@ -195,7 +197,7 @@ export class LogDirectory {
    * or partition.
    */
   async create(topic: string, partition: number, topicId: Uuid, config: LogConfig): Promise<PartitionLog> {
-    if (!safeTopicName(topic) || !Number.isInteger(partition) || partition < 0)
+    if (!isValidTopicName(topic) || !Number.isInteger(partition) || partition < 0)
       throw new RangeError(`Invalid topic name or partition: ${topic}-${partition}`)
     const existing = this.open.get(partitionName(topic, partition))
     if (existing !== undefined) return existing
@@ -221,15 +223,15 @@ export class LogDirectory {
     const name = partitionName(topic, partition)
     this.checkOnline()
     this.removeReplaced(topic, partition)
-    assert(!this.moving.has(name), 'a directory never holds both the current and the future log of a partition')
+    assert(!this.futureLogs.has(name), 'a directory never holds both the current and the future log of a partition')
     return `${this.path}/${name}`
   }
 
   /** Drops the checkpoint entries of a name, so that a new log does not inherit them. */
   private forget(name: string): void {
     this.guardNow(() => {
-      this.cleaned.drop(name)
-      this.stored.drop(name)
+      this.cleanerCheckpoint.drop(name)
+      this.checkpoints.drop(name)
     })
   }
 
@@ -241,7 +243,7 @@ export class LogDirectory {
     this.forget(partitionName(topic, partition))
     try {
       const log = await this.openLog(path, topic, partition, topicId, of.config, false)
-      this.moving.add(log)
+      this.futureLogs.add(log)
       return log
     } catch (error) {
       if (isOutOfSpace(error)) this.ports.disk.removeTree(path)
@@ -255,24 +257,24 @@ export class LogDirectory {
    */
   promoteFuture(current: PartitionLog, from: LogDirectory): PartitionLog {
     const { name } = current
-    const future = this.moving.open.get(name)
+    const future = this.futureLogs.open.get(name)
     assert(future !== undefined && from.open.get(name) === current, 'the current log and its future log are both open')
-    const log = future.succeed(current, `${this.path}/${name}`)
-    this.moving.promoted(name)
+    const log = future.promote(current, `${this.path}/${name}`)
+    this.futureLogs.promoted(name)
     this.open.set(name, log)
     from.open.delete(name)
-    from.moving.addReplaced(current)
+    from.futureLogs.addReplaced(current)
     return log
   }
 
   /** Like `remove`, for a future log. Throws DiskError. */
   removeFuture(topic: string, partition: number): void {
-    this.doomed.push(...this.moving.remove(partitionName(topic, partition)))
+    this.pendingDeletions.push(...this.futureLogs.remove(partitionName(topic, partition)))
   }
 
   /** Like `remove`, for a log that a future log has replaced. Throws DiskError. */
   removeReplaced(topic: string, partition: number): void {
-    this.doomed.push(...this.moving.removeReplaced(partitionName(topic, partition)))
+    this.pendingDeletions.push(...this.futureLogs.removeReplaced(partitionName(topic, partition)))
   }
 
   /**
@@ -295,27 +297,27 @@ export class LogDirectory {
     const log = this.open.get(name)
     if (log === undefined && !this.closed.has(name)) return
     this.open.delete(name)
-    this.doomed.push(log?.deleteOnDisk() ?? this.strays.discard(name))
+    this.pendingDeletions.push(log?.deleteOnDisk() ?? this.strays.discard(name))
   }
 
   /** Renames a partition's directory, open or not, to a `-stray` name, so that a new log can take its place. Throws DiskError. */
   setAside(topic: string, partition: number): void {
     const name = partitionName(topic, partition)
-    this.strays.setAside(name, this.open.get(name) ?? null)
+    this.strays.quarantine(name, this.open.get(name) ?? null)
     this.open.delete(name)
   }
 
   /** Queues the logs that were quarantined before `before` for deletion. Throws DiskError. */
   expireSetAside(before: Timestamp): void {
-    for (const path of this.strays.setAsideBefore(before)) if (!this.doomed.includes(path)) this.doomed.push(path)
+    for (const path of this.strays.quarantinedBefore(before)) if (!this.pendingDeletions.includes(path)) this.pendingDeletions.push(path)
   }
 
   /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
-    const path = this.doomed[0]
+    const path = this.pendingDeletions[0]
     if (path === undefined) return false
     await this.ports.disk.discardTree(path)
-    this.doomed.shift()
+    this.pendingDeletions.shift()
     return true
   }
 
@@ -340,7 +342,7 @@ export class LogDirectory {
     return this.open.get(log.name) === log || this.futures.get(log.name) === log
   }
 
-  private readonly isThere = (name: string): boolean => this.moving.has(name) || this.holds(name)
+  private readonly hasLog = (name: string): boolean => this.futureLogs.has(name) || this.holds(name)
 
   private live(): readonly PartitionLog[] {
     return [...this.open.values(), ...this.futures.values()]
@@ -348,7 +350,7 @@ export class LogDirectory {
 
   /** Records the epoch with which the broker has registered (`ShutdownMarkers`). */
   noteRunning(brokerEpoch: number): Promise<void> {
-    return this.failure === null ? this.marks.noteRunning(brokerEpoch) : Promise.resolve()
+    return this.failure === null ? this.markers.markRunning(brokerEpoch) : Promise.resolve()
   }
 
   /**
@@ -358,9 +360,9 @@ export class LogDirectory {
   async closeCleanly(highWatermarkOf: HighWatermarkOf, brokerEpoch: number): Promise<void> {
     try {
       this.checkOnline()
-      await sideBySide(this.live(), this.options.openConcurrency, (log) => log.close())
+      await forEachConcurrently(this.live(), this.options.openConcurrency, (log) => log.close())
       await this.writeCheckpoints(highWatermarkOf)
-      await this.marks.noteClean(brokerEpoch)
+      await this.markers.markClean(brokerEpoch)
     } finally {
       this.abandon()
     }
@@ -371,14 +373,14 @@ export class LogDirectory {
     this.abandoned = true
     for (const log of this.open.values()) log.abandon()
     this.open.clear()
-    this.moving.abandon()
+    this.futureLogs.abandon()
     this.lock.release()
   }
 
   /** Durably checkpoints the log's cleaned offset. Rejects with DiskError. */
   async noteCleaned(log: PartitionLog): Promise<void> {
     if (log.cleanedOffset === null || !this.isOpen(log)) return
-    await this.guard(this.cleaned.raise(placed(log, log.cleanedOffset)))
+    await this.guard(this.cleanerCheckpoint.raise(checkpointEntry(log, log.cleanedOffset)))
   }
 
   /** Opens the logs concurrently. Returns the current logs that failed with DiskError or CorruptLogError. */
@@ -389,7 +391,7 @@ export class LogDirectory {
   ): Promise<readonly UnopenedLog[]> {
     const failed: UnopenedLog[] = []
     let done = 0
-    await sideBySide(found, this.options.openConcurrency, async (it) => {
+    await forEachConcurrently(found, this.options.openConcurrency, async (it) => {
       if (this.abandoned) return
       try {
         await this.openFound(it, configOf(it.topic))
@@ -406,7 +408,7 @@ export class LogDirectory {
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
     const { topic, partition, path, isFuture } = found
     const open = (): Promise<PartitionLog> => this.openLog(path, topic, partition, null, config, this.cleanShutdown)
-    if (isFuture) await this.moving.addFound(partitionName(topic, partition), path, open)
+    if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
     else this.keep(await open())
   }
 
@@ -432,19 +434,19 @@ export class LogDirectory {
       partition,
       topicId,
       config,
-      recoveryPoint: this.stored.offsetOf('recoveryPoints', name) ?? NONE_STORED,
-      logStartOffset: this.stored.offsetOf('logStarts', name) ?? 0,
+      recoveryPoint: this.checkpoints.offsetOf('recoveryPoints', name) ?? NONE_STORED,
+      logStartOffset: this.checkpoints.offsetOf('logStarts', name) ?? 0,
       cleanShutdown: clean,
-      machineRanOn: this.marks.earlierRun.brokerEpoch >= 0,
+      pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
       shared: this.options.shared,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
       onCorruption: this.options.onCorruption,
       onFailure: (error) => this.goOffline(error),
       // Corruption in a future log is not reported, because the current log still has the data.
-      onRot: (error) => (this.open.has(name) ? this.options.onRot?.(topic, partition, error) : undefined),
-      cleanedOffset: this.cleaned.offsetOf(name),
-      beforeLowering: (recoveryPoint) => this.guardNow(() => this.stored.lowerRecoveryPoint(name, recoveryPoint)),
-      beforeUncleaning: (offset) => this.cleaned.lower(name, offset),
+      onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onRot?.(topic, partition, error) : undefined),
+      cleanedOffset: this.cleanerCheckpoint.offsetOf(name),
+      beforeLowering: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
+      beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
     const log = await this.guard(this.openWithRetries(options))
@@ -469,7 +471,7 @@ export class LogDirectory {
     this.checkOnline()
     await this.saveEpochs()
     this.checkOnline()
-    await this.guard(this.stored.write(this.live(), highWatermarkOf))
+    await this.guard(this.checkpoints.write(this.live(), highWatermarkOf))
   }
 
   private async saveEpochs(): Promise<void> {
@@ -480,13 +482,13 @@ export class LogDirectory {
     }
   }
 
-  private async readMarks(): Promise<void> {
+  private async loadCheckpointsAndMarkers(): Promise<void> {
     const { disk } = this.ports
     disk.descriptors.waitingIfShort(() => {
-      this.stored.load()
-      this.cleaned.load()
+      this.checkpoints.load()
+      this.cleanerCheckpoint.load()
     })
-    const { clean } = await this.marks.take()
+    const { clean } = await this.markers.consume()
     if (clean) await this.guard(disk.syncDirectory(this.path))
   }
 
@@ -521,8 +523,8 @@ export class LogDirectory {
   private goOffline(error: DiskError): void {
     if (this.failedWith !== null) return
     this.failedWith = error
-    this.marks.onFailure(error)
-    for (const log of this.live()) log.distrust(error)
+    this.markers.onFailure(error)
+    for (const log of this.live()) log.markOffline(error)
     this.ports.log.write('error', 'log-directory-offline', `Log directory ${this.path} has failed and is offline: ${error.message}`, {
       code: error.code,
     })
@@ -531,7 +533,7 @@ export class LogDirectory {
 }
 
 /** Runs `work` on up to `concurrency` items at a time. Rejects with the first failure, without cancelling the other work. */
-async function sideBySide<T>(items: readonly T[], concurrency: number, work: (item: T) => Promise<void>): Promise<void> {
+async function forEachConcurrently<T>(items: readonly T[], concurrency: number, work: (item: T) => Promise<void>): Promise<void> {
   let next = 0
   const worker = async (): Promise<void> => {
     for (let item = items[next++]; item !== undefined; item = items[next++]) await work(item)

@@ -31,7 +31,7 @@ async function logStartingWith(first: (original: Buffer) => Buffer) {
   overwrite(world, segmentPath(0), content)
   for (const name of world.disk.list('logs/t-0')) if (name.endsWith('.snapshot')) world.disk.remove(`logs/t-0/${name}`)
   const corruptions: CorruptLogError[] = []
-  const open = () => world.open({ cleanShutdown: true, onRot: (error) => void corruptions.push(error) })
+  const open = () => world.open({ cleanShutdown: true, onCorruptionDetected: (error) => void corruptions.push(error) })
   return { world, content, corruptions, open }
 }
 
@@ -47,7 +47,7 @@ for (const [magic, valueBytes] of [
 
   describe(`a message of format ${magic} with a value of ${valueBytes} bytes`, () => {
     test('stops recovery, also above the recovery point, and nothing is truncated or deleted', async () => {
-      for (const options of [{}, { onCorruption: 'truncate' }, { machineRanOn: true }] as const) {
+      for (const options of [{}, { onCorruption: 'truncate' }, { pageCacheSurvived: true }] as const) {
         const { world, content } = await logStartingWith(() => message(0))
         world.recoveryPoint = 0
         await assert.rejects(world.open(options), namesFormat)

@@ -48,7 +48,7 @@ export interface PartitionLogOptions {
    * The machine has not rebooted since the log was last written. Invalid bytes can then be a torn write only at the very end of the log
    * (`isTornWrite`).
    */
-  readonly machineRanOn?: boolean
+  readonly pageCacheSurvived?: boolean
   /** From cleaner-offset-checkpoint: the log is clean below this offset. */
   readonly cleanedOffset?: Offset | null
   /**
@@ -57,7 +57,7 @@ export interface PartitionLogOptions {
    */
   readonly onFailure?: (error: DiskError) => void
   /** Called each time corruption is found, before the call that found it throws. */
-  readonly onRot?: (error: CorruptLogError) => void
+  readonly onCorruptionDetected?: (error: CorruptLogError) => void
   /**
    * Called before a truncation or an index rebuild below the recovery point. It must durably lower the stored recovery point to
    * `recoveryPoint`, or the next startup would report data loss. Throws DiskError.
@@ -66,5 +66,5 @@ export interface PartitionLogOptions {
   /**
    * Called before a truncation below the cleaned offset. It must durably lower the cleaner checkpoint to `cleanedOffset`. Throws DiskError.
    */
-  readonly beforeUncleaning?: (cleanedOffset: Offset) => void
+  readonly beforeLoweringCleanedOffset?: (cleanedOffset: Offset) => void
 }

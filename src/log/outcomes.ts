@@ -100,19 +100,19 @@ export class CorruptLogError extends Error {
   /** The log is valid below this offset. */
   readonly soundUntil: Offset
   readonly reason: string
-  constructor(path: string, position: number, soundUntil: Offset, reason: string) {
+  constructor(path: string, position: number, validUntil: Offset, reason: string) {
     super(`${path} at byte ${position}: ${reason}`)
     this.path = path
     this.position = position
-    this.soundUntil = soundUntil
+    this.soundUntil = validUntil
     this.reason = reason
   }
 }
 
 /** Returns the result of `read`, or null if it throws CorruptLogError. */
-export function readable<T>(look: () => T): T | null {
+export function nullIfCorrupt<T>(read: () => T): T | null {
   try {
-    return look()
+    return read()
   } catch (error) {
     if (!(error instanceof CorruptLogError)) throw error
     return null

@@ -4,11 +4,11 @@ import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import { BatchSums } from '../protocol/records/batch-sums.ts'
-import { maxTimestampOf, planFollowerAppend, planLeaderAppend, stamp } from './append-plan.ts'
+import { maxTimestampOf, planFollowerAppend, planLeaderAppend, assignOffsets } from './append-plan.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleaningMeans } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaning.ts'
-import { renamedPath, setAsideOnDisk } from './directory-names.ts'
+import { renamedPath, renameAside } from './directory-names.ts'
 import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
@@ -22,13 +22,13 @@ import type {
   TimestampedOffset,
 } from './outcomes.ts'
 import { LogReader } from './reader.ts'
-import { recoverLog } from './recovery.ts'
-import { IndexRebuilder } from './scrubbing/index-mending.ts'
-import { type Scrubbed, scrubLog, type ScrubbingMeans } from './scrubbing/scrubbing.ts'
-import { mendSideFiles } from './scrubbing/side-files.ts'
+import { loadLog } from './log-loader.ts'
+import { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
+import { type ScrubResult, scrubLog, type ScrubbingMeans } from './scrubbing/scrubbing.ts'
+import { repairMetadataFiles } from './scrubbing/metadata-files.ts'
 import type { Segment } from './segments/segment.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
-import { settleTopicId } from './topic-id.ts'
+import { initTopicId } from './topic-id.ts'
 
 export type { LogPorts, LogShared, PartitionLogOptions } from './options.ts'
 
@@ -62,8 +62,8 @@ export class PartitionLog {
   /** Creates the log, or loads and if necessary recovers it. Many logs can open concurrently. Rejects with CorruptLogError, DiskError. */
   static async open(ports: LogPorts, options: PartitionLogOptions): Promise<PartitionLog> {
     const isNew = !ports.disk.exists(options.directory)
-    const topicId = isNew ? createDirectory(ports, options) : settleTopicId(ports, options, false)
-    return new PartitionLog(new LocalLog(ports, options, await recoverLog(ports, options, isNew)), topicId)
+    const topicId = isNew ? createDirectory(ports, options) : initTopicId(ports, options, false)
+    return new PartitionLog(new LocalLog(ports, options, await loadLog(ports, options, isNew)), topicId)
   }
 
   /** Null if partition.metadata is missing or malformed. */
@@ -127,7 +127,7 @@ export class PartitionLog {
 
   /** Evidence of corruption that did not prevent the log from opening. The replica should fetch the log again. */
   get doubt(): CorruptLogError | null {
-    return this.local.doubt
+    return this.local.suspectedCorruption
   }
 
   /** A future log must not be promoted while this is true. */
@@ -159,7 +159,7 @@ export class PartitionLog {
       const append = { records, leaderEpoch, now, logEndOffset: baseOffset, config: local.config }
       const plan = planLeaderAppend(append, local.producers)
       if (plan.kind !== 'plan') return plan
-      local.appendAsLeader(records, stamp(append, plan), now, isLent)
+      local.appendAsLeader(records, assignOffsets(append, plan), now, isLent)
       const lastOffset = local.logEndOffset - 1
       const logAppendTime = local.config.timestampType === 'LogAppendTime' ? now : -1
       return { kind: 'appended', baseOffset, lastOffset, logAppendTime, bytes: plan.bytes, recordCount: plan.recordCount }
@@ -207,7 +207,7 @@ export class PartitionLog {
         const plan = planLeaderAppend(append, local.producers)
         // The final append rewrites only the first header, so a leader chunks only single batches.
         if (plan.kind !== 'plan' || plan.batches.length > 1) return true
-        local.beginChunkedAppend(records, null, stamp(append, plan), now)
+        local.beginChunkedAppend(records, null, assignOffsets(append, plan), now)
       }
       return local.writeChunk(chunkBytes)
     })
@@ -369,8 +369,8 @@ export class PartitionLog {
   }
 
   /** Runs one compaction pass. The log stays in use; a truncation, a segment deletion or a close aborts the pass. Calls must not overlap. */
-  clean(means: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
-    return cleanLog(this.local, means, highWatermark, now)
+  clean(options: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+    return cleanLog(this.local, options, highWatermark, now)
   }
 
   /** Call this before copying from a log that is compacted below `offset`, so that offset gaps do not count as corruption. */
@@ -379,9 +379,9 @@ export class PartitionLog {
   }
 
   /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */
-  async scrub(means: ScrubbingMeans): Promise<Scrubbed> {
-    await mendSideFiles(this.local, this.id, () => means.pause(0))
-    return scrubLog(this.local, this.indexRebuilder, means)
+  async scrub(options: ScrubbingMeans): Promise<ScrubResult> {
+    await repairMetadataFiles(this.local, this.id, () => options.pause(0))
+    return scrubLog(this.local, this.indexRebuilder, options)
   }
 
   /** Starts a new segment at the log end offset, unless the active segment is empty. */
@@ -428,7 +428,7 @@ export class PartitionLog {
   }
 
   /** Stops all writes and fsyncs, because the log directory has gone offline (S-6). Does not call `onFailure`. */
-  distrust(error: DiskError): void {
+  markOffline(error: DiskError): void {
     this.local.markOffline(error)
   }
 
@@ -436,7 +436,7 @@ export class PartitionLog {
    * Renames this future log to `directory`, and returns the log that replaces `current` (`LocalLog.promote`). Both old objects are closed.
    * The files of `current` stay on disk, and its reads are redirected. Throws DiskError, with nothing changed.
    */
-  succeed(current: PartitionLog, directory: string): PartitionLog {
+  promote(current: PartitionLog, directory: string): PartitionLog {
     const promoted = new PartitionLog(this.local.promote(current.local, directory), this.id)
     this.abandon()
     current.abandon()
@@ -453,9 +453,9 @@ export class PartitionLog {
   }
 
   /** Closes the log, and renames its directory to a `-stray` name so that an operator can inspect it. Throws DiskError. */
-  setAsideOnDisk(): void {
+  quarantineOnDisk(): void {
     this.abandon()
-    setAsideOnDisk(this.local.ports, this.directory)
+    renameAside(this.local.ports, this.directory)
   }
 
   describe(): Record<string, unknown> {
@@ -478,5 +478,5 @@ function createDirectory(ports: LogPorts, options: PartitionLogOptions): Uuid | 
   const { disk } = ports
   disk.descriptors.checkAvailable(options.directory)
   disk.makeDirectory(options.directory)
-  return disk.descriptors.waitingIfShort(() => settleTopicId(ports, options, true))
+  return disk.descriptors.waitingIfShort(() => initTopicId(ports, options, true))
 }

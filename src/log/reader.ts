@@ -9,18 +9,18 @@ import { headerOrProblem } from './segments/batch.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { LocalLog } from './local-log.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from './outcomes.ts'
-import type { IndexRebuilder } from './scrubbing/index-mending.ts'
-import { indexedPlace } from './segments/lookup.ts'
+import type { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
+import { lookupOffset } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
-import { type Place, sendAsTheyAre } from './tail-memory.ts'
-import type { Taken } from './tail.ts'
+import { type Place, retainForSend } from './tail-memory.ts'
+import type { TailRange } from './tail.ts'
 
 /** Extra bytes to read, because the sparse index points to a position before the requested batch. */
 const searchBytes = 8 * 1024
 /** From this size, sending a slice as its own buffer costs less than copying it. */
-const sentAsItIsBytesMin = 8 * 1024
+const zeroCopyBytesMin = 8 * 1024
 /** Bytes verified between two yields to the event loop: about two milliseconds of work. */
-const turnBytes = 4 * 1024 * 1024
+const sliceBytes = 4 * 1024 * 1024
 const readHintsMax = 8
 
 export interface ReadBounds {
@@ -99,8 +99,8 @@ export class LogReader {
     const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
     const hint = this.validHints().find((it) => it.offset === bounds.offset && it.segment === segment)
     const segmentStart = this.startAt(i, 0, segment.baseOffset, null)
-    const entry = indexedPlace(segment, bounds.offset)
-    if (entry.isAstray) this.dropCorruptIndex(segment)
+    const entry = lookupOffset(segment, bounds.offset)
+    if (entry.isInvalid) this.dropCorruptIndex(segment)
     const isAtStart = hint === undefined && entry.position === 0
     const start =
       hint === undefined
@@ -120,7 +120,7 @@ export class LogReader {
     return found
   }
 
-  private startAt(segmentIndex: number, position: number, from: Offset, entry: Offset | null): Footing {
+  private startAt(segmentIndex: number, position: number, from: Offset, entry: Offset | null): ReadStart {
     const { log } = this
     const until = log.segmentEnd(segmentIndex)
     return { position, from, entry, until, isContiguous: log.isContiguous, epochOf: (offset) => log.epochs.epochForOffset(offset) }
@@ -149,7 +149,7 @@ export function emptyRead(offset: Offset): Read {
 }
 
 /** The whole batches in a buffer that a read may return: bytes [from, to). */
-interface Cut {
+interface Selection {
   readonly from: number
   readonly to: number
   readonly baseOffset: Offset
@@ -167,7 +167,7 @@ interface Cut {
  * Selects the batches to return. `first` is the lowest valid base offset. Throws CorruptLogError, with a position relative to `bytes`, for
  * a malformed or out-of-order batch.
  */
-function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne: boolean, first: Offset): Cut {
+function selectBatches(bytes: Buffer, bounds: ReadBounds, bytesMax: number, atLeastOne: boolean, first: Offset): Selection {
   let at = 0
   let next = first
   let from = 0
@@ -181,7 +181,7 @@ function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne:
     if (header.baseOffset < next)
       throw new CorruptLogError('', at, bounds.offset, `found offset ${header.baseOffset}, expected ${next} or later`)
     if (lastOffset >= bounds.offset) {
-      const fits = to - from + sizeBytes <= room || (to === 0 && atLeastOne)
+      const fits = to - from + sizeBytes <= bytesMax || (to === 0 && atLeastOne)
       if (!fits || lastOffset >= bounds.untilOffset) return { from, to, baseOffset, endOffset, at, ended: 'bound', needs: 0, next }
       if (at + sizeBytes > bytes.length) return { from, to, baseOffset, endOffset, at, ended: 'within-batch', needs: sizeBytes, next }
       if (to === 0) {
@@ -201,26 +201,26 @@ function cutBatches(bytes: Buffer, bounds: ReadBounds, room: number, atLeastOne:
  * Reads from the tail. The tail reuses its memory, and many small batches are cheaper to send as one buffer, so the result is a copy. Lent
  * buffers, and large slices for a replica, are returned in place.
  */
-function readFromTail(files: OpenFiles, { appends, isLent }: Taken, bounds: ReadBounds): Read {
+function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: ReadBounds): Read {
   const pieces: BorrowedBytes[] = []
-  const places: Place[] = []
+  const locations: Place[] = []
   let sizeBytes = 0
   let startOffset = bounds.offset
   let endOffset = bounds.offset
-  for (const place of appends) {
-    const append = place.records
-    const cut = cutBatches(viewBytes(append), bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
-    if (cut.to > cut.from) {
-      if (pieces.length === 0) startOffset = cut.baseOffset
-      endOffset = cut.endOffset
-      sizeBytes += cut.to - cut.from
-      pieces.push(cut.from === 0 && cut.to === append.length ? append : append.subarray(cut.from, cut.to))
-      places.push(place)
+  for (const location of appends) {
+    const append = location.records
+    const selection = selectBatches(viewBytes(append), bounds, bounds.maxBytes - sizeBytes, bounds.minOneMessage && sizeBytes === 0, 0)
+    if (selection.to > selection.from) {
+      if (pieces.length === 0) startOffset = selection.baseOffset
+      endOffset = selection.endOffset
+      sizeBytes += selection.to - selection.from
+      pieces.push(selection.from === 0 && selection.to === append.length ? append : append.subarray(selection.from, selection.to))
+      locations.push(location)
     }
-    if (cut.ended !== 'bytes') break
+    if (selection.ended !== 'bytes') break
   }
-  const isAsItIs = isLent || (bounds.isToReplica && pieces.every((piece) => piece.length >= sentAsItIsBytesMin))
-  const records = isAsItIs || pieces.length === 0 ? sendAsTheyAre(places, pieces) : [joined(files, pieces, sizeBytes, bounds)]
+  const isZeroCopy = isLent || (bounds.isToReplica && pieces.every((piece) => piece.length >= zeroCopyBytesMin))
+  const records = isZeroCopy || pieces.length === 0 ? retainForSend(locations, pieces) : [joined(files, pieces, sizeBytes, bounds)]
   return { kind: 'read', records, sizeBytes, startOffset, endOffset }
 }
 
@@ -250,7 +250,7 @@ interface Source {
 }
 
 /** The position at which a file read starts, and the facts against which its batches are verified. */
-interface Footing {
+interface ReadStart {
   /** A batch boundary. */
   readonly position: number
   /** The lowest valid base offset from `position` on. */
@@ -271,37 +271,37 @@ interface Footing {
  * after an index entry that the segment does not confirm; the caller must then read from the start of the segment. Rejects with DiskError,
  * CorruptLogError.
  */
-async function readFromSegment(source: Source, footing: Footing, bounds: ReadBounds): Promise<SegmentRead | 'unconfirmed'> {
+async function readFromSegment(source: Source, start: ReadStart, bounds: ReadBounds): Promise<SegmentRead | 'unconfirmed'> {
   const { files, segment } = source
   const until = segment.size
-  let { position, from: next } = footing
+  let { position, from: next } = start
   let wanted = bounds.maxBytes + searchBytes
-  let fits = footing.entry === null
+  let fits = start.entry === null
   while (position < until) {
     const length = Math.min(wanted, until - position)
     const bytes = await bytesAt(source, position, bufferFor(files, length, bounds), bounds)
-    const cut = cutOrExplain(segment, position, bytes, bounds, next)
-    if (position === footing.position && footing.entry !== null) fits = fitsEntry(segment, footing, bytes, bounds)
-    if (cut.to > cut.from) {
-      const isGap = cut.baseOffset > bounds.offset
+    const selection = selectFromFile(segment, position, bytes, bounds, next)
+    if (position === start.position && start.entry !== null) fits = confirmsIndexEntry(segment, start, bytes, bounds)
+    if (selection.to > selection.from) {
+      const isGap = selection.baseOffset > bounds.offset
       if (isGap && !fits) return 'unconfirmed'
-      await checkBatches(source, position, bytes, isGap ? 0 : cut.from, cut.to, footing)
-      await checkWhatFollows(source, position, bytes, cut, footing, until, bounds)
-      return { read: oneBuffer(bytes, cut), nextPosition: position + cut.to, exhausted: false }
+      await checkBatches(source, position, bytes, isGap ? 0 : selection.from, selection.to, start)
+      await checkNextBatch(source, position, bytes, selection, start, until, bounds)
+      return { read: toRead(bytes, selection), nextPosition: position + selection.to, exhausted: false }
     }
-    if (cut.ended === 'bound') {
-      await checkBound(source, position + cut.at, until, bounds, footing)
-      return { read: emptyRead(bounds.offset), nextPosition: position + cut.at, exhausted: false }
+    if (selection.ended === 'bound') {
+      await checkBound(source, position + selection.at, until, bounds, start)
+      return { read: emptyRead(bounds.offset), nextPosition: position + selection.at, exhausted: false }
     }
-    position += cut.at
-    next = cut.next
-    if (cut.ended === 'within-batch') wanted = Math.max(cut.needs, searchBytes)
-    if (position < until && cut.needs > until - position) {
+    position += selection.at
+    next = selection.next
+    if (selection.ended === 'within-batch') wanted = Math.max(selection.needs, searchBytes)
+    if (position < until && selection.needs > until - position) {
       throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch extends beyond the end of its segment')
     }
   }
-  if (footing.isContiguous && next !== footing.until)
-    throw new CorruptLogError(segment.logPath, position, bounds.offset, `the segment ends at offset ${next}, not at ${footing.until}`)
+  if (start.isContiguous && next !== start.until)
+    throw new CorruptLogError(segment.logPath, position, bounds.offset, `the segment ends at offset ${next}, not at ${start.until}`)
   return { read: emptyRead(bounds.offset), nextPosition: position, exhausted: true }
 }
 
@@ -311,9 +311,9 @@ async function bytesAt({ files, segment }: Source, position: number, into: Buffe
   return into
 }
 
-function cutOrExplain(segment: Segment, position: number, bytes: Buffer, bounds: ReadBounds, next: Offset): Cut {
+function selectFromFile(segment: Segment, position: number, bytes: Buffer, bounds: ReadBounds, next: Offset): Selection {
   try {
-    return cutBatches(bytes, bounds, bounds.maxBytes, bounds.minOneMessage, next)
+    return selectBatches(bytes, bounds, bounds.maxBytes, bounds.minOneMessage, next)
   } catch (error) {
     if (!(error instanceof CorruptLogError)) throw error
     throw new CorruptLogError(segment.logPath, position + error.position, bounds.offset, error.reason)
@@ -324,7 +324,7 @@ function cutOrExplain(segment: Segment, position: number, bytes: Buffer, bounds:
  * Whether the first batch confirms the index entry. Odradek's entries name that batch's last offset; Kafka's may name a later batch of the
  * same append.
  */
-function fitsEntry(segment: Segment, { entry, position }: Footing, bytes: Buffer, bounds: ReadBounds): boolean {
+function confirmsIndexEntry(segment: Segment, { entry, position }: ReadStart, bytes: Buffer, bounds: ReadBounds): boolean {
   const header = headerOrProblem(bytes, 0)
   if (typeof header === 'string' || entry === null) return true
   if (header.baseOffset <= entry) return header.lastOffset === entry
@@ -343,76 +343,82 @@ async function checkBatches(
   bytes: Buffer,
   from: number,
   to: number,
-  footing: Footing,
+  start: ReadStart,
 ): Promise<void> {
   const sums = new BatchSums(bytes, from, to)
-  let turnEnds = from + turnBytes
+  let sliceEnd = from + sliceBytes
   for (let at = from; at < to;) {
     const header = headerOrProblem(bytes, at)
-    if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position + at, footing.from, header)
+    if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position + at, start.from, header)
     const end = at + header.sizeBytes
-    for (; turnEnds < end && sums.upTo(turnEnds); turnEnds += turnBytes) await yieldToEventLoop(clock)
-    const problem = sums.upTo(end) ? misplaced(header, footing) : 'CRC-32C does not match'
+    for (; sliceEnd < end && sums.upTo(sliceEnd); sliceEnd += sliceBytes) await yieldToEventLoop(clock)
+    const problem = sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'
     if (problem !== null) throw new CorruptLogError(segment.logPath, position + at, header.baseOffset, problem)
     at = end
   }
 }
 
-function misplaced(header: BatchHeader, footing: Footing): string | null {
-  const epoch = footing.epochOf(header.baseOffset)
+function epochMismatch(header: BatchHeader, start: ReadStart): string | null {
+  const epoch = start.epochOf(header.baseOffset)
   if (epoch < 0 || header.leaderEpoch === epoch) return null
   return `the batch has leader epoch ${header.leaderEpoch}, but the leader epoch cache has ${epoch}`
 }
 
 /** A valid batch at the wrong position may be detectable only from the batch after it. */
-async function checkWhatFollows(
+async function checkNextBatch(
   source: Source,
   position: number,
   bytes: Buffer,
-  cut: Cut,
-  footing: Footing,
+  selection: Selection,
+  start: ReadStart,
   until: number,
   bounds: ReadBounds,
 ): Promise<void> {
   const { segment } = source
-  const after = position + cut.to
+  const after = position + selection.to
   if (after === until) {
-    if (cut.endOffset <= footing.until && (!footing.isContiguous || cut.endOffset === footing.until)) return
+    if (selection.endOffset <= start.until && (!start.isContiguous || selection.endOffset === start.until)) return
     throw new CorruptLogError(
       segment.logPath,
-      position + cut.from,
-      cut.baseOffset,
-      `the segment ends at offset ${cut.endOffset}, not at ${footing.until}`,
+      position + selection.from,
+      selection.baseOffset,
+      `the segment ends at offset ${selection.endOffset}, not at ${start.until}`,
     )
   }
-  const isHere = cut.to + batchHeaderBytes <= bytes.length
+  const isHere = selection.to + batchHeaderBytes <= bytes.length
   if (!isHere && after + batchHeaderBytes > until)
-    throw new CorruptLogError(segment.logPath, after, cut.endOffset, 'a batch extends beyond the end of its segment')
+    throw new CorruptLogError(segment.logPath, after, selection.endOffset, 'a batch extends beyond the end of its segment')
   const header = isHere
-    ? headerOrProblem(bytes, cut.to)
+    ? headerOrProblem(bytes, selection.to)
     : headerOrProblem(await bytesAt(source, after, Buffer.allocUnsafe(batchHeaderBytes), bounds), 0)
   // A malformed next batch is reported when it is read.
-  if (typeof header === 'string' || header.baseOffset >= cut.endOffset) return
+  if (typeof header === 'string' || header.baseOffset >= selection.endOffset) return
   throw new CorruptLogError(
     segment.logPath,
     after,
-    cut.baseOffset,
-    `offset ${header.baseOffset} is out of order after ${cut.endOffset - 1}`,
+    selection.baseOffset,
+    `offset ${header.baseOffset} is out of order after ${selection.endOffset - 1}`,
   )
 }
 
 /** Verifies the batch that made a read return nothing. Otherwise a corrupt header could make a consumer wait forever. */
-async function checkBound(source: Source, position: number, until: number, bounds: ReadBounds, footing: Footing): Promise<void> {
+async function checkBound(source: Source, position: number, until: number, bounds: ReadBounds, start: ReadStart): Promise<void> {
   const { segment } = source
   const header = headerOrProblem(await bytesAt(source, position, Buffer.allocUnsafe(batchHeaderBytes), bounds), 0)
   if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position, bounds.offset, header)
   if (header.sizeBytes > until - position)
     throw new CorruptLogError(segment.logPath, position, bounds.offset, 'a batch extends beyond the end of its segment')
   const bytes = await bytesAt(source, position, Buffer.allocUnsafe(header.sizeBytes), bounds)
-  await checkBatches(source, position, bytes, 0, bytes.length, footing)
+  await checkBatches(source, position, bytes, 0, bytes.length, start)
 }
 
-function oneBuffer(bytes: Buffer, cut: Cut): Read {
-  const sizeBytes = cut.to - cut.from
-  return { kind: 'read', records: [bytes.subarray(cut.from, cut.to)], sizeBytes, startOffset: cut.baseOffset, endOffset: cut.endOffset }
+function toRead(bytes: Buffer, selection: Selection): Read {
+  const sizeBytes = selection.to - selection.from
+  return {
+    kind: 'read',
+    records: [bytes.subarray(selection.from, selection.to)],
+    sizeBytes,
+    startOffset: selection.baseOffset,
+    endOffset: selection.endOffset,
+  }
 }

@@ -11,12 +11,12 @@ const blocksOfBudget = 32
 interface Block {
   readonly memory: Buffer
   /** Returns the memory to its pool. */
-  readonly giveBack: (memory: Buffer) => void
+  readonly recycle: (memory: Buffer) => void
   used: number
   /** The number of cached appends in this block. */
   live: number
   /** The number of slices that connections have not finished sending. */
-  onItsWay: number
+  unsent: number
 }
 
 /** The location of a cached append: a copy, or the frame in which it arrived. */
@@ -30,10 +30,10 @@ export interface Place {
 export type Sender = Pick<Disk, 'watchSent'>
 
 /** Retains `places` until a connection has sent `slices`, one slice of each, and returns the slices as Buffers for that write. */
-export function sendAsTheyAre(places: readonly Place[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
-  for (const { records, block } of places) {
+export function retainForSend(locations: readonly Place[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
+  for (const { records, block } of locations) {
     if (block === null) largeFrames.retain(records)
-    else block.onItsWay += 1
+    else block.unsent += 1
   }
   return viewBytes(slices)
 }
@@ -86,12 +86,12 @@ export class TailMemory {
     return { records, block: null }
   }
 
-  leave({ records, block }: Place): void {
+  release({ records, block }: Place): void {
     if (block === null) return largeFrames.release(records)
     block.live -= 1
     if (block.live > 0) return
     if (block !== this.current) return this.free(block)
-    if (block.onItsWay > 0) return
+    if (block.unsent > 0) return
     markReleased(block.memory, block.used)
     block.used = 0
   }
@@ -111,22 +111,22 @@ export class TailMemory {
     return this.begin(this.pool.take(Math.max(bytes, blockBytesMin)), this.giveToPool, 0)
   }
 
-  private begin(memory: Buffer, giveBack: Block['giveBack'], live: number): Block {
+  private begin(memory: Buffer, recycle: Block['recycle'], live: number): Block {
     this.heldBytes += memory.length
-    const block: Block = { memory, giveBack, used: 0, live, onItsWay: 0 }
+    const block: Block = { memory, recycle, used: 0, live, unsent: 0 }
     this.sender.watchSent(memory, () => {
-      block.onItsWay -= 1
-      this.useAgain(block)
+      block.unsent -= 1
+      this.maybeReuse(block)
     })
     return block
   }
 
   private free(block: Block): void {
     this.heldBytes -= block.memory.length
-    this.useAgain(block)
+    this.maybeReuse(block)
   }
 
-  private useAgain(block: Block): void {
-    if (block !== this.current && block.live === 0 && block.onItsWay === 0) block.giveBack(block.memory)
+  private maybeReuse(block: Block): void {
+    if (block !== this.current && block.live === 0 && block.unsent === 0) block.recycle(block.memory)
   }
 }

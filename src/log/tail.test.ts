@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { viewBytes } from '../base/borrowed.ts'
 import { Prng } from '../base/prng.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
-import { type Place, type Sender, sendAsTheyAre } from './tail-memory.ts'
+import { type Place, type Sender, retainForSend } from './tail-memory.ts'
 import { Tail, TailBudget } from './tail.ts'
 
 /** Reports slices as sent when the test calls `sent`. */
@@ -39,19 +39,19 @@ test('a tail returns the appended bytes and their size despite appends and evict
   const budget = new TailBudget({ tailBytesMax: 400_000, tailBytesPerLogMax: 150_000 }, new Connections())
   const tails = [0, 1, 2].map(() => new Tail(budget))
   const sizes = tails.map((): number[] => [])
-  const chance = new Prng(5)
+  const random = new Prng(5)
   const received = Buffer.alloc(60_000)
   for (let i = 0; i < 3_000; i++) {
-    const which = chance.below(3)
+    const which = random.below(3)
     const tail = tails[which]
     const ofTail = sizes[which]
     assert.ok(tail !== undefined && ofTail !== undefined)
     const offset = ofTail.length
-    const records = received.subarray(0, 1 + chance.below(i % 50 === 0 ? received.length : 900)).fill(offset & 0xff)
+    const records = received.subarray(0, 1 + random.below(i % 50 === 0 ? received.length : 900)).fill(offset & 0xff)
     tail.push(offset, offset, records)
     ofTail.push(records.length)
     received.fill(0xdb)
-    if (chance.below(200) === 0) tails[chance.below(3)]?.clear()
+    if (random.below(200) === 0) tails[random.below(3)]?.clear()
     for (const [at, other] of tails.entries()) {
       const from = other.startOffset
       if (from === Infinity) continue
@@ -91,16 +91,16 @@ test('the number of tiny appends is bounded too', () => {
 test('a slice is not overwritten until it is sent, and its memory is then reused', () => {
   const connections = new Connections()
   const tail = new Tail(new TailBudget({ tailBytesMax: 1 << 18, tailBytesPerLogMax: 1 << 18 }, connections))
-  const chance = new Prng(7)
-  const onTheirWay: { readonly places: readonly Place[]; readonly offset: number }[] = []
+  const random = new Prng(7)
+  const unsent: { readonly places: readonly Place[]; readonly offset: number }[] = []
   for (let offset = 0; offset < 2_000; offset++) {
-    tail.push(offset, offset, Buffer.alloc(1 + chance.below(20_000), offset & 0xff))
+    tail.push(offset, offset, Buffer.alloc(1 + random.below(20_000), offset & 0xff))
     const { appends } = tail.take(offset, 1)
-    sendAsTheyAre(appends, [])
-    onTheirWay.push({ places: appends, offset })
-    if (chance.below(50) === 0) tail.clear()
-    while (onTheirWay.length > chance.below(30)) {
-      const first = onTheirWay.shift()
+    retainForSend(appends, [])
+    unsent.push({ places: appends, offset })
+    if (random.below(50) === 0) tail.clear()
+    while (unsent.length > random.below(30)) {
+      const first = unsent.shift()
       assert.ok(first?.places.every(({ records }) => viewBytes(records).every((byte) => byte === (first.offset & 0xff))))
       connections.sent(first?.places ?? [])
     }
@@ -117,8 +117,8 @@ test('a lent large frame is reused once the tail has released it and all its sli
   largeFrames.release(frame)
   assert.equal(isUsedAgain(), false)
   const { appends } = tail.take(0, 1)
-  sendAsTheyAre(appends, [])
-  sendAsTheyAre(appends, [])
+  retainForSend(appends, [])
+  retainForSend(appends, [])
   tail.dropBelow(1)
   connections.sent(appends)
   assert.equal(isUsedAgain(), false)

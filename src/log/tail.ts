@@ -2,17 +2,17 @@ import type { Offset } from '../base/units.ts'
 import { type Place, type Sender, TailMemory } from './tail-memory.ts'
 
 /** The approximate overhead of one entry. It bounds the number of tiny batches. */
-const chunkOverheadBytes = 256
+const entryOverheadBytes = 256
 
 /** One cached append. The entries of all logs form a linked list in append order. */
-export interface Chunk {
+export interface TailEntry {
   readonly lastOffset: Offset
-  readonly place: Place
+  readonly location: Place
   /** The total size of the earlier appends to this tail. */
   readonly bytesBefore: number
   readonly owner: Tail
-  older: Chunk | null
-  newer: Chunk | null
+  older: TailEntry | null
+  newer: TailEntry | null
 }
 
 /**
@@ -24,8 +24,8 @@ export class TailBudget {
   readonly tailBytesPerLogMax: number
   readonly memory: TailMemory
   private usedBytes = 0
-  private oldest: Chunk | null = null
-  private newest: Chunk | null = null
+  private oldest: TailEntry | null = null
+  private newest: TailEntry | null = null
 
   constructor(limits: { readonly tailBytesMax: number; readonly tailBytesPerLogMax: number }, sender: Sender) {
     this.tailBytesMax = limits.tailBytesMax
@@ -37,34 +37,34 @@ export class TailBudget {
     return this.usedBytes
   }
 
-  admit(chunk: Chunk): void {
-    chunk.older = this.newest
-    if (this.newest === null) this.oldest = chunk
-    else this.newest.newer = chunk
-    this.newest = chunk
-    this.usedBytes += chunkBytes(chunk)
+  admit(entry: TailEntry): void {
+    entry.older = this.newest
+    if (this.newest === null) this.oldest = entry
+    else this.newest.newer = entry
+    this.newest = entry
+    this.usedBytes += entryBytes(entry)
     while ((this.usedBytes > this.tailBytesMax || this.memory.isFull) && this.oldest !== null) this.oldest.owner.dropOldest()
   }
 
-  release(chunk: Chunk): void {
-    if (chunk.older === null) this.oldest = chunk.newer
-    else chunk.older.newer = chunk.newer
-    if (chunk.newer === null) this.newest = chunk.older
-    else chunk.newer.older = chunk.older
-    chunk.older = null
-    chunk.newer = null
-    this.usedBytes -= chunkBytes(chunk)
-    this.memory.leave(chunk.place)
+  release(entry: TailEntry): void {
+    if (entry.older === null) this.oldest = entry.newer
+    else entry.older.newer = entry.newer
+    if (entry.newer === null) this.newest = entry.older
+    else entry.newer.older = entry.older
+    entry.older = null
+    entry.newer = null
+    this.usedBytes -= entryBytes(entry)
+    this.memory.release(entry.location)
   }
 }
 
 /** A lent buffer counts against its owner, not against the budget. */
-function chunkBytes({ place }: Chunk): number {
-  return (place.block === null ? 0 : place.records.length) + chunkOverheadBytes
+function entryBytes({ location }: TailEntry): number {
+  return (location.block === null ? 0 : location.records.length) + entryOverheadBytes
 }
 
 /** Consecutive appends, of which the first holds or follows the requested offset. */
-export interface Taken {
+export interface TailRange {
   readonly appends: readonly Place[]
   /**
    * True for a single lent append, which is not overwritten until it is sent (`retainForSend`). Other appends are valid only until the next
@@ -76,10 +76,10 @@ export interface Taken {
 /** A cache of the most recent appends of one log. It covers everything from `startOffset` to the log end offset. */
 export class Tail {
   private readonly budget: TailBudget
-  private chunks: Chunk[] = []
+  private entries: TailEntry[] = []
   private head = 0
   private bytes = 0
-  private bytesEver = 0
+  private totalBytes = 0
   /** The log end offset before the oldest cached append. */
   private from: Offset = Infinity
 
@@ -94,7 +94,7 @@ export class Tail {
 
   /** Caches an append, which must directly follow the previous one. */
   push(baseOffset: Offset, lastOffset: Offset, records: Buffer): void {
-    if (records.length + chunkOverheadBytes > this.budget.tailBytesPerLogMax) return this.clear()
+    if (records.length + entryOverheadBytes > this.budget.tailBytesPerLogMax) return this.clear()
     this.add(baseOffset, lastOffset, this.budget.memory.keep(records))
   }
 
@@ -103,74 +103,74 @@ export class Tail {
     this.add(baseOffset, lastOffset, this.budget.memory.borrow(records))
   }
 
-  private add(baseOffset: Offset, lastOffset: Offset, place: Place): void {
-    if (this.chunks.length === 0) this.from = baseOffset
-    const chunk: Chunk = {
+  private add(baseOffset: Offset, lastOffset: Offset, location: Place): void {
+    if (this.entries.length === 0) this.from = baseOffset
+    const entry: TailEntry = {
       lastOffset,
-      place,
-      bytesBefore: this.bytesEver,
+      location,
+      bytesBefore: this.totalBytes,
       owner: this,
       older: null,
       newer: null,
     }
-    this.bytesEver += place.records.length
-    this.chunks.push(chunk)
-    this.bytes += chunkBytes(chunk)
-    this.budget.admit(chunk)
+    this.totalBytes += location.records.length
+    this.entries.push(entry)
+    this.bytes += entryBytes(entry)
+    this.budget.admit(entry)
     while (this.bytes > this.budget.tailBytesPerLogMax) this.dropOldest()
   }
 
   dropOldest(): void {
-    const chunk = this.chunks[this.head]
-    if (chunk === undefined) return
+    const entry = this.entries[this.head]
+    if (entry === undefined) return
     this.head += 1
-    this.bytes -= chunkBytes(chunk)
-    this.budget.release(chunk)
-    this.from = this.head === this.chunks.length ? Infinity : chunk.lastOffset + 1
-    if (this.head * 2 >= this.chunks.length) {
-      this.chunks = this.chunks.slice(this.head)
+    this.bytes -= entryBytes(entry)
+    this.budget.release(entry)
+    this.from = this.head === this.entries.length ? Infinity : entry.lastOffset + 1
+    if (this.head * 2 >= this.entries.length) {
+      this.entries = this.entries.slice(this.head)
       this.head = 0
     }
   }
 
   /** Evicts the appends that lie entirely below `offset`. */
   dropBelow(offset: Offset): void {
-    for (let oldest = this.chunks[this.head]; oldest !== undefined && oldest.lastOffset < offset; oldest = this.chunks[this.head])
+    for (let oldest = this.entries[this.head]; oldest !== undefined && oldest.lastOffset < offset; oldest = this.entries[this.head])
       this.dropOldest()
   }
 
   clear(): void {
-    while (this.chunks.length > 0) this.dropOldest()
+    while (this.entries.length > 0) this.dropOldest()
   }
 
   /** Returns at least one append, and about `bytesMax` bytes, starting with the one that holds or follows `offset`. */
-  take(offset: Offset, bytesMax: number): Taken {
+  take(offset: Offset, bytesMax: number): TailRange {
     const taken: Place[] = []
     let bytes = 0
-    for (let i = this.indexOf(offset); i < this.chunks.length && (taken.length === 0 || bytes < bytesMax); i++) {
-      const place = this.chunks[i]?.place
-      if (place === undefined) break
-      if (place.block === null && taken.length === 0) return { appends: [place], isLent: true }
-      if (place.block === null) break
-      taken.push(place)
-      bytes += place.records.length
+    for (let i = this.indexOf(offset); i < this.entries.length && (taken.length === 0 || bytes < bytesMax); i++) {
+      const location = this.entries[i]?.location
+      if (location === undefined) break
+      if (location.block === null && taken.length === 0) return { appends: [location], isLent: true }
+      if (location.block === null) break
+      taken.push(location)
+      bytes += location.records.length
     }
     return { appends: taken, isLent: false }
   }
 
   /** An upper bound on the bytes from `offset` to the log end. */
   bytesFrom(offset: Offset): number {
-    const first = this.chunks[this.indexOf(offset)]
-    return first === undefined ? 0 : this.bytesEver - first.bytesBefore
+    const first = this.entries[this.indexOf(offset)]
+    return first === undefined ? 0 : this.totalBytes - first.bytesBefore
   }
 
   /** The first entry whose last offset is at or above `offset`. */
   private indexOf(offset: Offset): number {
     let low = this.head
-    let high = this.chunks.length
+    let high = this.entries.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((this.chunks[middle]?.lastOffset ?? Infinity) < offset) low = middle + 1
+      if ((this.entries[middle]?.lastOffset ?? Infinity) < offset) low = middle + 1
       else high = middle
     }
     return low

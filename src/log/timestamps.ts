@@ -13,9 +13,9 @@ import { runInSlices } from './run-in-slices.ts'
 
 /** The first record at or above the log start whose timestamp is at or after `timestamp` (UnifiedLog.searchOffsetInLocalLog). */
 export function findTimestamp(log: LocalLog, timestamp: Int64): Promise<TimestampedOffset | null> {
-  return untilUndisturbed(log, async () => {
+  return retryOnChange(log, async () => {
     for (const segment of [...log.segments]) {
-      if (segment.size === 0 || segment.greatestTimestamp().timestamp < timestamp) continue
+      if (segment.size === 0 || segment.maxTimestampEntry().timestamp < timestamp) continue
       const found = await searchSegment(log, segment, {
         from: Math.max(offsetBefore(segment, timestamp), log.logStartOffset),
         mayHold: (header) => header.exactMaxTimestamp >= timestamp && header.lastOffset >= log.logStartOffset,
@@ -29,10 +29,10 @@ export function findTimestamp(log: LocalLog, timestamp: Int64): Promise<Timestam
 
 /** The first record with the log's max timestamp, or null if no record has a timestamp. */
 export function findMaxTimestamp(log: LocalLog): Promise<TimestampedOffset | null> {
-  return untilUndisturbed(log, async () => {
+  return retryOnChange(log, async () => {
     const latest = segmentWithGreatestTimestamp(log)
     if (latest === null) return null
-    const greatest = latest.greatestTimestamp()
+    const greatest = latest.maxTimestampEntry()
     return searchSegment(log, latest, {
       from: greatest.offset,
       mayHold: (header) => header.exactMaxTimestamp >= greatest.timestamp,
@@ -45,7 +45,7 @@ function segmentWithGreatestTimestamp(log: LocalLog): Segment | null {
   let latest: Segment | null = null
   let greatest: Int64 = -1
   for (const segment of log.segments) {
-    const { timestamp } = segment.greatestTimestamp()
+    const { timestamp } = segment.maxTimestampEntry()
     if (timestamp <= greatest) continue
     latest = segment
     greatest = timestamp
@@ -54,7 +54,7 @@ function segmentWithGreatestTimestamp(log: LocalLog): Segment | null {
 }
 
 /** Repeats the search if a truncation, deletion or cleaning changes the segments while it runs. */
-async function untilUndisturbed(log: LocalLog, search: () => Promise<TimestampedOffset | null>): Promise<TimestampedOffset | null> {
+async function retryOnChange(log: LocalLog, search: () => Promise<TimestampedOffset | null>): Promise<TimestampedOffset | null> {
   for (;;) {
     log.checkOpen()
     const { generation } = log

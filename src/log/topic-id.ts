@@ -5,7 +5,7 @@ import { CheckpointError, formatPartitionMetadata, parsePartitionMetadata } from
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 
 /** Reads the topic id from partition.metadata, or writes it for a new partition. Returns null if the file is missing or malformed. */
-export function settleTopicId(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Uuid | null {
+export function initTopicId(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Uuid | null {
   const path = `${options.directory}/${partitionMetadataName}`
   if (isNew && options.topicId !== null) {
     assert(options.topicId !== NO_UUID, 'a topic has an id')

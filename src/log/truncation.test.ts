@@ -6,7 +6,7 @@ import type { PartitionLog } from './partition-log.ts'
 
 test('a log that ends below the truncation offset reopens after a crash', async () => {
   // The first case truncates within a batch, and the second after a gap left by compaction.
-  for (const [cut, end] of [
+  for (const [offset, end] of [
     [12, 10],
     [40, 15],
   ] as const) {
@@ -15,9 +15,9 @@ test('a log that ends below the truncation offset reopens after a crash', async 
     for (const baseOffset of [0, 5, 10, 40, 45]) log.appendAsFollower(makeBatch({ baseOffset, records: 5, leaderEpoch: 1 }), 1)
     await log.flush()
     world.recoveryPoint = log.recoveryPoint
-    log.truncateTo(cut)
+    log.truncateTo(offset)
     log.abandon()
-    assert.equal((await world.open()).logEndOffset, end, `truncated to ${cut}`)
+    assert.equal((await world.open()).logEndOffset, end, `truncated to ${offset}`)
   }
 })
 

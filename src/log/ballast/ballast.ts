@@ -12,11 +12,11 @@ export const ballastFileName = '.odradek-ballast'
 
 /** Bytes per write, so that allocating the ballast never blocks the thread for long. */
 const sliceBytes = 256 * 1024
-const retakeMs: Millis = 2_000
+const checkIntervalMs: Millis = 2_000
 /** The largest share of the disk that the ballast uses: half of the space that a broker keeps free. */
 const shareOfDisk = 1 / 40
 /** The ballast is allocated only when this multiple of its size is free, so that it does not take back the space it has just released. */
-const roomForTaking = 4
+const freeSpaceFactor = 4
 
 /**
  * A filler file that reserves space on the disk of the metadata log (decision 0014). When a write to that disk fails for lack of space, the
@@ -47,7 +47,7 @@ export class Ballast {
   /** Allocates the file in the background, and again after each release. */
   start(): void {
     if (this.bytesMax === 0) return
-    void this.look()
+    void this.maintain()
   }
 
   stop(): void {
@@ -56,7 +56,7 @@ export class Ballast {
   }
 
   /** Deletes the file. Returns false if it did not exist or could not be deleted. */
-  giveUp(why: DiskError): boolean {
+  giveUp(cause: DiskError): boolean {
     const { disk, log } = this.ports
     try {
       if (!disk.exists(this.path)) return false
@@ -69,28 +69,28 @@ export class Ballast {
     log.write(
       'warn',
       'ballast-given-up',
-      `Disk is full (${why.message}). Deleted the reserve file ${this.path} to continue. Free some space on this disk.`,
+      `Disk is full (${cause.message}). Deleted the reserve file ${this.path} to continue. Free some space on this disk.`,
     )
     return true
   }
 
-  private async look(): Promise<void> {
+  private async maintain(): Promise<void> {
     try {
-      await this.takeIfRoom()
+      await this.maybeAllocate()
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.ports.log.write('debug', 'ballast-not-taken', error.message)
       if (isOutOfSpace(error)) this.giveUp(error)
     }
-    if (!this.stopped) this.timer = this.ports.clock.after(retakeMs, () => void this.look(), retakeMs / 4)
+    if (!this.stopped) this.timer = this.ports.clock.after(checkIntervalMs, () => void this.maintain(), checkIntervalMs / 4)
   }
 
-  private async takeIfRoom(): Promise<void> {
+  private async maybeAllocate(): Promise<void> {
     const { disk } = this.ports
     const { free, total } = disk.space(this.path.slice(0, this.path.lastIndexOf('/')))
     const bytes = Math.floor(Math.min(this.bytesMax, total * shareOfDisk))
     if (this.heldBytes >= bytes && disk.exists(this.path)) return
-    if (free < bytes * roomForTaking) return
+    if (free < bytes * freeSpaceFactor) return
     const file = disk.open(this.path, { create: true })
     try {
       // A file left by an earlier process may be too short.

@@ -72,7 +72,7 @@ export class BallastedDisk implements Disk {
     try {
       await this.disk.replaceSmall(path, content)
     } catch (error) {
-      if (!mayTryAgain(this.ballast, error)) throw error
+      if (!releaseForRetry(this.ballast, error)) throw error
       await this.disk.replaceSmall(path, content)
     }
   }
@@ -142,7 +142,7 @@ class BallastedFile implements File {
     try {
       await this.file.writeAsync(position, buffers)
     } catch (error) {
-      if (!mayTryAgain(this.ballast, error)) throw error
+      if (!releaseForRetry(this.ballast, error)) throw error
       await this.file.writeAsync(position, buffers)
     }
   }
@@ -177,11 +177,11 @@ export function insisting<T>(ballast: Ballast, change: () => T): T {
   try {
     return change()
   } catch (error) {
-    if (!mayTryAgain(ballast, error)) throw error
+    if (!releaseForRetry(ballast, error)) throw error
     return change()
   }
 }
 
-function mayTryAgain(ballast: Ballast, error: unknown): boolean {
+function releaseForRetry(ballast: Ballast, error: unknown): boolean {
   return isOutOfSpace(error) && ballast.giveUp(error)
 }

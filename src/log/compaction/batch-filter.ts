@@ -34,7 +34,7 @@ export interface RecordFilterRules {
 }
 
 /** The decisions made for a batch before its records are read (BatchRetentionResult). */
-export interface BatchFindings {
+export interface BatchRetention {
   /** No record is retained: the batch was aborted, or it is an expired transaction marker. */
   readonly discardRecords: boolean
   /** The batch is a marker whose transaction has no batches left. Like a tombstone, it is kept for delete.retention.ms from now. */
@@ -43,17 +43,17 @@ export interface BatchFindings {
    * The remainder of a batch that retains no record: `nothing`; an empty batch that covers its `offsets`, so that recovery sees no gap; or
    * an empty batch that also keeps the producer's `sequence`.
    */
-  readonly leave: 'nothing' | 'offsets' | 'sequence'
+  readonly remainder: 'nothing' | 'offsets' | 'sequence'
 }
 
 /** The result of filtering one batch. */
-export type BatchFate =
+export type FilterResult =
   | { readonly kind: 'kept' }
   | { readonly kind: 'dropped' }
   | { readonly kind: 'rewritten'; readonly batch: Buffer; readonly header: 'records' | 'empty'; readonly codec: Codec }
 
 /** The codec used when a batch's own codec is unavailable. gzip is always available and compresses nearly as well as zstd. */
-const substituteCodec: Codec = 'gzip'
+const fallbackCodec: Codec = 'gzip'
 const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
 
 /**
@@ -68,45 +68,45 @@ const attributesWithoutRecords = ~(codecMask | deleteHorizonBit)
 export class BatchFilter {
   private readonly header: BatchHeader
   private readonly batch: Buffer
-  private readonly findings: BatchFindings
+  private readonly retention: BatchRetention
   private readonly rules: RecordFilterRules
   private readonly plain: Buffer
   private readonly cursor: RecordCursor
   private readonly kept: RecordSpan[] = []
-  private looked = 0
+  private processed = 0
   private tombstones = false
 
   /** `plain` holds the decompressed records. It is not read if `findings.discardRecords` is set. */
-  constructor(header: BatchHeader, batch: Buffer, plain: Buffer, findings: BatchFindings, rules: RecordFilterRules) {
+  constructor(header: BatchHeader, batch: Buffer, plain: Buffer, retention: BatchRetention, rules: RecordFilterRules) {
     this.header = header
     this.batch = batch
-    this.findings = findings
+    this.retention = retention
     this.rules = rules
     this.plain = plain
     this.cursor = new RecordCursor(this.plain)
-    if (findings.discardRecords) this.looked = header.recordCount
+    if (retention.discardRecords) this.processed = header.recordCount
   }
 
   /** Filters up to `countMax` more records. Returns true when all records are done. */
   walk(countMax: number): boolean {
     const { cursor, header } = this
-    const until = Math.min(header.recordCount, this.looked + countMax)
-    for (; this.looked < until; this.looked++) {
+    const until = Math.min(header.recordCount, this.processed + countMax)
+    for (; this.processed < until; this.processed++) {
       const from = cursor.position
       cursor.next()
-      if (!this.stays()) continue
+      if (!this.shouldRetain()) continue
       if (cursor.valueLength < 0) this.tombstones = true
       this.kept.push({ from, to: cursor.position, timestamp: cursor.timestamp(header.exactBaseTimestamp) })
     }
-    return this.looked >= header.recordCount
+    return this.processed >= header.recordCount
   }
 
   /** Call this after `walk` has returned true. */
-  *fate(budget: WorkBudget): Sliced<BatchFate> {
-    const { header, kept, findings } = this
+  *result(budget: WorkBudget): Sliced<FilterResult> {
+    const { header, kept, retention } = this
     if (kept.length === 0) {
-      if (findings.leave === 'nothing') return { kind: 'dropped' }
-      if (header.recordCount === 0 && (findings.leave === 'sequence' || header.producerId < 0)) return { kind: 'kept' }
+      if (retention.remainder === 'nothing') return { kind: 'dropped' }
+      if (header.recordCount === 0 && (retention.remainder === 'sequence' || header.producerId < 0)) return { kind: 'kept' }
       return { kind: 'rewritten', batch: this.emptyBatch(), header: 'empty', codec: 'none' }
     }
     const horizon = this.newDeleteHorizon()
@@ -120,12 +120,12 @@ export class BatchFilter {
    * no horizon, so a smaller setting still takes effect in a later cleaning.
    */
   private newDeleteHorizon(): Timestamp | null {
-    if (this.header.hasDeleteHorizon || !(this.tombstones || this.findings.markerOfEmptyTransaction)) return null
+    if (this.header.hasDeleteHorizon || !(this.tombstones || this.retention.markerOfEmptyTransaction)) return null
     const horizon = this.rules.now + this.rules.deleteRetentionMs
     return Number.isSafeInteger(horizon) ? horizon : null
   }
 
-  private stays(): boolean {
+  private shouldRetain(): boolean {
     const { header, cursor, rules } = this
     if (header.isControl) return true
     const offset = header.baseOffset + cursor.offsetDelta
@@ -135,12 +135,12 @@ export class BatchFilter {
     return cursor.valueLength >= 0 || !header.hasDeleteHorizon || rules.now < header.baseTimestamp
   }
 
-  private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget): Sliced<BatchFate> {
+  private *rewritten(newHorizon: Timestamp | null, budget: WorkBudget): Sliced<FilterResult> {
     const { header, kept } = this
     const plain = newHorizon === null ? yield* this.keptBytes(budget) : rebased(this.plain, kept, newHorizon)
     const { codec, bytes } = yield* compressed(header.codec, plain, budget)
     const horizonBit = newHorizon === null ? 0 : deleteHorizonBit
-    const batch = this.batchAround([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
+    const batch = this.withHeader([bytes], (header.attributes & ~codecMask) | codecBits(codec) | horizonBit)
     batch.writeInt32BE(kept.length, recordCountAtByte)
     if (newHorizon !== null) writeInt64At(batch, baseTimestampAtByte, newHorizon)
     if (header.timestampType === 'CreateTime') putExactInt64(batch, maxTimestampAtByte, maxTimestampOf(kept))
@@ -154,9 +154,9 @@ export class BatchFilter {
    * later.
    */
   private emptyBatch(): Buffer {
-    const { findings, header } = this
-    const anonymous = findings.leave === 'offsets'
-    const batch = this.batchAround([], header.attributes & (anonymous ? timestampTypeBit : attributesWithoutRecords))
+    const { retention, header } = this
+    const anonymous = retention.remainder === 'offsets'
+    const batch = this.withHeader([], header.attributes & (anonymous ? timestampTypeBit : attributesWithoutRecords))
     batch.writeInt32BE(0, recordCountAtByte)
     writeInt64At(batch, baseTimestampAtByte, -1)
     if (anonymous) {
@@ -168,7 +168,7 @@ export class BatchFilter {
     return batch
   }
 
-  private batchAround(records: readonly Buffer[], attributes: number): Buffer {
+  private withHeader(records: readonly Buffer[], attributes: number): Buffer {
     const batch = Buffer.concat([this.batch.subarray(0, batchHeaderBytes), ...records])
     batch.writeInt32BE(batch.length - recordsLogOverhead, lengthAtByte)
     batch.writeInt16BE(attributes, attributesAtByte)
@@ -191,6 +191,6 @@ function* compressed(own: Codec, plain: Buffer, budget: WorkBudget): Sliced<{ re
     return { codec: own, bytes: yield* compressInSlices(own, plain, budget) }
   } catch (error) {
     if (!(error instanceof CodecUnavailableError)) throw error
-    return { codec: substituteCodec, bytes: yield* compressInSlices(substituteCodec, plain, budget) }
+    return { codec: fallbackCodec, bytes: yield* compressInSlices(fallbackCodec, plain, budget) }
   }
 }

@@ -12,15 +12,15 @@ const fileName = 'cleaner-offset-checkpoint'
 export class CleanerCheckpoint {
   private readonly ports: LogPorts
   private readonly path: string
-  private readonly isThere: (name: string) => boolean
+  private readonly hasLog: (name: string) => boolean
   private readonly entries = new Map<string, CheckpointedOffset>()
   private writing: Promise<void> = Promise.resolve()
   private changes = 0
 
   /** `hasLog` reports whether the directory holds a log of that name, open or not. Other entries are left out of the file. */
-  constructor(ports: LogPorts, directory: string, isThere: (name: string) => boolean) {
+  constructor(ports: LogPorts, directory: string, hasLog: (name: string) => boolean) {
     this.ports = ports
-    this.isThere = isThere
+    this.hasLog = hasLog
     this.path = `${directory}/${fileName}`
   }
 
@@ -81,6 +81,6 @@ export class CleanerCheckpoint {
   }
 
   private text(): string {
-    return formatOffsets([...this.entries].filter(([name]) => this.isThere(name)).map(([, entry]) => entry))
+    return formatOffsets([...this.entries].filter(([name]) => this.hasLog(name)).map(([, entry]) => entry))
   }
 }

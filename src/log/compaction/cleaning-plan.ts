@@ -28,13 +28,13 @@ export function isDueForCleaning(plan: CleaningPlan, minCleanableDirtyRatio: num
  * Computes the cleanable range (LogCleanerManager.cleanableOffsets). The range ends before the active segment, at or below the last stable
  * offset, and before the first segment with a record younger than min.compaction.lag.ms. Throws DiskError.
  */
-export function planCleaning(log: LocalLog, committed: Offset, now: Timestamp): CleaningPlan {
+export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestamp): CleaningPlan {
   const firstDirtyOffset = firstDirty(log)
-  const untouchable = Math.max(
+  const uncleanableFrom = Math.max(
     firstDirtyOffset,
-    Math.min(log.active.baseOffset, stableEnd(log, committed), tooYoungFrom(log, firstDirtyOffset, now)),
+    Math.min(log.active.baseOffset, lastStableOffset(log, highWatermark), tooYoungFrom(log, firstDirtyOffset, now)),
   )
-  const firstUncleanableOffset = segmentStart(log, untouchable)
+  const firstUncleanableOffset = segmentStart(log, uncleanableFrom)
   const cleanBytes = bytesBetween(log, 0, firstDirtyOffset)
   const cleanableBytes = bytesBetween(log, Math.min(firstDirtyOffset, firstUncleanableOffset), firstUncleanableOffset)
   const total = cleanBytes + cleanableBytes
@@ -57,8 +57,8 @@ function firstDirty(log: LocalLog): Offset {
 }
 
 /** The high watermark, or the first offset of an open transaction if that is lower. */
-function stableEnd(log: LocalLog, committed: Offset): Offset {
-  return Math.min(committed, log.producers.firstOpenTransaction)
+function lastStableOffset(log: LocalLog, highWatermark: Offset): Offset {
+  return Math.min(highWatermark, log.producers.firstOpenTransaction)
 }
 
 /** The base offset of the segment that holds `offset`; that of the active segment for offsets beyond the log end. */

@@ -59,55 +59,55 @@ export interface CleaningMeans {
 /** The state that all steps of one cleaning pass share: time slicing, throttling, the read buffer and the abort check. */
 export class CleaningRun {
   readonly log: LocalLog
-  readonly means: CleaningMeans
+  readonly options: CleaningMeans
   bytesRead = 0
   private readonly clock: Clock
   private generation: number
   private sliceEnds: Millis
   private window: Buffer = Buffer.alloc(0)
 
-  constructor(log: LocalLog, means: CleaningMeans) {
+  constructor(log: LocalLog, options: CleaningMeans) {
     this.log = log
-    this.means = means
+    this.options = options
     this.clock = log.ports.clock
     this.generation = log.generation
     this.sliceEnds = this.clock.mono() + sliceMs
   }
 
   /** The pass was stopped, or the log has been closed, has failed or has lost batches since the pass began. */
-  get isDisturbed(): boolean {
+  get isAborted(): boolean {
     const { log } = this
-    return log.closed || log.failure !== null || log.generation !== this.generation || this.means.isStopped()
+    return log.closed || log.failure !== null || log.generation !== this.generation || this.options.isStopped()
   }
 
   /** Call this before changing the log, and in the same event-loop iteration as opening a file by name. @throws CleaningAborted */
-  check(): void {
-    if (this.isDisturbed) throw new CleaningAborted('the cleaner was stopped, or the log was truncated, closed or had segments deleted')
+  checkAborted(): void {
+    if (this.isAborted) throw new CleaningAborted('the cleaner was stopped, or the log was truncated, closed or had segments deleted')
   }
 
   /** Call this after the pass itself has replaced segments, so that the change does not abort it. */
-  goOn(): void {
+  acceptOwnChanges(): void {
     this.generation = this.log.generation
   }
 
-  get isDue(): boolean {
+  get shouldYield(): boolean {
     return this.clock.mono() >= this.sliceEnds
   }
 
   /** Yields to the event loop. @throws CleaningAborted */
-  async breathe(): Promise<void> {
+  async yieldNow(): Promise<void> {
     await this.pause(0)
   }
 
   /** Runs codec work, and pauses between its slices. @throws CleaningAborted */
   inSlices<T>(work: (budget: WorkBudget) => Sliced<T>): Promise<T> {
-    return runInSlices(this.clock, work(new WorkBudget(readSliceBytes)), () => this.breathe())
+    return runInSlices(this.clock, work(new WorkBudget(readSliceBytes)), () => this.yieldNow())
   }
 
   /** Accounts for bytes read or written, and waits if the throttle requires it. @throws CleaningAborted */
   async spend(bytes: number): Promise<void> {
-    const wait = this.means.throttle.spend(bytes, this.means.bytesPerSecondMax)
-    if (wait > 0 || this.isDue) await this.pause(wait)
+    const wait = this.options.throttle.spend(bytes, this.options.bytesPerSecondMax)
+    if (wait > 0 || this.shouldYield) await this.pause(wait)
   }
 
   /**
@@ -115,13 +115,13 @@ export class CleaningRun {
    * with DiskError, CorruptLogError, CleaningAborted.
    */
   async read(segment: Segment, position: number, atLeast: number): Promise<Buffer> {
-    this.check()
-    const wanted = Math.min(Math.max(this.means.ioBufferBytes, atLeast), segment.size - position)
+    this.checkAborted()
+    const wanted = Math.min(Math.max(this.options.ioBufferBytes, atLeast), segment.size - position)
     if (this.window.length < wanted) this.window = Buffer.allocUnsafe(wanted)
     const window = this.window.subarray(0, wanted)
     const read = await this.log.options.shared.files.pinned(segment.logPath, (file) => file.readAsync(position, window))
     this.sliceEnds = this.clock.mono() + sliceMs
-    this.check()
+    this.checkAborted()
     if (read < wanted) throw new CorruptLogError(segment.logPath, position + read, segment.baseOffset, 'the file is shorter than the log')
     this.bytesRead += read
     await this.spend(read)
@@ -130,12 +130,12 @@ export class CleaningRun {
 
   /** Runs a scan of a segment under the throttle. Rejects with DiskError, CleaningAborted. */
   async scan(segment: Segment, scan: Scan): Promise<ScanEnd> {
-    this.check()
+    this.checkAborted()
     return this.log.options.shared.files.pinned(segment.logPath, async (file) => {
       let step = scan.next()
       while (step.done !== true) {
         const read = await file.readAsync(step.value.position, step.value.into)
-        this.check()
+        this.checkAborted()
         await this.spend(read)
         step = scan.next(read)
       }
@@ -148,7 +148,7 @@ export class CleaningRun {
     do {
       const next = Math.min(pauseMaxMs, Math.max(0, until - this.clock.mono()))
       await new Promise<void>((resolve) => void this.clock.after(next, resolve))
-      this.check()
+      this.checkAborted()
     } while (this.clock.mono() < until)
     this.sliceEnds = this.clock.mono() + sliceMs
   }

@@ -6,13 +6,13 @@ import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { type CleaningPlan, planCleaning, segmentsBetween, segmentStart } from './cleaning-plan.ts'
 import { CleaningAborted, type CleaningMeans, CleaningRun } from './cleaning-run.ts'
-import { buildOffsetMap } from './offset-map-building.ts'
+import { buildOffsetMap } from './build-offset-map.ts'
 import { OffsetMap } from './offset-map.ts'
-import { type CleaningTally, Rewriting } from './rewriting.ts'
+import { type CleanerStats, SegmentRewriter } from './segment-rewriter.ts'
 import { groupSegments } from './segment-groups.ts'
 import { readTransactionEnds } from './transactions.ts'
 
-export interface Cleaned extends CleaningTally {
+export interface Cleaned extends CleanerStats {
   readonly kind: 'cleaned'
   /** The log is now durably clean below this offset. */
   readonly cleanedOffset: Offset
@@ -36,16 +36,16 @@ export type CleaningOutcome =
  * then rewrites all segments from the log start to that point. Reads, appends, truncations and deletions may run concurrently, but a second
  * pass on the same log must not.
  */
-export async function cleanLog(log: LocalLog, means: CleaningMeans, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
-  const run = new CleaningRun(log, means)
+export async function cleanLog(log: LocalLog, options: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+  const run = new CleaningRun(log, options)
   try {
-    run.check()
-    return await clean(run, planCleaning(log, committed, now), committed, now)
+    run.checkAborted()
+    return await clean(run, planCleaning(log, highWatermark, now), highWatermark, now)
   } catch (error) {
     if (error instanceof CleaningAborted) return { kind: 'aborted' }
     if (!(error instanceof DiskError) && !isUnreadable(error)) throw error
     // A segment was deleted or truncated during the pass.
-    if (run.isDisturbed && log.failure === null) return { kind: 'aborted' }
+    if (run.isAborted && log.failure === null) return { kind: 'aborted' }
     return error instanceof DiskError ? { kind: 'failed', error } : { kind: 'uncleanable', error: log.reportIfCorrupt(error) }
   }
 }
@@ -59,31 +59,31 @@ function isUnreadable(error: unknown): error is Error {
   )
 }
 
-async function clean(run: CleaningRun, plan: CleaningPlan, committed: Offset, now: Timestamp): Promise<CleaningOutcome> {
-  const { log, means } = run
+async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+  const { log, options } = run
   const from = plan.firstDirtyOffset
   if (plan.firstUncleanableOffset <= from) return { kind: 'nothing' }
-  const ends = await readTransactionEnds(run, from, plan.firstUncleanableOffset, committed)
+  const ends = await readTransactionEnds(run, from, plan.firstUncleanableOffset, highWatermark)
   const until = Math.min(plan.firstUncleanableOffset, segmentStart(log, ends.undecidedFrom))
   if (until <= from) return { kind: 'nothing' }
-  const size = { bytesMax: means.dedupeBytesMax, loadFactor: means.loadFactor, keysMax: until - from }
-  const map = new OffsetMap(size, means.hashSecret)
+  const size = { bytesMax: options.dedupeBytesMax, loadFactor: options.loadFactor, keysMax: until - from }
+  const map = new OffsetMap(size, options.hashSecret)
   await buildOffsetMap(run, map, ends, from, until)
   const cleanedOffset = map.latestOffset + 1
-  const rewriting = new Rewriting(run, { map, ends, now, deleteRetentionMs: log.config.deleteRetentionMs, endOfRound: until })
+  const rewriter = new SegmentRewriter(run, { map, ends, now, deleteRetentionMs: log.config.deleteRetentionMs, endOfPass: until })
   const segments = segmentsBetween(log, 0, cleanedOffset)
   for (const group of groupSegments(segments, until, log.config)) {
-    const cleaned = await rewriting.rewrite(group)
+    const cleaned = await rewriter.rewrite(group)
     if (cleaned === null) continue
-    if (run.isDisturbed) rewriting.discard(cleaned)
-    run.check()
+    if (run.isAborted) rewriter.discard(cleaned)
+    run.checkAborted()
     log.replaceSegments(cleaned, group)
-    run.goOn()
+    run.acceptOwnChanges()
   }
   // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later
   // pass has already removed.
-  if (log.hasUnsyncedReplacements) await log.syncReplacements(() => run.check())
-  run.check()
+  if (log.hasUnsyncedReplacements) await log.syncReplacements(() => run.checkAborted())
+  run.checkAborted()
   log.markCleaned(cleanedOffset)
-  return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriting.tally }
+  return { kind: 'cleaned', cleanedOffset, bytesRead: run.bytesRead, ...rewriter.stats }
 }

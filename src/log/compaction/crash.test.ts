@@ -8,14 +8,14 @@ import type { PartitionLog } from '../partition-log.ts'
 import { compactedWorld, start, tryToClean } from './fixture.test.ts'
 import { latestIn, RandomWriter } from './model-fixture.test.ts'
 
-interface Story {
+interface Scenario {
   readonly world: LogWorld
   readonly log: PartitionLog
   readonly writer: RandomWriter
 }
 
 /** Builds a fully flushed log of several segments, some of them already cleaned. The same seed gives the same log. */
-async function begin(seed: number): Promise<Story> {
+async function begin(seed: number): Promise<Scenario> {
   const world = compactedWorld({ segmentBytes: 1200, deleteRetentionMs: 1000, indexIntervalBytes: 200 })
   const log = await world.open()
   const writer = new RandomWriter(new Prng(seed))
@@ -32,7 +32,7 @@ async function begin(seed: number): Promise<Story> {
   return { world, log, writer }
 }
 
-async function until<T>(work: () => Promise<T>): Promise<T | null> {
+async function ignoringDiskError<T>(work: () => Promise<T>): Promise<T | null> {
   try {
     return await work()
   } catch (error) {
@@ -46,7 +46,7 @@ function stop(world: LogWorld, prng: Prng | null): void {
   else world.disk.crash(prng)
 }
 
-async function check({ world, writer }: Story, log: PartitionLog, end: number): Promise<void> {
+async function check({ world, writer }: Scenario, log: PartitionLog, end: number): Promise<void> {
   assert.equal(log.logEndOffset, end)
   const content = await readAll(log)
   let next = 0
@@ -69,38 +69,38 @@ async function check({ world, writer }: Story, log: PartitionLog, end: number): 
  * Crashes at disk operation `at` of the cleaning pass and then, unless `again` is 0, at operation `again` of recovery. Returns false if the
  * pass finished before the crash.
  */
-async function crashAt(seed: number, at: number, again: number, powerCut: boolean): Promise<boolean> {
-  const story = await begin(seed)
-  const { world } = story
-  const prng = powerCut ? new Prng(seed * 1000 + at * 10 + again) : null
-  const end = story.log.logEndOffset
+async function crashAt(seed: number, at: number, again: number, powerFailure: boolean): Promise<boolean> {
+  const scenario = await begin(seed)
+  const { world } = scenario
+  const prng = powerFailure ? new Prng(seed * 1000 + at * 10 + again) : null
+  const end = scenario.log.logEndOffset
   world.disk.crashAfter(world.disk.changes + at)
-  const outcome = await tryToClean(world, story.log)
+  const outcome = await tryToClean(world, scenario.log)
   const finished = outcome.kind === 'cleaned'
   stop(world, prng)
   if (again > 0) {
     world.disk.crashAfter(world.disk.changes + again)
-    await until(() => world.open())
+    await ignoringDiskError(() => world.open())
     stop(world, prng)
   }
   const reopened = await world.open()
-  await check(story, reopened, end)
+  await check(scenario, reopened, end)
   return !finished
 }
 
-for (const powerCut of [false, true]) {
-  test(`${powerCut ? 'a power failure' : 'a process crash'} at any disk operation of a cleaning pass loses no value and no offset`, async () => {
+for (const powerFailure of [false, true]) {
+  test(`${powerFailure ? 'a power failure' : 'a process crash'} at any disk operation of a cleaning pass loses no value and no offset`, async () => {
     for (let seed = 1; seed <= 2; seed++) {
       let at = 0
-      while (await crashAt(seed, at, 0, powerCut)) at += 1
+      while (await crashAt(seed, at, 0, powerFailure)) at += 1
       assert.ok(at > 10, `only ${at} changes`)
     }
   })
 
-  test(`${powerCut ? 'a power failure' : 'a process crash'} during the subsequent recovery loses nothing either`, async () => {
+  test(`${powerFailure ? 'a power failure' : 'a process crash'} during the subsequent recovery loses nothing either`, async () => {
     for (const again of [1, 3, 6]) {
       let at = 0
-      while (await crashAt(5, at, again, powerCut)) at += 1
+      while (await crashAt(5, at, again, powerFailure)) at += 1
     }
   })
 }
@@ -108,9 +108,9 @@ for (const powerCut of [false, true]) {
 test('a crash between two cleaning passes does not restore deleted values', async () => {
   for (let seed = 1; seed <= 25; seed++) {
     const prng = new Prng(seed)
-    const story = await begin(seed)
-    const { world, writer } = story
-    let { log } = story
+    const scenario = await begin(seed)
+    const { world, writer } = scenario
+    let { log } = scenario
     let end = log.logEndOffset
     for (let round = 0; round < 4; round++) {
       world.disk.crashAfter(world.disk.changes + prng.pick([prng.between(1, 40), 100_000]))
@@ -118,7 +118,7 @@ test('a crash between two cleaning passes does not restore deleted values', asyn
       const { cleanedOffset } = log
       const lowered: number[] = []
       world.disk.crash(prng)
-      log = await world.open({ cleanedOffset, beforeUncleaning: (offset) => lowered.push(offset) })
+      log = await world.open({ cleanedOffset, beforeLoweringCleanedOffset: (offset) => lowered.push(offset) })
       assert.equal(log.logEndOffset, end)
       for (let i = 0; i < 10; i++) writer.write(log)
       writer.endAll(log)

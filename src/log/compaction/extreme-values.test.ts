@@ -97,16 +97,16 @@ function timestampsIn(batch: Buffer): readonly bigint[] {
 function withoutFirstRecord(batch: Buffer, deleteRetentionMs: number): Buffer {
   const map = new OffsetMap({ bytesMax: 1024, loadFactor: 0.9, keysMax: 10 }, Buffer.alloc(16))
   map.put(Buffer.from([0]), 0, 1, 100)
-  const findings = { discardRecords: false, markerOfEmptyTransaction: false, leave: 'nothing' } as const
-  const filter = new BatchFilter(readBatchHeader(batch, 0), batch, batch.subarray(batchHeaderBytes), findings, {
+  const retention = { discardRecords: false, markerOfEmptyTransaction: false, remainder: 'nothing' } as const
+  const filter = new BatchFilter(readBatchHeader(batch, 0), batch, batch.subarray(batchHeaderBytes), retention, {
     map,
     now: start,
     deleteRetentionMs,
   })
   assert.ok(filter.walk(Infinity))
-  const fate = runToEnd(filter.fate(unlimitedBudget))
-  assert.ok(fate.kind === 'rewritten')
-  return fate.batch
+  const result = runToEnd(filter.result(unlimitedBudget))
+  assert.ok(result.kind === 'rewritten')
+  return result.batch
 }
 
 test('a rewritten batch keeps every int64 timestamp exactly, for any delete.retention.ms', () => {

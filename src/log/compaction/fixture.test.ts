@@ -22,7 +22,7 @@ export function compactedWorld(config: Partial<LogConfig> = {}): LogWorld {
   }).withoutTail()
 }
 
-export function means(changes: Partial<CleaningMeans> = {}): CleaningMeans {
+export function cleanerOptions(changes: Partial<CleaningMeans> = {}): CleaningMeans {
   return {
     dedupeBytesMax: 1 << 20,
     loadFactor: 0.9,
@@ -70,9 +70,9 @@ export async function clean(
   world: LogWorld,
   log: PartitionLog,
   changes: Partial<CleaningMeans> = {},
-  committed: Offset = log.logEndOffset,
+  highWatermark: Offset = log.logEndOffset,
 ): Promise<Cleaned> {
-  const outcome = await tryToClean(world, log, changes, committed)
+  const outcome = await tryToClean(world, log, changes, highWatermark)
   if (outcome.kind !== 'cleaned') throw new Error(`the cleaning pass ended with ${outcome.kind}`, { cause: outcome })
   return outcome
 }
@@ -81,9 +81,9 @@ export function tryToClean(
   world: LogWorld,
   log: PartitionLog,
   changes: Partial<CleaningMeans> = {},
-  committed: Offset = log.logEndOffset,
+  highWatermark: Offset = log.logEndOffset,
 ): Promise<CleaningOutcome> {
-  return log.clean(means(changes), committed, world.clock.wall())
+  return log.clean(cleanerOptions(changes), highWatermark, world.clock.wall())
 }
 
 /** Returns the log's records in order, each formatted like '12 a=1'. */

@@ -34,7 +34,7 @@ export class KeyHash {
     ])
   }
 
-  of(bytes: Buffer, at: number, length: number): void {
+  compute(bytes: Buffer, at: number, length: number): void {
     const { state } = this
     state.set(this.initial)
     const whole = at + (length & ~7)

@@ -56,9 +56,9 @@ export class CompactionModel {
     }
     this.batches = this.batches.map((batch) => {
       if (batch.end > until || batch.marker !== null) return batch
-      const stays = ({ key, value, offset }: ModelRecord): boolean =>
+      const shouldRetain = ({ key, value, offset }: ModelRecord): boolean =>
         key !== '' && offset === last.get(key) && (value !== null || batch.horizon === null || now < batch.horizon)
-      const records = aborted.has(batch) ? [] : batch.records.filter(stays)
+      const records = aborted.has(batch) ? [] : batch.records.filter(shouldRetain)
       const tombstones = records.some((it) => it.value === null)
       return { ...batch, records, horizon: batch.horizon ?? (tombstones ? now + deleteRetentionMs : null) }
     })

@@ -66,14 +66,14 @@ export class OffsetMap {
   }
 
   /** Extends the covered range over records that add no key. */
-  lookedAt(offset: Offset): void {
+  advanceTo(offset: Offset): void {
     this.latestOffset = Math.max(this.latestOffset, offset)
   }
 
   /** Returns the key's slot, or the free slot where it belongs. */
   private slotOf(bytes: Buffer, at: number, length: number): number {
     const { slots, offsets, hash } = this
-    hash.of(bytes, at, length)
+    hash.compute(bytes, at, length)
     let slot = (hash.words[0] ?? 0) % slots
     while (offsets[slot] !== 0 && !this.isAt(slot)) slot = slot + 1 === slots ? 0 : slot + 1
     return slot

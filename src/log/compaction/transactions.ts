@@ -66,10 +66,10 @@ export class TransactionEnds {
  * Reads the outcomes of all transactions with data in [from, until). It continues past `until` while a transaction is open, but never past
  * the high watermark. Rejects with DiskError, CorruptLogError, CleaningAborted.
  */
-export async function readTransactionEnds(run: CleaningRun, from: Offset, until: Offset, committed: Offset): Promise<TransactionEnds> {
+export async function readTransactionEnds(run: CleaningRun, from: Offset, until: Offset, highWatermark: Offset): Promise<TransactionEnds> {
   const ends = new TransactionEnds()
   const visit = (header: BatchHeader, _position: number, batch: Buffer | null): ScanVerdict => {
-    if (header.baseOffset >= committed || (header.baseOffset >= until && !ends.anyOpen)) return 'stop'
+    if (header.baseOffset >= highWatermark || (header.baseOffset >= until && !ends.anyOpen)) return 'stop'
     if (header.isControl) ends.onMarker(header, batch === null ? null : controlRecordOf(batch))
     else if (header.baseOffset < until) ends.onData(header)
     return 'continue'
@@ -100,7 +100,7 @@ export function controlRecordOf(batch: Buffer): ControlRecord | null {
  * Finds the markers whose transactions have no batches left, not even empty ones
  * (org.apache.kafka.storage.internals.log.CleanedTransactionMetadata). It must see all batches in log order.
  */
-export class MarkerWatch {
+export class MarkerTracker {
   private readonly withBatches = new Set<number>()
 
   onData(header: BatchHeader): void {

@@ -37,7 +37,7 @@ async function prepared(operation: Operation): Promise<CrashWorld> {
 }
 
 /** Runs `work` with a crash at `point`. Returns false if the crash interrupted it. */
-async function cutOff(world: CrashWorld, point: Point, work: () => Promise<unknown>): Promise<boolean> {
+async function runWithCrash(world: CrashWorld, point: Point, work: () => Promise<unknown>): Promise<boolean> {
   world.disk.crashAfter(world.disk.changes + point.change, point.sectors)
   try {
     await work()
@@ -48,40 +48,40 @@ async function cutOff(world: CrashWorld, point: Point, work: () => Promise<unkno
   }
 }
 
-async function check(world: CrashWorld, died: boolean): Promise<void> {
+async function check(world: CrashWorld, isProcessCrash: boolean): Promise<void> {
   const directory = await world.open()
   while (await directory.removeDeleted());
   assert.deepEqual(
     world.disk.list('data').filter((name) => name.endsWith('-delete')),
     [],
   )
-  await checkLogs(world, died)
-  await checkShortCuts(world)
-  await checkLogs(world, died)
-  await checkGoesOn(world)
+  await checkLogs(world, isProcessCrash)
+  await checkWithoutIndexes(world)
+  await checkLogs(world, isProcessCrash)
+  await checkUsable(world)
 }
 
-async function checkLogs(world: CrashWorld, died: boolean): Promise<void> {
+async function checkLogs(world: CrashWorld, isProcessCrash: boolean): Promise<void> {
   for (const [topic, known] of world.known) {
     const log = world.directory.logs.get(`${topic}-0`)
     if (log === undefined || log.topicId === null) {
-      assert.ok(!known.mustExist || (known.durable === 0 && !died) || known.end === 0, `${topic} is missing`)
+      assert.ok(!known.mustExist || (known.durable === 0 && !isProcessCrash) || known.end === 0, `${topic} is missing`)
       continue
     }
-    if (known.mustExist || log.logEndOffset > 0) await checkLog(log, known, died)
-    const litter = world.disk.list(log.directory).filter((name) => /\.(deleted|cleaned|swap|tmp)$/.test(name))
-    assert.deepEqual(litter, [])
+    if (known.mustExist || log.logEndOffset > 0) await checkLog(log, known, isProcessCrash)
+    const leftovers = world.disk.list(log.directory).filter((name) => /\.(deleted|cleaned|swap|tmp)$/.test(name))
+    assert.deepEqual(leftovers, [])
   }
 }
 
 /** Indexes are derived data: the log must open in the same state without them (S-3). */
-async function checkShortCuts(world: CrashWorld): Promise<void> {
+async function checkWithoutIndexes(world: CrashWorld): Promise<void> {
   const described = describeAll(world)
   world.crash(null)
   for (const topic of world.known.keys()) {
-    const folder = `data/${topic}-0`
-    if (!world.disk.exists(folder)) continue
-    for (const name of world.disk.list(folder)) if (name.endsWith('index')) world.disk.remove(`${folder}/${name}`)
+    const path = `data/${topic}-0`
+    if (!world.disk.exists(path)) continue
+    for (const name of world.disk.list(path)) if (name.endsWith('index')) world.disk.remove(`${path}/${name}`)
   }
   await world.open()
   assert.deepEqual(describeAll(world), described, 'the log is the same without its indexes')
@@ -94,7 +94,7 @@ function describeAll(world: CrashWorld): readonly unknown[] {
 }
 
 /** Checks that the logs accept appends, shut down cleanly, and reopen in the same state. */
-async function checkGoesOn(world: CrashWorld): Promise<void> {
+async function checkUsable(world: CrashWorld): Promise<void> {
   for (const log of world.directory.logs.values()) {
     const known = world.knownOf(log.topic)
     known.epoch = log.latestEpoch + 1
@@ -110,10 +110,10 @@ async function checkGoesOn(world: CrashWorld): Promise<void> {
 /** Crashes at `point` and, if `again` is given, once more during recovery. Without `again`, returns the crash points of the recovery. */
 async function oneCrash(operation: Operation, point: Point, seed: number | null, again: Point | null): Promise<readonly Point[]> {
   const world = await prepared(operation)
-  await cutOff(world, point, () => operation.run(world))
+  await runWithCrash(world, point, () => operation.run(world))
   world.crash(seed)
   if (again !== null) {
-    await cutOff(world, again, () => world.open())
+    await runWithCrash(world, again, () => world.open())
     world.crash(seed)
     await check(world, seed === null)
     return []
@@ -146,12 +146,12 @@ async function enumerate(operation: Operation): Promise<Row> {
   for (const [i, point] of points.entries()) {
     for (const seed of seeds) {
       const where = `${operation.name}: ${seed === null ? 'process crash' : `power failure ${seed}`} at change ${point.change}+${point.sectors}`
-      const recovery = await told(where, () => oneCrash(operation, point, seed, null))
+      const recovery = await withContext(where, () => oneCrash(operation, point, seed, null))
       row.crashes += 1
       // Recovery is crashed only after the process crash and the first power failure.
       if ((seed !== null && seed > 1) || i % recoveryStride !== 0) continue
       for (const again of recovery) {
-        await told(`${where}, then ${again.change}+${again.sectors} of the recovery`, () => oneCrash(operation, point, seed, again))
+        await withContext(`${where}, then ${again.change}+${again.sectors} of the recovery`, () => oneCrash(operation, point, seed, again))
         row.inRecovery += 1
       }
     }
@@ -159,7 +159,7 @@ async function enumerate(operation: Operation): Promise<Row> {
   return row
 }
 
-async function told<T>(where: string, work: () => Promise<T>): Promise<T> {
+async function withContext<T>(where: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (error) {

@@ -16,7 +16,7 @@ const identity = { clusterId: 'cluster', nodeId: 1, directoryId: 'DirectoryIdDir
 export const topicId = 'AbCdEfGhIjKlMnOpQrStUv'
 export const otherTopicId = 'BcDeFgHiJkLmNoPqRsTuVw'
 
-export interface KnownBatch {
+export interface ExpectedBatch {
   readonly base: Offset
   readonly end: Offset
   readonly epoch: number
@@ -27,8 +27,8 @@ export interface KnownBatch {
  * The expected content of one partition. After a crash the log may be any prefix of one of `versions` that reaches `durable`. A truncation
  * adds a version, because a power failure may undo it.
  */
-export class Known {
-  versions: (readonly KnownBatch[])[] = [[]]
+export class ExpectedLog {
+  versions: (readonly ExpectedBatch[])[] = [[]]
   /** The newest version survives a process crash up to this offset. */
   acknowledged: Offset = 0
   /** The newest version survives a power failure up to this offset. */
@@ -41,7 +41,7 @@ export class Known {
   epoch = 1
   private readonly sequences = new Map<number, number>()
 
-  get batches(): readonly KnownBatch[] {
+  get batches(): readonly ExpectedBatch[] {
     return this.versions.at(-1) ?? []
   }
 
@@ -57,10 +57,10 @@ export class Known {
       readonly producerId?: number
       readonly timestamp?: number
       /** Writes the batch in chunks of this size. */
-      readonly pieceBytes?: number
+      readonly chunkBytes?: number
     },
   ): void {
-    const { records = 2, valueBytes = 60, producerId, timestamp = 1_000_000, pieceBytes = Infinity } = spec
+    const { records = 2, valueBytes = 60, producerId, timestamp = 1_000_000, chunkBytes = Infinity } = spec
     const baseSequence = this.sequences.get(producerId ?? -1) ?? 0
     const bytes = makeBatch({
       records,
@@ -69,7 +69,7 @@ export class Known {
       ...(producerId === undefined ? {} : { producerId, baseSequence }),
       fill: this.end & 0xff,
     })
-    while (!log.writeAheadAsLeader(bytes, this.epoch, timestamp, pieceBytes));
+    while (!log.writeAheadAsLeader(bytes, this.epoch, timestamp, chunkBytes));
     const base = log.logEndOffset
     const batch = { base, end: base + records, epoch: this.epoch, bytes: stamped(bytes, base, this.epoch) }
     this.versions = [...this.versions.slice(0, -1), [...this.batches, batch]]
@@ -116,7 +116,7 @@ function stamped(bytes: Buffer, base: Offset, epoch: number): Buffer {
 export class CrashWorld {
   readonly disk = new MemoryDisk()
   readonly clock = new StillClock()
-  readonly known = new Map<string, Known>()
+  readonly known = new Map<string, ExpectedLog>()
   readonly config: LogConfig
   private readonly configs = new Map<string, LogConfig>()
   private current: LogDirectory | null = null
@@ -167,13 +167,13 @@ export class CrashWorld {
     return log
   }
 
-  knownOf(topic: string): Known {
-    const known = this.known.get(topic) ?? new Known()
+  knownOf(topic: string): ExpectedLog {
+    const known = this.known.get(topic) ?? new ExpectedLog()
     this.known.set(topic, known)
     return known
   }
 
-  append(topic: string, spec: Parameters<Known['append']>[1] = {}): void {
+  append(topic: string, spec: Parameters<ExpectedLog['append']>[1] = {}): void {
     this.knownOf(topic).append(this.log(topic), spec)
   }
 
@@ -199,7 +199,7 @@ export class CrashWorld {
 }
 
 /** Checks the invariants of a partition that was opened after a crash (S-1, S-3, S-9). */
-export async function checkLog(log: PartitionLog, known: Known, died: boolean): Promise<void> {
+export async function checkLog(log: PartitionLog, known: ExpectedLog, isProcessCrash: boolean): Promise<void> {
   const content = await readAll(log)
   const batches = [...batchHeaders(content)]
   assert.ok(log.logStartOffset >= known.startDurable, `log start offset ${log.logStartOffset} is below the durable ${known.startDurable}`)
@@ -207,17 +207,17 @@ export async function checkLog(log: PartitionLog, known: Known, died: boolean): 
     log.logStartOffset <= Math.max(known.startAtMost, known.startDurable),
     `log start offset ${log.logStartOffset} is above ${known.startAtMost}`,
   )
-  const floor = died ? known.acknowledged : known.durable
+  const floor = isProcessCrash ? known.acknowledged : known.durable
   assert.ok(log.logEndOffset >= floor, `log end offset ${log.logEndOffset} is below the guaranteed ${floor}`)
   assert.ok(
-    known.versions.some((version) => isCutOf(log, content, version)),
+    known.versions.some((version) => isPrefixOf(log, content, version)),
     `${log.logStartOffset} to ${log.logEndOffset} (${batches.length} batches) matches none of ${known.versions.length} versions`,
   )
-  checkFolds(log, content)
+  checkDerivedState(log, content)
 }
 
 /** Whether the content equals the version, from the batch that holds the log start offset up to a batch boundary. */
-function isCutOf(log: PartitionLog, content: Buffer, version: readonly KnownBatch[]): boolean {
+function isPrefixOf(log: PartitionLog, content: Buffer, version: readonly ExpectedBatch[]): boolean {
   const kept = version.filter((batch) => batch.end > log.logStartOffset && batch.end <= log.logEndOffset)
   const expected = Buffer.concat(kept.map((batch) => batch.bytes))
   return content.equals(expected) && (kept.length > 0 ? kept.at(-1)?.end === log.logEndOffset : log.logStartOffset === log.logEndOffset)
@@ -227,7 +227,7 @@ function isCutOf(log: PartitionLog, content: Buffer, version: readonly KnownBatc
  * Checks that the leader epochs match the batches, even if a crash has moved the log start offset back. If no batches were deleted, also
  * checks that the producer state matches them.
  */
-function checkFolds(log: PartitionLog, content: Buffer): void {
+function checkDerivedState(log: PartitionLog, content: Buffer): void {
   const producers = new ProducerState(86_400_000)
   const from = log.logStartOffset
   const epochs: { epoch: number; startOffset: Offset }[] = []

@@ -59,9 +59,9 @@ export const operations: readonly Operation[] = [
     config: { segmentBytes: 8_000 },
     prepare: (world) => filled(world, 3),
     run: async (world) => {
-      world.append('t', { valueBytes: 1800, records: 2, producerId: 1, pieceBytes: 700 })
+      world.append('t', { valueBytes: 1800, records: 2, producerId: 1, chunkBytes: 700 })
       await world.flush('t')
-      world.append('t', { valueBytes: 2500, records: 2, producerId: 1, pieceBytes: 2000 })
+      world.append('t', { valueBytes: 2500, records: 2, producerId: 1, chunkBytes: 2000 })
       world.append('t')
     },
   },

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { isOutOfFiles, type Log } from '../../base/ports.ts'
 import { LogWorld, makeBatch, StillClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
-import { append, means, recordsOf, start } from '../compaction/fixture.test.ts'
+import { append, cleanerOptions, recordsOf, start } from '../compaction/fixture.test.ts'
 import { topicId } from '../directory/fixture.test.ts'
 import { defaultLogConfig } from '../log-config.ts'
 import { LogDirectory } from '../log-directory.ts'
@@ -51,7 +51,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
   await retried(() => log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }))
   await retried(() => log.roll(start))
   await retried(async () => {
-    const outcome = await log.clean(means(), log.logEndOffset, start)
+    const outcome = await log.clean(cleanerOptions(), log.logEndOffset, start)
     if (outcome.kind === 'failed') throw outcome.error
   })
   await retried(() => directory.noteCleaned(log))
@@ -69,7 +69,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
     const records = await retried(() => recordsOf(log))
     const producers = log.describeProducers().map(({ producerId, lastSequence }) => [producerId, lastSequence])
     const ends = [...directory.logs.values()].map((it) => `${it.name} ${it.topicId} ${it.logStartOffset}-${it.logEndOffset}`).sort()
-    seen.push({ records, producers, ends, doubt: log.doubt, epoch: log.epochForOffset(20) })
+    seen.push({ records, producers, ends, suspectedCorruption: log.doubt, epoch: log.epochForOffset(20) })
     // A shutdown that cannot open its files leaves no clean shutdown file, and the next startup recovers.
     await directory.closeCleanly(() => null, 1).catch((error: unknown) => assert.ok(isOutOfFiles(error)))
   }

@@ -22,14 +22,14 @@ const rewriteAfterMs: Millis = 60_000
 const all = ['recoveryPoints', 'logStarts', 'highWatermarks'] as const satisfies readonly Checkpoint[]
 
 /** One offset per log. Null keeps the log's stored entry. */
-interface Said {
+interface Offsets {
   readonly logs: readonly PartitionLog[]
   readonly offsets: readonly (Offset | null)[]
 }
 
-interface Due {
+interface PendingWrite {
   readonly checkpoint: Checkpoint
-  readonly said: Said
+  readonly content: Offsets
 }
 
 /**
@@ -44,7 +44,7 @@ interface Due {
 export class DirectoryCheckpoints {
   private readonly ports: LogPorts
   private readonly directory: string
-  private readonly isThere: (name: string) => boolean
+  private readonly hasLog: (name: string) => boolean
   /** The entries of each file. */
   private stored: Record<Checkpoint, Map<string, CheckpointedOffset>> = {
     recoveryPoints: new Map(),
@@ -52,14 +52,14 @@ export class DirectoryCheckpoints {
     highWatermarks: new Map(),
   }
   /** The last durable content of each file. The entry is absent while the file is being written. */
-  private readonly written = new Map<Checkpoint, Said & { readonly at: Millis }>()
+  private readonly written = new Map<Checkpoint, Offsets & { readonly at: Millis }>()
   /** Counts lowered entries, so that a write in progress can detect that its content is stale. */
   private lowerings = 0
 
   /** `hasLog` reports whether the directory holds a log of that name, open or not. */
-  constructor(ports: LogPorts, directory: string, isThere: (name: string) => boolean) {
+  constructor(ports: LogPorts, directory: string, hasLog: (name: string) => boolean) {
     this.ports = ports
-    this.isThere = isThere
+    this.hasLog = hasLog
     this.directory = directory
   }
 
@@ -80,14 +80,14 @@ export class DirectoryCheckpoints {
   async write(logs: readonly PartitionLog[], highWatermarkOf: HighWatermarkOf): Promise<void> {
     const { lowerings } = this
     const due = [
-      ...this.takeUp('recoveryPoints', logs, (log) => log.recoveryPoint),
-      ...this.takeUp('logStarts', logs, (log) => log.logStartOffset),
-      ...this.takeUp('highWatermarks', logs, highWatermarkOf),
+      ...this.prepareWrite('recoveryPoints', logs, (log) => log.recoveryPoint),
+      ...this.prepareWrite('logStarts', logs, (log) => log.logStartOffset),
+      ...this.prepareWrite('highWatermarks', logs, highWatermarkOf),
     ]
-    for (const { checkpoint, said } of due) {
+    for (const { checkpoint, content } of due) {
       const at = this.ports.clock.mono()
       await this.ports.disk.replaceSmall(this.pathOf(checkpoint), this.textOf(checkpoint))
-      if (this.lowerings === lowerings) this.written.set(checkpoint, { ...said, at })
+      if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })
     }
     if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
   }
@@ -96,18 +96,18 @@ export class DirectoryCheckpoints {
    * Updates the entries and returns the write that is needed, if any. Unchanged files are skipped, because formatting thousands of entries
    * would dominate the CPU time of an idle broker.
    */
-  private takeUp(checkpoint: Checkpoint, logs: readonly PartitionLog[], offsetOf: HighWatermarkOf): readonly Due[] {
-    const said = { logs, offsets: logs.map(offsetOf) }
+  private prepareWrite(checkpoint: Checkpoint, logs: readonly PartitionLog[], offsetOf: HighWatermarkOf): readonly PendingWrite[] {
+    const content = { logs, offsets: logs.map(offsetOf) }
     const last = this.written.get(checkpoint)
-    if (last !== undefined && saysTheSame(last, said) && this.ports.clock.mono() - last.at < rewriteAfterMs) return []
+    if (last !== undefined && isSameContent(last, content) && this.ports.clock.mono() - last.at < rewriteAfterMs) return []
     this.written.delete(checkpoint)
     const stored = this.stored[checkpoint]
-    for (const name of stored.keys()) if (!this.isThere(name)) stored.delete(name)
+    for (const name of stored.keys()) if (!this.hasLog(name)) stored.delete(name)
     logs.forEach((log, at) => {
-      const offset = said.offsets[at] ?? null
-      if (offset !== null && stored.get(log.name)?.offset !== offset) stored.set(log.name, placed(log, offset))
+      const offset = content.offsets[at] ?? null
+      if (offset !== null && stored.get(log.name)?.offset !== offset) stored.set(log.name, checkpointEntry(log, offset))
     })
-    return [{ checkpoint, said }]
+    return [{ checkpoint, content }]
   }
 
   /**
@@ -115,7 +115,7 @@ export class DirectoryCheckpoints {
    * corruption for a torn write and truncate it. If disk space or file descriptors are short, the next checkpoint writes the change. Throws
    * DiskError.
    */
-  noteRefused(refused: readonly CorruptLog[]): void {
+  markCorrupt(refused: readonly CorruptLog[]): void {
     for (const { at, error } of refused) {
       const name = partitionName(at.topic, at.partition)
       const offset = Math.max(this.offsetOf('recoveryPoints', name) ?? 0, error.soundUntil + 1)
@@ -142,7 +142,7 @@ export class DirectoryCheckpoints {
     for (const checkpoint of all) {
       if ((this.offsetOf(checkpoint, name) ?? 0) === 0) continue
       for (const other of [...this.stored[checkpoint].keys()])
-        if (other === name || !this.isThere(other)) this.stored[checkpoint].delete(other)
+        if (other === name || !this.hasLog(other)) this.stored[checkpoint].delete(other)
       this.lowerings += 1
       this.writeNow(checkpoint)
     }
@@ -162,7 +162,7 @@ export class DirectoryCheckpoints {
   }
 }
 
-function saysTheSame(one: Said, other: Said): boolean {
+function isSameContent(one: Offsets, other: Offsets): boolean {
   if (one.logs.length !== other.logs.length) return false
   return one.logs.every((log, at) => log === other.logs[at] && one.offsets[at] === other.offsets[at])
 }
@@ -179,6 +179,6 @@ function readOffsets(ports: LogPorts, path: string): Map<string, CheckpointedOff
   }
 }
 
-export function placed(log: PartitionLog, offset: Offset): CheckpointedOffset {
+export function checkpointEntry(log: PartitionLog, offset: Offset): CheckpointedOffset {
   return { topic: log.topic, partition: log.partition, offset }
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import { setAsideOnDisk } from '../directory-names.ts'
+import { renameAside } from '../directory-names.ts'
 
 /**
  * The logs of one directory that are part of a move between directories (KIP-113):
@@ -13,7 +13,7 @@ import { setAsideOnDisk } from '../directory-names.ts'
  */
 export class FutureLogs {
   private readonly ports: LogPorts
-  private readonly copies = new Map<string, PartitionLog>()
+  private readonly futures = new Map<string, PartitionLog>()
   /** The paths of future logs that failed to open. */
   private readonly unopened = new Map<string, string[]>()
   private readonly replaced = new Map<string, PartitionLog>()
@@ -23,18 +23,18 @@ export class FutureLogs {
   }
 
   get open(): ReadonlyMap<string, PartitionLog> {
-    return this.copies
+    return this.futures
   }
 
   /** Includes future logs that failed to open. */
   has(name: string): boolean {
-    return this.copies.has(name) || this.unopened.has(name)
+    return this.futures.has(name) || this.unopened.has(name)
   }
 
   add(log: PartitionLog): void {
     const { name } = log
-    assert(!this.copies.has(name), `two future logs of ${name} in one directory`)
-    this.copies.set(name, log)
+    assert(!this.futures.has(name), `two future logs of ${name} in one directory`)
+    this.futures.set(name, log)
   }
 
   /** Opens a future log found at startup, unless the partition already has one. Rejects like `open`. */
@@ -54,18 +54,18 @@ export class FutureLogs {
 
   /** Renames the partition's future logs for deletion, and returns the new paths. Throws DiskError. */
   remove(name: string): readonly string[] {
-    const doomed: string[] = []
-    const log = this.copies.get(name)
-    this.copies.delete(name)
-    if (log !== undefined) doomed.push(log.deleteOnDisk())
-    for (const path of this.unopened.get(name) ?? []) doomed.push(setAsideOnDisk(this.ports, path, '-delete'))
+    const paths: string[] = []
+    const log = this.futures.get(name)
+    this.futures.delete(name)
+    if (log !== undefined) paths.push(log.deleteOnDisk())
+    for (const path of this.unopened.get(name) ?? []) paths.push(renameAside(this.ports, path, '-delete'))
     this.unopened.delete(name)
-    return doomed
+    return paths
   }
 
   /** Forgets a future log that has become the current log. */
   promoted(name: string): void {
-    this.copies.delete(name)
+    this.futures.delete(name)
   }
 
   addReplaced(log: PartitionLog): void {
@@ -76,15 +76,15 @@ export class FutureLogs {
   removeReplaced(name: string): readonly string[] {
     const log = this.replaced.get(name)
     if (log === undefined) return []
-    const doomed = log.deleteOnDisk()
+    const paths = log.deleteOnDisk()
     this.replaced.delete(name)
-    return [doomed]
+    return [paths]
   }
 
   /** Closes all logs without writing. */
   abandon(): void {
-    for (const log of this.copies.values()) log.abandon()
-    this.copies.clear()
+    for (const log of this.futures.values()) log.abandon()
+    this.futures.clear()
     this.replaced.clear()
   }
 }

@@ -1,6 +1,6 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
 import { partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
-import { isDeletedName, isStrayName, parseFutureName, parsePartitionName, parseSetAsideName, setAsideOnDisk } from '../directory-names.ts'
+import { isDeletedName, isStrayName, parseFutureName, parsePartitionName, parseQuarantinedName, renameAside } from '../directory-names.ts'
 import type { OpenFiles } from '../open-files.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
@@ -32,7 +32,7 @@ export class StrayLogs {
     this.path = path
   }
 
-  noteUnopened(failed: readonly UnopenedLog[]): void {
+  addUnopened(failed: readonly UnopenedLog[]): void {
     for (const { topic, partition, error } of failed) {
       const at = { topic, partition }
       if (error instanceof CorruptLogError) this.corrupt.set(partitionName(topic, partition), { at, error })
@@ -41,8 +41,8 @@ export class StrayLogs {
   }
 
   /** Renames a log to a `-stray` name. `log` is null if it failed to open. Throws DiskError. */
-  setAside(name: string, log: PartitionLog | null): void {
-    if (log !== null) log.setAsideOnDisk()
+  quarantine(name: string, log: PartitionLog | null): void {
+    if (log !== null) log.quarantineOnDisk()
     else if (this.corrupt.has(name) || this.closed.has(name)) this.rename(name, '-stray')
   }
 
@@ -56,17 +56,17 @@ export class StrayLogs {
     // The failed attempt to open the log left files in the cache, and a new log will reuse their paths.
     const { disk } = this.ports
     for (const file of disk.descriptors.waitingIfShort(() => disk.list(directory))) this.files.forget(`${directory}/${file}`)
-    const path = setAsideOnDisk(this.ports, directory, kind)
+    const path = renameAside(this.ports, directory, kind)
     this.corrupt.delete(name)
     this.closed.delete(name)
     return path
   }
 
   /** The paths of the logs that were quarantined before `time`. Throws DiskError. */
-  setAsideBefore(time: Timestamp): readonly string[] {
+  quarantinedBefore(time: Timestamp): readonly string[] {
     return this.ports.disk
       .list(this.path)
-      .filter((name) => (parseSetAsideName(name)?.at ?? Infinity) < time)
+      .filter((name) => (parseQuarantinedName(name)?.at ?? Infinity) < time)
       .map((name) => `${this.path}/${name}`)
   }
 }
@@ -80,7 +80,7 @@ export interface FoundLog extends TopicPartition {
 }
 
 /** Lists the partitions in a log directory, and adds the paths of `-delete` directories to `pendingDeletions`. Throws DiskError. */
-export function findPartitions({ disk, log }: LogPorts, directory: string, doomed: string[]): readonly FoundLog[] {
+export function findPartitions({ disk, log }: LogPorts, directory: string, pendingDeletions: string[]): readonly FoundLog[] {
   const found: FoundLog[] = []
   for (const name of disk.list(directory)) {
     const path = `${directory}/${name}`
@@ -89,7 +89,7 @@ export function findPartitions({ disk, log }: LogPorts, directory: string, doome
     const future = place === null ? parseFutureName(name) : null
     if (place !== null) found.push({ ...place, path, isFuture: false })
     else if (future !== null) found.push({ ...future, path, isFuture: true })
-    else if (isDeletedName(name)) doomed.push(path)
+    else if (isDeletedName(name)) pendingDeletions.push(path)
     else if (!isStrayName(name))
       log.write('warn', 'log-directory-foreign', `Ignoring directory ${path}: its name is not in the form topic-partition`)
   }

@@ -65,7 +65,7 @@ describe('a log that failed to open', () => {
       await log.flush()
       kill(world)
       const file = world.disk.open(`${first}.log`, { create: false })
-      file.write(file.size() - 5, [Buffer.from('rot')])
+      file.write(file.size() - 5, [Buffer.from('bad')])
       file.syncNow()
       const again = world.open()
       assert.match((await again.openAll(() => config)).failed[0]?.error.message ?? '', /which a process crash cannot cause/)

@@ -139,14 +139,14 @@ export class ProducerState {
    * determine the earlier state; the caller must then replay the log. That is always the case with transactions, because the offsets of
    * markers are not retained.
    */
-  forgetFrom(offset: Offset): boolean {
+  truncateFrom(offset: Offset): boolean {
     const changed: ProducerEntry[] = []
     for (const entry of this.entries.values()) {
       if (entry.coordinatorEpoch >= 0 || entry.currentTxnFirstOffset >= 0) return false
       const kept = entry.batches.filter((batch) => batch.lastOffset < offset)
       if (kept.length === entry.batches.length) continue
       const last = kept.at(-1)
-      if (last === undefined && !isFromItsBeginning(entry)) return false
+      if (last === undefined && !hasAllBatches(entry)) return false
       changed.push({ ...entry, batches: kept, lastTimestamp: last?.timestamp ?? -1 })
     }
     for (const entry of changed) {
@@ -179,7 +179,7 @@ export class ProducerState {
 }
 
 /** Whether the entry holds every batch that the producer has ever appended to the partition. */
-function isFromItsBeginning({ epoch, batches }: ProducerEntry): boolean {
+function hasAllBatches({ epoch, batches }: ProducerEntry): boolean {
   const [first] = batches
   return epoch === 0 && batches.length < producerBatchesMax && first !== undefined && firstSequence(first) === 0
 }

@@ -27,7 +27,7 @@ export function* replayProducers(segments: readonly Segment[], from: Offset, to:
 /**
  * The corruption that ended a replay scan, if any. The producer state then lacks the later batches, so their duplicates would be accepted.
  */
-export function rotIn({ segment }: ReplayStep, { position, problem }: ScanEnd): CorruptLogError | null {
+export function replayError({ segment }: ReplayStep, { position, problem }: ScanEnd): CorruptLogError | null {
   return problem === null ? null : new CorruptLogError(segment.logPath, position, segment.baseOffset, problem)
 }
 

@@ -33,20 +33,20 @@ export class IndexCheck {
     this.gapBytesMax = indexIntervalBytes + appendBytesMax
   }
 
-  see(header: BatchHeader, position: number): void {
+  onBatch(header: BatchHeader, position: number): void {
     if (!this.fits) return
     const last = header.lastOffset - this.baseOffset
     if (header.recordCount > 0 && header.exactMaxTimestamp > this.greatest) this.greatest = header.exactMaxTimestamp
-    this.fits = this.seeOffsets(last, position) && this.seeTimes(header, last)
+    this.fits = this.checkOffsetIndex(last, position) && this.checkTimeIndex(header, last)
   }
 
   /** Read this after the last batch. */
-  get isRight(): boolean {
+  get isValid(): boolean {
     const isAtEnd = this.offsetsAt === this.offsets.length && this.timesAt === this.times.length
     return this.fits && isAtEnd && this.awaited === null && this.lastTime === this.greatest
   }
 
-  private seeOffsets(last: number, position: number): boolean {
+  private checkOffsetIndex(last: number, position: number): boolean {
     if (this.awaited !== null && last >= this.awaited) {
       if (last > this.awaited) return false
       this.awaited = null
@@ -62,7 +62,7 @@ export class IndexCheck {
     return true
   }
 
-  private seeTimes(header: BatchHeader, last: number): boolean {
+  private checkTimeIndex(header: BatchHeader, last: number): boolean {
     while (this.timesAt + timeIndexEntryBytes <= this.times.length && this.times.readUInt32BE(this.timesAt + 8) <= last) {
       const timestamp = exactInt64At(this.times, this.timesAt)
       const offset = this.baseOffset + this.times.readUInt32BE(this.timesAt + 8)

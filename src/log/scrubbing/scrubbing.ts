@@ -1,6 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
-import type { IndexRebuilder } from './index-mending.ts'
+import type { IndexRebuilder } from './index-rebuilder.ts'
 import type { LocalLog } from '../local-log.ts'
 import { OldFormatError } from '../old-format.ts'
 import { CorruptLogError } from '../outcomes.ts'
@@ -15,7 +15,7 @@ export interface ScrubbingMeans {
   readonly isStopped: () => boolean
 }
 
-export interface Scrubbed {
+export interface ScrubResult {
   readonly bytes: number
   /** Null if all scanned data is valid. */
   readonly rot: CorruptLogError | null
@@ -29,23 +29,23 @@ const windowBytes = 256 * 1024
  * corruption while other replicas still have the data. The log stays in use, so each step looks up its segment again. Corruption is
  * reported to `onCorruptionDetected` and ends the scrub. Invalid indexes of rolled segments are rebuilt. Rejects with DiskError.
  */
-export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, means: ScrubbingMeans): Promise<Scrubbed> {
+export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options: ScrubbingMeans): Promise<ScrubResult> {
   let bytes = 0
-  if (log.doubt !== null) return { bytes, rot: corruptionOf(log, log.doubt) }
+  if (log.suspectedCorruption !== null) return { bytes, rot: corruptionOf(log, log.suspectedCorruption) }
   const end = log.logEndOffset
   for (let next = 0; next < Math.min(end, log.logEndOffset);) {
-    if (means.isStopped() || log.closed) break
+    if (options.isStopped() || log.closed) break
     const { generation } = log
     const at = log.segmentIndexFor(next)
     const segment = log.segments[at]
     if (segment === undefined) break
     next = log.segmentEnd(at)
-    const isThere = (): boolean => log.generation === generation && !log.closed
+    const isUnchanged = (): boolean => log.generation === generation && !log.closed
     try {
-      bytes += (await checkSegment(log, rebuilder, segment, next, means, isThere)).position
+      bytes += (await checkSegment(log, rebuilder, segment, next, options, isUnchanged)).position
     } catch (error) {
       // The segment was truncated, replaced or deleted in the meantime. The next scrub covers the new content.
-      if (!isThere()) continue
+      if (!isUnchanged()) continue
       const finding = error instanceof DiskError && error.code === 'EIO' ? unreadable(segment, error) : error
       if (!(finding instanceof CorruptLogError)) throw error
       const rot = corruptionOf(log, finding)
@@ -73,19 +73,19 @@ async function checkSegment(
   rebuilder: IndexRebuilder,
   segment: Segment,
   limit: Offset,
-  means: ScrubbingMeans,
-  isThere: () => boolean,
+  options: ScrubbingMeans,
+  isUnchanged: () => boolean,
 ): Promise<ScanEnd> {
   const until = segment.size
   let next: Offset = segment.baseOffset
   if (until === 0) {
     // An empty segment may have no file.
-    checkReach(log, segment, 0, next, limit)
+    checkSegmentEnd(log, segment, 0, next, limit)
     return { position: 0, problem: null }
   }
-  const indexes = segment === log.active ? null : await checkOfIndexes(log, segment)
+  const indexes = segment === log.active ? null : await startIndexCheck(log, segment)
   const scan = scanBatches({ from: 0, until, checkCrc: true, windowBytes }, (header, position) => {
-    if (indexes instanceof IndexCheck) indexes.see(header, position)
+    if (indexes instanceof IndexCheck) indexes.onBatch(header, position)
     if (header.baseOffset < next) return { problem: `found offset ${header.baseOffset}, expected ${next} or later` }
     const epoch = log.epochs.epochForOffset(header.baseOffset)
     if (epoch >= 0 && epoch !== header.leaderEpoch)
@@ -95,36 +95,36 @@ async function checkSegment(
   })
   const end = await log.options.shared.files.pinned(segment.logPath, async (file) => {
     let step = scan.next()
-    while (step.done !== true && !means.isStopped() && isThere()) {
+    while (step.done !== true && !options.isStopped() && isUnchanged()) {
       const read = await file.readAsync(step.value.position, step.value.into)
-      await means.pause(read)
-      if (!isThere()) break
+      await options.pause(read)
+      if (!isUnchanged()) break
       step = scan.next(read)
     }
     return step.done === true ? step.value : null
   })
-  if (end === null || !isThere()) return { position: 0, problem: null }
+  if (end === null || !isUnchanged()) return { position: 0, problem: null }
   if (end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, next, end.problem)
-  checkReach(log, segment, end.position, next, limit)
-  if (indexes === 'wrong-size' || indexes?.isRight === false) {
+  checkSegmentEnd(log, segment, end.position, next, limit)
+  if (indexes === 'wrong-size' || indexes?.isValid === false) {
     log.ports.log.write(
       'warn',
       'index-rotten',
       `Found a corrupt offset index or time index (${segment.index.file.path}). Rebuilding both from the segment.`,
     )
-    await rebuilder.rebuild(segment, (read) => means.pause(read))
+    await rebuilder.rebuild(segment, (read) => options.pause(read))
   }
   return end
 }
 
 /** In a log that was never compacted, each segment must end where the next one begins. */
-function checkReach(log: LocalLog, segment: Segment, position: number, next: Offset, limit: Offset): void {
+function checkSegmentEnd(log: LocalLog, segment: Segment, position: number, next: Offset, limit: Offset): void {
   if (log.isContiguous && next !== limit)
     throw new CorruptLogError(segment.logPath, position, next, `the segment ends at offset ${next}, not at ${limit}`)
 }
 
 /** Returns 'wrong-size' if an index file is missing or has an unexpected length. */
-async function checkOfIndexes(log: LocalLog, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'wrong-size'> {
+async function startIndexCheck(log: LocalLog, { baseOffset, index, timeIndex }: Segment): Promise<IndexCheck | 'wrong-size'> {
   const [offsets, times] = [await index.file.content(), await timeIndex.file.content()]
   return offsets === null || times === null ? 'wrong-size' : new IndexCheck(baseOffset, { offsets, times }, log.config.indexIntervalBytes)
 }

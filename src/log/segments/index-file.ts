@@ -41,7 +41,7 @@ export class IndexFile {
   /** Adds one entry, which `fill` writes into `bytes` at `at`. */
   append(fill: (bytes: Buffer, at: number) => void): void {
     if (this.pendingCount >= pendingEntries) this.tryWritePending()
-    const pending = this.roomForOne()
+    const pending = this.reserveEntry()
     fill(pending, this.pendingCount * this.entryBytes)
     this.pendingCount += 1
   }
@@ -96,7 +96,7 @@ export class IndexFile {
   }
 
   /** Renames the file of `other`, which must have no pending entries, over this one. Throws DiskError. */
-  takeOver(other: IndexFile, disk: Disk): void {
+  replaceWith(other: IndexFile, disk: Disk): void {
     assert(other.pendingCount === 0, 'a replacement index has no pending entries')
     for (const { files, path } of [this, other]) files.forget(path)
     disk.rename(other.path, this.path)
@@ -119,7 +119,7 @@ export class IndexFile {
     }
   }
 
-  private roomForOne(): Buffer {
+  private reserveEntry(): Buffer {
     const needed = (this.pendingCount + 1) * this.entryBytes
     if (this.pending === null) this.pending = Buffer.alloc(pendingEntries * this.entryBytes)
     if (needed > this.pending.length) this.pending = Buffer.concat([this.pending, Buffer.alloc(this.pending.length)])

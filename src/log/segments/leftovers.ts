@@ -15,7 +15,7 @@ const cleanedFile = /^(\d{20})\.\w+\.cleaned$/
  * `.deleted`, `.cleaned` and `.tmp` files and orphaned indexes, and moves complete `.swap` segments into place. Returns the remaining file
  * names. Throws DiskError.
  */
-export function settleLeftovers(disk: Disk, files: OpenFiles, directory: string): ReadonlySet<string> {
+export function cleanUpLeftovers(disk: Disk, files: OpenFiles, directory: string): ReadonlySet<string> {
   const names = new Set(disk.list(directory))
   const remove = (name: string): void => {
     disk.remove(`${directory}/${name}`)
@@ -58,10 +58,10 @@ function completeSwaps(disk: Disk, files: OpenFiles, directory: string, names: S
     }
   }
   for (const name of [...names].filter((candidate) => candidate.endsWith('.swap'))) {
-    const settled = name.slice(0, -'.swap'.length)
-    disk.rename(`${directory}/${name}`, `${directory}/${settled}`)
+    const finalName = name.slice(0, -'.swap'.length)
+    disk.rename(`${directory}/${name}`, `${directory}/${finalName}`)
     names.delete(name)
-    names.add(settled)
+    names.add(finalName)
   }
 }
 

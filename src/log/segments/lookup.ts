@@ -1,14 +1,14 @@
 import { exactInt64At, type Int64, toInt64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
 import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/batch-header.ts'
-import { CorruptLogError, readable } from '../outcomes.ts'
+import { CorruptLogError, nullIfCorrupt } from '../outcomes.ts'
 import { lookupWindowBytes, runNow, scanBatches } from './scan.ts'
 import type { Segment } from './segment.ts'
 import type { TimeIndexEntry } from './time-index.ts'
 
 // Lookups use an index entry only if the segment confirms it. Otherwise they scan the segment from its start.
 
-export const ledAstray = 'an index entry does not match the segment'
+export const indexMismatch = 'an index entry does not match the segment'
 
 /**
  * The position of the first batch that holds or follows `offset`, or the segment's size if there is none. Throws DiskError,
@@ -16,7 +16,7 @@ export const ledAstray = 'an index entry does not match the segment'
  */
 export function positionOf(segment: Segment, offset: Offset): number {
   if (segment.size === 0) return 0
-  const { position } = indexedPlace(segment, offset)
+  const { position } = lookupOffset(segment, offset)
   const found = position > 0 ? walkTo(segment, offset, position) : null
   return found !== null && found.problem === null ? found.position : walkFromStart(segment, offset).position
 }
@@ -26,7 +26,7 @@ export function positionOf(segment: Segment, offset: Offset): number {
  * CorruptLogError.
  */
 export function endBelow(segment: Segment, offset: Offset): Offset {
-  const { position } = indexedPlace(segment, offset - 1)
+  const { position } = lookupOffset(segment, offset - 1)
   const found = position > 0 ? walkTo(segment, offset, position) : null
   return found !== null && found.problem === null && found.end > segment.baseOffset ? found.end : walkFromStart(segment, offset).end
 }
@@ -47,7 +47,8 @@ function walkFromStart(segment: Segment, offset: Offset): Walked {
 function walkTo(segment: Segment, offset: Offset, from: number): Walked {
   let end = segment.baseOffset
   const scan = scanBatches({ from, until: segment.size, checkCrc: false, windowBytes: lookupWindowBytes }, (header, position) => {
-    if (header.lastOffset >= offset) return position === from && from > 0 && header.baseOffset > offset ? { problem: ledAstray } : 'stop'
+    if (header.lastOffset >= offset)
+      return position === from && from > 0 && header.baseOffset > offset ? { problem: indexMismatch } : 'stop'
     end = header.lastOffset + 1
     return 'continue'
   })
@@ -59,13 +60,13 @@ function walkTo(segment: Segment, offset: Offset, from: number): Walked {
  * Looks up `offset` in the offset index. Returns the segment's start if the entry is unreadable or points outside the segment. Throws
  * DiskError.
  */
-export function indexedPlace(
+export function lookupOffset(
   segment: Segment,
   offset: Offset,
-): { readonly offset: Offset; readonly position: number; readonly isAstray: boolean } {
-  const entry = readable(() => segment.index.lookup(offset))
-  const isAstray = entry === null || (entry.position > 0 && entry.position >= segment.size)
-  return isAstray ? { offset: segment.baseOffset, position: 0, isAstray } : { ...entry, isAstray }
+): { readonly offset: Offset; readonly position: number; readonly isInvalid: boolean } {
+  const entry = nullIfCorrupt(() => segment.index.lookup(offset))
+  const isInvalid = entry === null || (entry.position > 0 && entry.position >= segment.size)
+  return isInvalid ? { offset: segment.baseOffset, position: 0, isInvalid } : { ...entry, isInvalid }
 }
 
 /**
@@ -73,18 +74,18 @@ export function indexedPlace(
  */
 export function offsetBefore(segment: Segment, timestamp: Int64): Offset {
   return (
-    confirmed(
+    verifiedTimeEntry(
       segment,
-      readable(() => segment.timeIndex.lookup(toInt64(BigInt(timestamp) - 1n))),
+      nullIfCorrupt(() => segment.timeIndex.lookup(toInt64(BigInt(timestamp) - 1n))),
     )?.offset ?? segment.baseOffset
   )
 }
 
 /** Returns the entry, or null if its batch is missing or has a different max timestamp. */
-export function confirmed(segment: Segment, entry: TimeIndexEntry | null): TimeIndexEntry | null {
+export function verifiedTimeEntry(segment: Segment, entry: TimeIndexEntry | null): TimeIndexEntry | null {
   if (entry === null || (entry.timestamp < 0 && entry.offset === segment.baseOffset)) return entry
   const header = Buffer.allocUnsafe(batchHeaderBytes)
-  const place = readable(() => positionOf(segment, entry.offset))
-  const read = place === null ? 0 : segment.file().read(place, header)
+  const position = nullIfCorrupt(() => positionOf(segment, entry.offset))
+  const read = position === null ? 0 : segment.file().read(position, header)
   return read === header.length && exactInt64At(header, maxTimestampAtByte) === entry.timestamp ? entry : null
 }

@@ -31,20 +31,20 @@ export interface ScanEnd {
   readonly problem: string | null
 }
 
-const cutOffProblems = [
+const incompleteProblems = [
   'incomplete batch header',
   'the file ends within a header',
   'incomplete batch',
   'the file ends within a batch',
 ] as const
-type CutOff = (typeof cutOffProblems)[number]
+type Incomplete = (typeof incompleteProblems)[number]
 
 /** Whether a scan ended at an incomplete batch. */
-export function isCutOff(problem: string): boolean {
-  return cutOffProblems.some((it) => it === problem)
+export function isIncomplete(problem: string): boolean {
+  return incompleteProblems.some((it) => it === problem)
 }
 
-function cutOff(position: number, problem: CutOff): ScanEnd {
+function incomplete(position: number, problem: Incomplete): ScanEnd {
   return { position, problem }
 }
 
@@ -70,21 +70,21 @@ export function* scanBatches(options: ScanOptions, visit: ScanVisit): Scan {
   let position = options.from
   let lastSize = 0
   while (position < options.until) {
-    if (position + batchHeaderBytes > options.until) return cutOff(position, 'incomplete batch header')
+    if (position + batchHeaderBytes > options.until) return incomplete(position, 'incomplete batch header')
     if (position + batchHeaderBytes > start + length) {
       const sparse = !options.checkCrc && lastSize >= sparseBatchBytes
       start = position
       length = yield* fill(sparse ? window.subarray(0, sparseReadBytes) : window, start, options.until)
-      if (length < batchHeaderBytes) return cutOff(position, 'the file ends within a header')
+      if (length < batchHeaderBytes) return incomplete(position, 'the file ends within a header')
     }
     const header = headerOrProblem(window, position - start)
     if (typeof header === 'string') return { position, problem: header }
-    if (header.sizeBytes > options.until - position) return cutOff(position, 'incomplete batch')
+    if (header.sizeBytes > options.until - position) return incomplete(position, 'incomplete batch')
     const wanted = options.checkCrc || header.isControl
     if (wanted && position + header.sizeBytes > start + length && header.sizeBytes <= window.length) {
       start = position
       length = yield* fill(window, start, options.until)
-      if (length < header.sizeBytes) return cutOff(position, 'the file ends within a batch')
+      if (length < header.sizeBytes) return incomplete(position, 'the file ends within a batch')
     }
     const whole =
       position + header.sizeBytes <= start + length ? window.subarray(position - start, position - start + header.sizeBytes) : null

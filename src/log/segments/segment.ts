@@ -8,8 +8,8 @@ import { batchHeaderBytes, maxTimestampAtByte } from '../../protocol/records/bat
 import { type LogConfig, maxSegmentMs } from '../log-config.ts'
 import { OffsetIndex, offsetIndexEntryBytes } from './offset-index.ts'
 import type { OpenFiles } from '../open-files.ts'
-import { readable } from '../outcomes.ts'
-import { confirmed, ledAstray } from './lookup.ts'
+import { nullIfCorrupt } from '../outcomes.ts'
+import { verifiedTimeEntry, indexMismatch } from './lookup.ts'
 import { lookupWindowBytes, replayWindowBytes, runNow, scanBatches } from './scan.ts'
 import { TimeIndex, type TimeIndexEntry, timeIndexEntryBytes } from './time-index.ts'
 
@@ -42,7 +42,7 @@ export interface SegmentEnd {
  */
 export type SegmentStage = '' | '.cleaned' | '.swap' | '.tmp'
 
-interface SegmentPlace {
+interface SegmentLocation {
   readonly files: OpenFiles
   readonly directory: string
   readonly baseOffset: Offset
@@ -92,7 +92,7 @@ export class Segment {
   /** Time of the last append; before the first one, the time at which the segment was created or loaded. */
   modifiedAt: Timestamp
   /** The max timestamp, and the last offset of the first batch that has it. Null until it is read from the files. */
-  private greatest: TimeIndexEntry | null
+  private maxEntry: TimeIndexEntry | null
   private pathHash: number | null = null
   private firstTimestamp: Timestamp | null = null
   private readonly createdAt: Timestamp
@@ -101,8 +101,8 @@ export class Segment {
   private readonly directory: string
   private readonly stage: SegmentStage
 
-  private constructor(place: SegmentPlace, sizes: SegmentSizes, createdAt: Timestamp) {
-    const { files, directory, baseOffset, stage } = place
+  private constructor(location: SegmentLocation, sizes: SegmentSizes, createdAt: Timestamp) {
+    const { files, directory, baseOffset, stage } = location
     this.files = files
     this.baseOffset = baseOffset
     this.directory = directory
@@ -112,7 +112,7 @@ export class Segment {
     this.timeIndex = new TimeIndex(files, this.pathOf('timeIndex'), baseOffset, sizes.timeIndexEntries)
     this.size = sizes.logBytes
     this.indexFilesExist = sizes.indexFilesExist
-    this.greatest = sizes.logBytes === 0 ? { timestamp: -1, offset: baseOffset } : null
+    this.maxEntry = sizes.logBytes === 0 ? { timestamp: -1, offset: baseOffset } : null
     this.createdAt = createdAt
     this.modifiedAt = createdAt
   }
@@ -121,9 +121,9 @@ export class Segment {
    * Creates an empty segment. The first append creates its files, unless `createFile` asks for an empty log file that records the base
    * offset.
    */
-  static create(files: OpenFiles, directory: string, baseOffset: Offset, now: Timestamp, makeFile: boolean): Segment {
+  static create(files: OpenFiles, directory: string, baseOffset: Offset, now: Timestamp, createFile: boolean): Segment {
     const segment = new Segment({ files, directory, baseOffset, stage: '' }, emptySizes, now)
-    if (makeFile) segment.makeEmptyFile()
+    if (createFile) segment.createEmptyFile()
     return segment
   }
 
@@ -133,7 +133,7 @@ export class Segment {
    */
   static createCleaned(files: OpenFiles, directory: string, first: Segment, last: Segment): Segment {
     const segment = new Segment({ files, directory, baseOffset: first.baseOffset, stage: '.cleaned' }, emptySizes, last.modifiedAt)
-    segment.makeEmptyFile()
+    segment.createEmptyFile()
     segment.resetIndexes()
     return segment
   }
@@ -142,16 +142,16 @@ export class Segment {
    * Returns a segment without a log file, in whose `.tmp` files this segment's indexes can be rebuilt. Startup deletes leftover `.tmp`
    * files.
    */
-  beside(): Segment {
+  forIndexRebuild(): Segment {
     const { files, directory, baseOffset } = this
     return new Segment({ files, directory, baseOffset, stage: '.tmp' }, emptySizes, this.createdAt)
   }
 
   /** Replaces this segment's indexes with the finished indexes of `rebuilt`. Throws DiskError. */
-  takeIndexes(made: Segment, disk: Disk): void {
-    this.index.file.takeOver(made.index.file, disk)
-    this.timeIndex.file.takeOver(made.timeIndex.file, disk)
-    this.greatest = made.greatest
+  replaceIndexes(rebuilt: Segment, disk: Disk): void {
+    this.index.file.replaceWith(rebuilt.index.file, disk)
+    this.timeIndex.file.replaceWith(rebuilt.timeIndex.file, disk)
+    this.maxEntry = rebuilt.maxEntry
   }
 
   /**
@@ -170,7 +170,7 @@ export class Segment {
     this.close()
     segment.close()
     for (const kind of ['index', 'timeIndex', 'log'] as const) disk.rename(this.pathOf(kind), segment.pathOf(kind))
-    segment.greatest = this.greatest
+    segment.maxEntry = this.maxEntry
     segment.unsynced = this.unsynced
     segment.indexesUnsynced = this.indexesUnsynced
     return segment
@@ -187,7 +187,7 @@ export class Segment {
     const { files, baseOffset, stage } = this
     const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.createdAt)
     this.close()
-    segment.greatest = this.greatest
+    segment.maxEntry = this.maxEntry
     segment.firstTimestamp = this.firstTimestamp
     segment.modifiedAt = this.modifiedAt
     segment.bytesSinceIndexEntry = this.bytesSinceIndexEntry
@@ -199,7 +199,7 @@ export class Segment {
     return this.files.use(this.logPath)
   }
 
-  private makeEmptyFile(): void {
+  private createEmptyFile(): void {
     const file = this.files.use(this.logPath, true)
     if (file.size() > 0) file.truncate(0)
   }
@@ -230,8 +230,8 @@ export class Segment {
    */
   append(records: Buffer, batches: readonly BatchHeader[], config: LogConfig, written = 0): void {
     // Load the max timestamp before the write, while a failed read needs no rollback.
-    this.greatestTimestamp()
-    orCut(this.files, this.logPath, this.size, (file) => {
+    this.maxTimestampEntry()
+    writeOrRollBack(this.files, this.logPath, this.size, (file) => {
       // Write the header first, so that a crash between the two writes leaves an incomplete batch.
       if (written > 0) file.write(this.size, [records.subarray(0, batchHeaderBytes)])
       file.write(this.size + written, [written > 0 ? records.subarray(written) : records])
@@ -249,27 +249,27 @@ export class Segment {
 
   /** Updates the timestamps and indexes for a batch that was appended or recovered. */
   noteBatch(batch: BatchHeader, position: number, indexIntervalBytes: number): void {
-    const greatest = this.greatestTimestamp()
+    const maxEntry = this.maxTimestampEntry()
     if (position === 0) this.firstTimestamp = batch.maxTimestamp
     // A batch that the cleaner has emptied has no record that a timestamp lookup could find.
-    const counts = batch.recordCount > 0 && batch.exactMaxTimestamp > greatest.timestamp
-    this.greatest = counts ? { timestamp: batch.exactMaxTimestamp, offset: batch.lastOffset } : greatest
+    const counts = batch.recordCount > 0 && batch.exactMaxTimestamp > maxEntry.timestamp
+    this.maxEntry = counts ? { timestamp: batch.exactMaxTimestamp, offset: batch.lastOffset } : maxEntry
     if (this.bytesSinceIndexEntry > indexIntervalBytes) {
       this.index.append(batch.lastOffset, position)
-      this.timeIndex.maybeAppend(this.greatest.timestamp, this.greatest.offset)
+      this.timeIndex.maybeAppend(this.maxEntry.timestamp, this.maxEntry.offset)
       this.bytesSinceIndexEntry = 0
     }
     this.bytesSinceIndexEntry += batch.sizeBytes
   }
 
   /** Whether the next append needs a new segment (LogSegment.shouldRoll). */
-  shouldRoll(config: LogConfig, comingBytes: number, comingTimestamp: Timestamp, comingLastOffset: Offset, now: Timestamp): boolean {
-    if (comingLastOffset - this.baseOffset > relativeOffsetMax) return true
+  shouldRoll(config: LogConfig, appendBytes: number, appendTimestamp: Timestamp, appendLastOffset: Offset, now: Timestamp): boolean {
+    if (appendLastOffset - this.baseOffset > relativeOffsetMax) return true
     if (this.size === 0) return false
-    if (this.size > config.segmentBytes - comingBytes) return true
+    if (this.size > config.segmentBytes - appendBytes) return true
     if (this.index.file.entries >= Math.floor(config.segmentIndexBytes / offsetIndexEntryBytes)) return true
     if (this.timeIndex.file.entries >= Math.floor(config.segmentIndexBytes / timeIndexEntryBytes) - 1) return true
-    return this.ageAt(comingTimestamp, now) > maxSegmentMs(config) - this.jitterMs(config)
+    return this.ageAt(appendTimestamp, now) > maxSegmentMs(config) - this.jitterMs(config)
   }
 
   /**
@@ -299,10 +299,10 @@ export class Segment {
   }
 
   /** The segment's max timestamp, or -1 if it has none. The first call reads the end of the segment. Throws DiskError. */
-  greatestTimestamp(): TimeIndexEntry {
-    if (this.greatest === null) this.readEnd()
-    assert(this.greatest !== null, 'readEnd has set the max timestamp')
-    return this.greatest
+  maxTimestampEntry(): TimeIndexEntry {
+    if (this.maxEntry === null) this.readEnd()
+    assert(this.maxEntry !== null, 'readEnd has set the max timestamp')
+    return this.maxEntry
   }
 
   /**
@@ -310,7 +310,7 @@ export class Segment {
    * DiskError.
    */
   retentionTimestamp(): Timestamp {
-    const { timestamp } = this.greatestTimestamp()
+    const { timestamp } = this.maxTimestampEntry()
     return timestamp >= 0 ? Number(timestamp) : this.modifiedAt
   }
 
@@ -321,12 +321,12 @@ export class Segment {
    */
   readEnd(checkCrc = false): SegmentEnd {
     if (this.size === 0) return { nextOffset: this.baseOffset, leaderEpoch: NO_EPOCH, position: 0, problem: null }
-    const from = readable(() => this.index.last())?.position ?? 0
-    const greatest = confirmed(
+    const from = nullIfCorrupt(() => this.index.last())?.position ?? 0
+    const maxEntry = verifiedTimeEntry(
       this,
-      readable(() => this.timeIndex.last()),
+      nullIfCorrupt(() => this.timeIndex.last()),
     )
-    const end = greatest === null ? null : this.walkToEnd(from, greatest, checkCrc)
+    const end = maxEntry === null ? null : this.walkToEnd(from, maxEntry, checkCrc)
     if (end !== null && (end.problem === null || checkCrc || from === 0)) return end
     return this.walkToEnd(0, { timestamp: -1, offset: this.baseOffset }, checkCrc)
   }
@@ -336,7 +336,7 @@ export class Segment {
    * index of every partition would slow startup. Throws DiskError.
    */
   readCleanEnd(): SegmentEnd {
-    const from = this.size === 0 ? 0 : (readable(() => this.index.last())?.position ?? 0)
+    const from = this.size === 0 ? 0 : (nullIfCorrupt(() => this.index.last())?.position ?? 0)
     if (from === 0) return this.readEnd(true)
     const end = this.walkToEnd(from, null, true)
     return end.problem === null ? end : this.readEnd(true)
@@ -346,18 +346,18 @@ export class Segment {
   private walkToEnd(from: number, known: TimeIndexEntry | null, checkCrc: boolean): SegmentEnd {
     let nextOffset = this.baseOffset
     let leaderEpoch = NO_EPOCH
-    let greatest = known
+    let maxEntry = known
     // A CRC check reads whole batches, so it uses a larger window.
     const windowBytes = checkCrc ? replayWindowBytes : lookupWindowBytes
     const scan = scanBatches({ from, until: this.size, checkCrc, windowBytes }, (header) => {
-      if (greatest !== null && header.recordCount > 0 && header.exactMaxTimestamp > greatest.timestamp)
-        greatest = { timestamp: header.exactMaxTimestamp, offset: header.lastOffset }
+      if (maxEntry !== null && header.recordCount > 0 && header.exactMaxTimestamp > maxEntry.timestamp)
+        maxEntry = { timestamp: header.exactMaxTimestamp, offset: header.lastOffset }
       nextOffset = header.lastOffset + 1
       leaderEpoch = header.leaderEpoch
       return 'continue'
     })
-    const end = from < this.size ? runNow(scan, this.file()) : { position: this.size, problem: ledAstray }
-    this.greatest = greatest
+    const end = from < this.size ? runNow(scan, this.file()) : { position: this.size, problem: indexMismatch }
+    this.maxEntry = maxEntry
     this.bytesSinceIndexEntry = this.size - from
     return { nextOffset, leaderEpoch, position: end.position, problem: end.problem }
   }
@@ -366,13 +366,13 @@ export class Segment {
   truncate(position: number, offset: Offset): void {
     this.unsynced = true
     this.indexesUnsynced = true
-    for (const index of [this.index, this.timeIndex]) if (readable(() => [index.truncateTo(offset)]) === null) index.file.reset()
+    for (const index of [this.index, this.timeIndex]) if (nullIfCorrupt(() => [index.truncateTo(offset)]) === null) index.file.reset()
     if (position < this.size) this.file().truncate(position)
     this.size = position
-    this.greatest = null
+    this.maxEntry = null
     this.firstTimestamp = position === 0 ? null : this.firstTimestamp
     this.bytesSinceIndexEntry = 0
-    if (position === 0) this.greatest = { timestamp: -1, offset: this.baseOffset }
+    if (position === 0) this.maxEntry = { timestamp: -1, offset: this.baseOffset }
     else this.readEnd()
   }
 
@@ -387,7 +387,7 @@ export class Segment {
     this.indexesUnsynced = true
     this.index.file.reset()
     this.timeIndex.file.reset()
-    this.greatest = { timestamp: -1, offset: this.baseOffset }
+    this.maxEntry = { timestamp: -1, offset: this.baseOffset }
     this.bytesSinceIndexEntry = 0
   }
 
@@ -396,15 +396,15 @@ export class Segment {
    * max timestamp was never loaded, nothing has been appended and the files are already complete.
    */
   finishIndexes(): void {
-    if (this.size === 0 || this.greatest === null) return
-    const { timestamp, offset } = this.greatest
+    if (this.size === 0 || this.maxEntry === null) return
+    const { timestamp, offset } = this.maxEntry
     if (timestamp >= 0) this.timeIndex.maybeAppend(timestamp, offset)
     this.index.file.flush()
     this.timeIndex.file.flush()
   }
 
   /** Truncates the log file at the end of recovery, when the rebuilt indexes already end before `position`. Throws DiskError. */
-  cutAt(position: number): void {
+  truncateLogFile(position: number): void {
     this.file().truncate(position)
     this.size = position
     this.unsynced = true
@@ -428,18 +428,18 @@ export class Segment {
   }
 
   /** Writes one chunk of a chunked append, `at` bytes past `size`. On DiskError the file is truncated to `size`. Also throws UndoError. */
-  writeBehindEnd(at: number, piece: Buffer): void {
-    orCut(this.files, this.logPath, this.size, (file) => file.write(this.size + at, [piece]))
+  writeChunk(at: number, piece: Buffer): void {
+    writeOrRollBack(this.files, this.logPath, this.size, (file) => file.write(this.size + at, [piece]))
   }
 
   /**
    * Truncates the chunks of an abandoned append. A power failure could restore them, and a rolled segment is read to the end of its file,
    * so the segment must be recovered at startup until it has been flushed. Throws DiskError, UndoError.
    */
-  cutBehindEnd(): void {
+  truncateChunks(): void {
     this.unsynced = true
     this.indexesUnsynced = true
-    orCut(this.files, this.logPath, this.size, (file) => file.truncate(this.size))
+    writeOrRollBack(this.files, this.logPath, this.size, (file) => file.truncate(this.size))
   }
 }
 
@@ -447,7 +447,7 @@ export class Segment {
  * Runs a write past the end of a file of `size` bytes, and truncates the file to `size` if the write fails. Throws DiskError, or UndoError
  * if the truncation fails too.
  */
-function orCut(files: OpenFiles, path: string, size: number, write: (file: File) => void): void {
+function writeOrRollBack(files: OpenFiles, path: string, size: number, write: (file: File) => void): void {
   const file = files.use(path, size === 0)
   try {
     write(file)

@@ -2,7 +2,7 @@ import { exactInt64At, type Int64, putExactInt64 } from '../../base/int64.ts'
 import type { Offset } from '../../base/units.ts'
 import { IndexFile } from './index-file.ts'
 import type { OpenFiles } from '../open-files.ts'
-import { readable } from '../outcomes.ts'
+import { nullIfCorrupt } from '../outcomes.ts'
 
 export const timeIndexEntryBytes = 12
 
@@ -28,7 +28,7 @@ export class TimeIndex {
 
   /** Does nothing if the timestamp does not exceed the last entry's, or if that entry is unreadable. */
   maybeAppend(timestamp: Int64, offset: Offset): void {
-    const last = readable(() => this.last())
+    const last = nullIfCorrupt(() => this.last())
     if (last === null || timestamp <= last.timestamp || offset < last.offset) return
     this.file.append((bytes, at) => {
       putExactInt64(bytes, at, timestamp)

@@ -40,7 +40,7 @@ export const clusterMutants = [
     name: 'every epoch ends at the log end offset',
     history: 'KIP-101: the leader does not report where an earlier epoch ended, so followers keep diverged records',
     rule: 'REP-3',
-    edits: [{ file: 'log/epoch-history.ts', find: 'endOffset: next.startOffset }', replace: 'endOffset: logEndOffset }' }],
+    edits: [{ file: 'log/leader-epoch-cache.ts', find: 'endOffset: next.startOffset }', replace: 'endOffset: logEndOffset }' }],
     hunters: [cluster(60, failovers)],
   },
   {

@@ -37,8 +37,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'log/reader.ts',
-        find: "sums.upTo(end) ? misplaced(header, footing) : 'CRC-32C does not match'",
-        replace: 'misplaced(header, footing)',
+        find: "sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'",
+        replace: 'epochMismatch(header, start)',
       },
     ],
     hunters: corruption,

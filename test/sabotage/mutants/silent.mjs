@@ -10,7 +10,7 @@ const silent = {
   healsInTwoSteps: false,
   pauseMsMax: 900,
 }
-const index = [{ test: 'log/rotten-index.test.ts' }]
+const index = [{ test: 'log/corrupt-index.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const silentMutants = [
@@ -21,8 +21,8 @@ export const silentMutants = [
     edits: [
       {
         file: 'log/reader.ts',
-        find: "sums.upTo(end) ? misplaced(header, footing) : 'CRC-32C does not match'",
-        replace: 'misplaced(header, footing)',
+        find: "sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'",
+        replace: 'epochMismatch(header, start)',
       },
     ],
     hunters: [{ ...cluster(300), overrides: { ...silent, scrubMs: 8_000, readers: 3 } }],
@@ -38,8 +38,8 @@ export const silentMutants = [
     name: 'a cleanly closed log takes its end offset from its last batch',
     history: 'No checksum covers a batch’s offset, so one flipped bit moves the log end offset',
     rule: 'S-4',
-    edits: [{ file: 'log/recovery.ts', find: ' || end.nextOffset !== recovery.recoveryPoint) return', replace: ') return' }],
-    hunters: [{ test: 'log/misplaced.test.ts' }],
+    edits: [{ file: 'log/log-loader.ts', find: ' || end.nextOffset !== recovery.recoveryPoint) return', replace: ') return' }],
+    hunters: [{ test: 'log/misdirected-write.test.ts' }],
   },
   {
     name: 'a log that cannot open on a full disk counts as lost',
@@ -80,8 +80,8 @@ export const silentMutants = [
     edits: [
       {
         file: 'log/segments/lookup.ts',
-        find: 'const isAstray = entry === null || (entry.position > 0 && entry.position >= segment.size)',
-        replace: 'const isAstray = entry === null',
+        find: 'const isInvalid = entry === null || (entry.position > 0 && entry.position >= segment.size)',
+        replace: 'const isInvalid = entry === null',
       },
     ],
     hunters: index,

@@ -1,10 +1,10 @@
 // Bugs in storage: crash recovery, truncation, retention and compaction.
 const log = (seeds) => ({ simulation: 'log', seeds })
 const compaction = [{ test: 'log/compaction/model.test.ts' }, { test: 'log/compaction/crash.test.ts' }]
-const disturbed = [...compaction, { test: 'log/compaction/disturbed.test.ts' }, { test: 'log/compaction/cleaning.test.ts' }]
+const disturbed = [...compaction, { test: 'log/compaction/concurrent-changes.test.ts' }, { test: 'log/compaction/cleaning.test.ts' }]
 
 const localLog = 'log/local-log.ts'
-const recovery = 'log/recovery.ts'
+const recovery = 'log/log-loader.ts'
 const producers = 'log/producers/producer-state.ts'
 const filter = 'log/compaction/batch-filter.ts'
 const plan = 'log/compaction/cleaning-plan.ts'
@@ -66,11 +66,11 @@ export const storageMutants = [
     edits: [
       {
         file: recovery,
-        find: 'if (options.machineRanOn !== true || !isBad) return',
-        replace: 'if (options.machineRanOn !== undefined || !isBad) return',
+        find: 'if (options.pageCacheSurvived !== true || !isBad) return',
+        replace: 'if (options.pageCacheSurvived !== undefined || !isBad) return',
       },
     ],
-    hunters: [{ test: 'log/torn.test.ts' }],
+    hunters: [{ test: 'log/torn-write.test.ts' }],
   },
   {
     name: 'corruption is truncated like a torn tail',
@@ -97,7 +97,7 @@ export const storageMutants = [
     edits: [
       {
         file: 'log/append-plan.ts',
-        find: 'if (!isSound && !batchCrcIsValid(records, at, header.sizeBytes))',
+        find: 'if (!crcVerified && !batchCrcIsValid(records, at, header.sizeBytes))',
         replace: 'if (header.sizeBytes < 0)',
       },
     ],
@@ -149,7 +149,7 @@ export const storageMutants = [
     rule: 'REP-9',
     edits: [
       {
-        file: 'log/epoch-history.ts',
+        file: 'log/leader-epoch-cache.ts',
         find: 'return this.dropWhileLast((entry) => entry.startOffset >= endOffset)',
         replace: 'return endOffset < 0',
       },
@@ -236,8 +236,8 @@ export const storageMutants = [
     edits: [
       {
         file: plan,
-        find: 'return Math.min(committed, log.producers.firstOpenTransaction)',
-        replace: 'return Math.max(committed, log.logEndOffset)',
+        find: 'return Math.min(highWatermark, log.producers.firstOpenTransaction)',
+        replace: 'return Math.max(highWatermark, log.logEndOffset)',
       },
     ],
     hunters: disturbed,

@@ -66,8 +66,8 @@ test('a batch with a corrupt base offset is truncated above the recovery point, 
     const world = await renumbered(offset, 'crash')
     const config = { ...world.config, indexIntervalBytes: 0 }
     assert.equal((await world.open({ recoveryPoint: 0, config })).logEndOffset, 2, `${offset}`)
-    const rotten = await renumbered(offset, 'crash')
-    await assert.rejects(rotten.open({ recoveryPoint: 3, onCorruption: 'refuse' }), /below the recovery point 3/)
+    const corrupt = await renumbered(offset, 'crash')
+    await assert.rejects(corrupt.open({ recoveryPoint: 3, onCorruption: 'refuse' }), /below the recovery point 3/)
   }
 })
 
@@ -99,7 +99,7 @@ test('an emptied segment is reported as corruption, not skipped as an offset gap
 test('a new log without a segment file passes the scrubber', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, rot: null })
+  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, corruption: null })
 })
 
 test('recovery accepts the offset gaps that a follower has copied from a compacted log', async () => {
@@ -108,7 +108,7 @@ test('recovery accepts the offset gaps that a follower has copied from a compact
   for (const baseOffset of [0, 10, 20, 30])
     assert.equal(log.appendAsFollower(makeBatch({ baseOffset, leaderEpoch: 1 }), 1).kind, 'appended')
   world.disk.kill()
-  assert.equal((await world.open({ machineRanOn: true })).logEndOffset, 31)
+  assert.equal((await world.open({ pageCacheSurvived: true })).logEndOffset, 31)
 })
 
 test('recovery ends the log at a rolled segment that has lost its last batch, even in a compacted topic', async () => {

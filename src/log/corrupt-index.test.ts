@@ -21,7 +21,7 @@ async function closedSegment() {
   return { world, log }
 }
 
-function spoil(world: LogWorld, suffix: string, change: (content: Buffer) => Buffer): void {
+function corruptFile(world: LogWorld, suffix: string, change: (content: Buffer) => Buffer): void {
   const [name] = world.disk.list('logs/t-0').filter((it) => it.endsWith(suffix))
   const path = `logs/t-0/${name ?? ''}`
   const content = change(world.disk.readSmall(path))
@@ -48,7 +48,7 @@ async function everyTimeIsFound(log: PartitionLog, what: string): Promise<void> 
 
 test('reads ignore index entries that point beyond the segment', async () => {
   const { world, log } = await closedSegment()
-  spoil(world, '.index', (content) => {
+  corruptFile(world, '.index', (content) => {
     for (let at = 0; at < content.length; at += 8) content.writeUInt32BE(1_000_000, at + 4)
     return content
   })
@@ -65,8 +65,8 @@ test('offset and timestamp lookups find every record despite corrupt indexes', a
       for (let i = at; i < until; i++) content.writeUInt8(prng.pick([0, 1, 0x7f, 0xff, prng.below(256)]), i)
       return prng.chance(0.2) ? content.subarray(0, prng.below(content.length)) : content
     }
-    spoil(world, '.index', change)
-    spoil(world, '.timeindex', change)
+    corruptFile(world, '.index', change)
+    corruptFile(world, '.timeindex', change)
     await everyTimeIsFound(log, `seed ${seed}`)
     await everyOffsetIsFound(log, `seed ${seed}`)
   }
@@ -77,7 +77,7 @@ test('truncation and later appends work despite corrupt indexes', async () => {
     const prng = new Prng(seed)
     const { world, log } = await closedSegment()
     for (const suffix of ['.index', '.timeindex']) {
-      spoil(world, suffix, (content) => {
+      corruptFile(world, suffix, (content) => {
         const at = prng.below(content.length)
         for (let i = at; i < Math.min(content.length, at + prng.between(1, 60)); i++) content.writeUInt8(prng.below(256), i)
         return content

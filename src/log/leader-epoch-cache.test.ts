@@ -11,14 +11,14 @@ import {
 } from './checkpoints.ts'
 import { LogWorld, makeBatch } from '../sim/log-world.ts'
 import { append, clean, compactedWorld, start } from './compaction/fixture.test.ts'
-import { EpochHistory } from './epoch-history.ts'
+import { LeaderEpochCache } from './leader-epoch-cache.ts'
 
-const history = (...entries: readonly (readonly [number, number])[]): EpochHistory =>
-  new EpochHistory(entries.map(([epoch, startOffset]) => ({ epoch, startOffset })))
-const listed = (epochs: EpochHistory): unknown => epochs.list().map((entry) => [entry.epoch, entry.startOffset])
+const cacheOf = (...entries: readonly (readonly [number, number])[]): LeaderEpochCache =>
+  new LeaderEpochCache(entries.map(([epoch, startOffset]) => ({ epoch, startOffset })))
+const listed = (epochs: LeaderEpochCache): unknown => epochs.list().map((entry) => [entry.epoch, entry.startOffset])
 
 test('a new epoch drops entries that contradict it', () => {
-  const epochs = history([1, 0], [3, 10], [5, 20])
+  const epochs = cacheOf([1, 0], [3, 10], [5, 20])
   assert.equal(epochs.assign(5, 25), false)
   assert.equal(epochs.assign(6, 20), true)
   assert.deepEqual(listed(epochs), [[1, 0], [3, 10], [6, 20]]) // prettier-ignore
@@ -29,7 +29,7 @@ test('a new epoch drops entries that contradict it', () => {
 })
 
 test('truncation from either end keeps the epoch that spans the offset', () => {
-  const epochs = history([1, 0], [3, 10], [5, 20])
+  const epochs = cacheOf([1, 0], [3, 10], [5, 20])
   assert.equal(epochs.truncateFromEnd(20), true)
   assert.equal(epochs.truncateFromEnd(15), false)
   assert.equal(epochs.truncateFromStart(12), true)
@@ -38,7 +38,7 @@ test('truncation from either end keeps the epoch that spans the offset', () => {
 })
 
 test('an epoch below all known epochs ends where the first known epoch begins', () => {
-  assert.deepEqual(history([4, 7], [5, 9]).endOffsetFor(2, 30), { epoch: 2, endOffset: 7 })
+  assert.deepEqual(cacheOf([4, 7], [5, 9]).endOffsetFor(2, 30), { epoch: 2, endOffset: 7 })
 })
 
 test('checkpoint files round-trip, and a truncated or malformed file is rejected', () => {
@@ -109,7 +109,7 @@ test('after a crash, the scrubber finds a batch whose epoch has changed to the a
     const file = world.disk.open(path, { create: false })
     file.write((file.size() / 20) * batch + 12, [Buffer.from([0, 0, 0, epoch])])
     file.close()
-    const again = await world.open({ machineRanOn: true })
+    const again = await world.open({ pageCacheSurvived: true })
     assert.equal(again.logEndOffset, 20)
     const { rot } = await again.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
     assert.equal(rot === null, batch === 0, `batch ${batch}: ${rot?.message}`)
@@ -123,7 +123,7 @@ test('a log start offset that a crash has moved back is not reported as corrupti
   log.advanceLogStartOffset(100)
   log.saveEpochs()
   world.disk.kill()
-  const again = await world.open({ machineRanOn: true })
+  const again = await world.open({ pageCacheSurvived: true })
   assert.deepEqual([again.logStartOffset, again.doubt], [0, null])
 })
 
@@ -135,11 +135,11 @@ test('an epoch whose first batches were compacted away is not reported as corrup
   append(log, ['b=1'], { epoch: 1 })
   const { cleanedOffset } = await clean(world, log)
   world.disk.kill()
-  assert.equal((await world.open({ machineRanOn: true, cleanedOffset })).doubt, null)
+  assert.equal((await world.open({ pageCacheSurvived: true, cleanedOffset })).doubt, null)
 })
 
 test('a copy of a compacted log may lack the first batches of an epoch, but a batch must not precede its epoch', async () => {
-  for (const [epoch, isSound] of [
+  for (const [epoch, isValid] of [
     [0, true],
     [1, false],
   ] as const) {
@@ -149,7 +149,7 @@ test('a copy of a compacted log may lack the first batches of an epoch, but a ba
     log.appendAsFollower(makeBatch({ baseOffset: 7, leaderEpoch: 1 }), 1)
     log.abandon()
     world.disk.replaceSmallSync('logs/t-0/leader-epoch-checkpoint', '0\n2\n0 0\n1 5\n')
-    const again = await world.open({ machineRanOn: true, cleanedOffset: 0 })
-    assert.equal(again.doubt === null, isSound, `epoch ${epoch}`)
+    const again = await world.open({ pageCacheSurvived: true, cleanedOffset: 0 })
+    assert.equal(again.doubt === null, isValid, `epoch ${epoch}`)
   }
 })

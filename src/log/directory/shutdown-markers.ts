@@ -3,7 +3,7 @@ import { cleanShutdownName, formatCleanShutdown, formatRunning, parseCleanShutdo
 import type { LogPorts } from '../options.ts'
 
 /** The state in which the previous broker process left the directory. */
-export interface EarlierRun {
+export interface PreviousRun {
   /** The last shutdown was clean: the logs need no recovery. */
   readonly clean: boolean
   /** The broker epoch of the previous process if all its data is still here; -1 if data may have been lost. */
@@ -20,12 +20,12 @@ export interface EarlierRun {
  * After an I/O error the content of the page cache is unknown, so `.odradek_running` is deleted. A full disk does not count as such an
  * error, because it loses no completed write.
  */
-export class ShutdownMarks {
+export class ShutdownMarkers {
   private readonly ports: LogPorts
   private readonly cleanPath: string
   private readonly runningPath: string
-  private earlier: EarlierRun = { clean: false, brokerEpoch: -1 }
-  private isForgotten = false
+  private previous: PreviousRun = { clean: false, brokerEpoch: -1 }
+  private isInvalidated = false
 
   constructor(ports: LogPorts, directory: string) {
     this.ports = ports
@@ -34,23 +34,23 @@ export class ShutdownMarks {
   }
 
   /** The result of the last `consume`. */
-  get earlierRun(): EarlierRun {
-    return this.earlier
+  get previousRun(): PreviousRun {
+    return this.previous
   }
 
   /**
    * Reads the markers and deletes the clean shutdown file, which is valid only once. The caller must fsync the directory. Rejects with
    * DiskError.
    */
-  async take(): Promise<EarlierRun> {
+  async consume(): Promise<PreviousRun> {
     const { disk } = this.ports
     const clean = disk.exists(this.cleanPath)
     const readEpoch = (): number => (clean ? parseCleanShutdown(disk.readSmall(this.cleanPath).toString()) : this.runningEpoch())
-    this.earlier = { clean, brokerEpoch: disk.descriptors.waitingIfShort(readEpoch) }
+    this.previous = { clean, brokerEpoch: disk.descriptors.waitingIfShort(readEpoch) }
     // A broker that crashes before it registers again has lost nothing either.
-    if (clean) await this.noteRunning(this.earlier.brokerEpoch)
+    if (clean) await this.markRunning(this.previous.brokerEpoch)
     disk.remove(this.cleanPath)
-    return this.earlier
+    return this.previous
   }
 
   private runningEpoch(): number {
@@ -60,9 +60,9 @@ export class ShutdownMarks {
   }
 
   /** Records the epoch with which the broker has registered. If the write fails, a restart after a crash assumes data loss. */
-  async noteRunning(brokerEpoch: number): Promise<void> {
+  async markRunning(brokerEpoch: number): Promise<void> {
     const bootId = this.ports.disk.bootId()
-    if (bootId === null || this.isForgotten) return
+    if (bootId === null || this.isInvalidated) return
     try {
       await this.ports.disk.replaceSmall(this.runningPath, formatRunning({ bootId, brokerEpoch }))
     } catch (error) {
@@ -70,22 +70,22 @@ export class ShutdownMarks {
       this.ports.log.write('warn', 'running-mark-unwritten', `Cannot write ${this.runningPath}: ${error.message}`)
     }
     // The directory may have gone offline during the write.
-    if (this.isForgotten) this.removeRunning()
+    if (this.isInvalidated) this.removeRunning()
   }
 
   /**
    * Call this after all logs are flushed and closed. A broker that never registered passes -1, which keeps the previous epoch. Rejects with
    * DiskError.
    */
-  async noteClean(brokerEpoch: number): Promise<void> {
-    const epoch = brokerEpoch < 0 ? this.earlier.brokerEpoch : brokerEpoch
+  async markClean(brokerEpoch: number): Promise<void> {
+    const epoch = brokerEpoch < 0 ? this.previous.brokerEpoch : brokerEpoch
     await this.ports.disk.replaceSmall(this.cleanPath, formatCleanShutdown(epoch))
   }
 
   /** Call this when the directory goes offline. */
   onFailure({ code }: DiskError): void {
     if (code === 'ENOSPC' || code === 'EDQUOT') return
-    this.isForgotten = true
+    this.isInvalidated = true
     this.removeRunning()
   }
 

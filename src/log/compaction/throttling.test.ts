@@ -8,13 +8,13 @@ import { append, recordsOf, start, tryToClean } from './fixture.test.ts'
 
 /** A clock that advances by 0.1 ms on every read, and by the full delay for every timer. */
 class BusyClock extends StillClock {
-  looks = 0
+  reads = 0
   waited: Millis = 0
   readonly pauses: Millis[] = []
 
   override mono(): Millis {
-    this.looks += 1
-    return this.looks / 10 + this.waited
+    this.reads += 1
+    return this.reads / 10 + this.waited
   }
 
   override after(delay: Millis, run: () => void): Timer {

@@ -1,13 +1,13 @@
 import type { File } from '../base/ports.ts'
 import { batchCrcIsValid, batchHeaderBytes } from '../protocol/records/batch-header.ts'
 import { headerOrProblem } from './segments/batch.ts'
-import { isCutOff } from './segments/scan.ts'
+import { isIncomplete } from './segments/scan.ts'
 
 /** Bytes per read when the end of a segment is searched for batches. */
 const windowBytes = 1024 * 1024
 
 /** The point at which recovery found the first invalid batch. */
-export interface FoundEnd {
+export interface InvalidBatch {
   /** The position of the invalid or incomplete batch. */
   readonly position: number
   /** The size of the segment file. */
@@ -21,13 +21,13 @@ export interface FoundEnd {
  * of the last segment. If a valid batch follows, or only the length field is wrong, the write was complete and the bytes are corrupt.
  * Rejects with DiskError.
  */
-export async function isTear(file: File, { position, size, problem, isLastSegment }: FoundEnd): Promise<boolean> {
-  if (!isLastSegment || !isCutOff(problem)) return false
+export async function isTornWrite(file: File, { position, size, problem, isLastSegment }: InvalidBatch): Promise<boolean> {
+  if (!isLastSegment || !isIncomplete(problem)) return false
   for (let from = position; from < size;) {
     const window = Buffer.allocUnsafe(Math.min(windowBytes, size - from))
     const length = await file.readAsync(from, window)
     const bytes = window.subarray(0, length)
-    if (from === position && from + length === size && isWholeButForItsLength(bytes)) return false
+    if (from === position && from + length === size && hasOnlyWrongLength(bytes)) return false
     if (hasBatch(bytes, from === position ? 1 : 0)) return false
     if (from + length >= size || length <= overlapBytes) return true
     from += length - overlapBytes
@@ -39,7 +39,7 @@ export async function isTear(file: File, { position, size, problem, isLastSegmen
 const overlapBytes = windowBytes / 2
 
 /** The CRC covers the bytes after it, but not the length field. */
-function isWholeButForItsLength(bytes: Buffer): boolean {
+function hasOnlyWrongLength(bytes: Buffer): boolean {
   return bytes.length >= batchHeaderBytes && batchCrcIsValid(bytes, 0, bytes.length)
 }
 

@@ -4,7 +4,7 @@ import { DiskError } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { silentLog, StillClock } from '../../sim/log-world.ts'
-import { ShutdownMarks } from './shutdown-marks.ts'
+import { ShutdownMarkers } from './shutdown-markers.ts'
 
 class World {
   readonly disk = new MemoryDisk()
@@ -15,13 +15,13 @@ class World {
   }
 
   /** The markers of a newly started process. */
-  marks(disk = this.disk): ShutdownMarks {
-    return new ShutdownMarks({ clock: new StillClock(), disk, log: silentLog }, 'data')
+  markers(disk = this.disk): ShutdownMarkers {
+    return new ShutdownMarkers({ clock: new StillClock(), disk, log: silentLog }, 'data')
   }
 
   /** Returns [clean, broker epoch] as a newly started process reads them. */
   async found() {
-    const { clean, brokerEpoch } = await this.marks().take()
+    const { clean, brokerEpoch } = await this.markers().consume()
     return [clean, brokerEpoch]
   }
 }
@@ -33,7 +33,7 @@ describe('shutdown markers', () => {
 
   test('keep the epoch of a killed broker until the machine reboots', async () => {
     const world = new World()
-    await world.marks().noteRunning(12)
+    await world.markers().markRunning(12)
     world.disk.kill()
     assert.deepEqual(await world.found(), [false, 12])
     assert.deepEqual(await world.found(), [false, 12], 'killed again before it has registered')
@@ -43,9 +43,9 @@ describe('shutdown markers', () => {
 
   test('report a clean shutdown once, even after a power failure', async () => {
     const world = new World()
-    const marks = world.marks()
-    await marks.noteRunning(12)
-    await marks.noteClean(12)
+    const markers = world.markers()
+    await markers.markRunning(12)
+    await markers.markClean(12)
     world.disk.crash(new Prng(1))
     assert.deepEqual(await world.found(), [true, 12])
     world.disk.kill()
@@ -56,30 +56,30 @@ describe('shutdown markers', () => {
 
   test('keep the previous epoch if the broker stops before it registers', async () => {
     const world = new World()
-    await world.marks().noteClean(12)
-    const marks = world.marks()
-    await marks.take()
-    await marks.noteClean(-1)
+    await world.markers().markClean(12)
+    const markers = world.markers()
+    await markers.consume()
+    await markers.markClean(-1)
     assert.deepEqual(await world.found(), [true, 12])
   })
 
   test('are deleted after an I/O error, but not after ENOSPC', async () => {
     const world = new World()
-    const full = world.marks()
-    await full.noteRunning(12)
+    const full = world.markers()
+    await full.markRunning(12)
     full.onFailure(new DiskError('ENOSPC', 'data/t-0', 'write'))
     assert.deepEqual(await world.found(), [false, 12])
-    const broken = world.marks()
+    const broken = world.markers()
     broken.onFailure(new DiskError('EIO', 'data/t-0', 'sync'))
-    await broken.noteRunning(13)
+    await broken.markRunning(13)
     assert.deepEqual(await world.found(), [false, -1])
   })
 
   test('do not report the latest epoch if they could not be written or are malformed', async () => {
     const world = new World()
-    await world.marks().noteRunning(12)
+    await world.markers().markRunning(12)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
-    await world.marks().noteRunning(13)
+    await world.markers().markRunning(13)
     world.disk.fault = () => null
     assert.deepEqual(await world.found(), [false, 12], 'the epoch is older than the last registration')
     for (const text of ['', '[]', '{"version":0,"brokerEpoch":12}', '{"version":0,"bootId":"boot 1","brokerEpoch":"12"}']) {
@@ -90,10 +90,10 @@ describe('shutdown markers', () => {
 
   test('report only clean shutdowns on a machine without a boot id', async () => {
     const world = new World()
-    const mute = Object.assign(world.disk, { bootId: () => null })
-    await world.marks(mute).noteRunning(12)
+    const withoutBootId = Object.assign(world.disk, { bootId: () => null })
+    await world.markers(withoutBootId).markRunning(12)
     assert.deepEqual(await world.found(), [false, -1])
-    await world.marks(mute).noteClean(13)
+    await world.markers(withoutBootId).markClean(13)
     assert.deepEqual(await world.found(), [true, 13])
   })
 })

@@ -6,7 +6,7 @@ import type { Offset } from '../base/units.ts'
 import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
-async function turns(): Promise<void> {
+async function drainMicrotasks(): Promise<void> {
   for (let i = 0; i < 20; i++) await Promise.resolve()
 }
 
@@ -17,7 +17,7 @@ test('a second flush does not report data as durable while the first is still sy
   world.disk.settle = () => new Promise((resolve) => waiting.push(resolve))
   log.appendAsLeader(makeBatch(), 1, 0)
   const first = log.flush()
-  await turns()
+  await drainMicrotasks()
   log.appendAsLeader(makeBatch(), 1, 0)
   const second = log.flush()
   let firstIsOver = false
@@ -26,7 +26,7 @@ test('a second flush does not report data as durable while the first is still sy
     assert.ok(steps < 20)
     assert.equal(log.flushedOffset, 0, `after ${steps} fsyncs of the first flush`)
     waiting.shift()?.()
-    await turns()
+    await drainMicrotasks()
   }
   assert.equal(log.flushedOffset, 1)
   world.disk.settle = () => Promise.resolve()
@@ -43,7 +43,7 @@ test('a blocking flush syncs everything itself while an asynchronous flush is in
   world.disk.syncsLate = true
   log.appendAsLeader(makeBatch(), 1, 0)
   const slow = log.flush().catch(() => {})
-  await turns()
+  await drainMicrotasks()
   log.flushNow()
   assert.equal(log.flushedOffset, 1)
   world.disk.crash(new Prng(1))

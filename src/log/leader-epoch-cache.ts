@@ -13,7 +13,7 @@ export interface EpochStart {
  * Invariant: epochs and start offsets both increase strictly. An entry may belong to an epoch that has no batches yet. Losing such an entry
  * in a crash is harmless, and all other entries can be rebuilt from the batches.
  */
-export class EpochHistory {
+export class LeaderEpochCache {
   private entries: EpochStart[]
   /** Counts changes, so that the log can detect a stale checkpoint file. */
   private changes = 0
@@ -50,7 +50,7 @@ export class EpochHistory {
   }
 
   /** Inserts epochs, given in order, before the first entry. */
-  complete(earlier: readonly EpochStart[]): void {
+  prepend(earlier: readonly EpochStart[]): void {
     const known = this.entries
     this.entries = []
     for (const { epoch, startOffset } of [...earlier, ...known]) this.assign(epoch, startOffset)

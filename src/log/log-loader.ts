@@ -3,44 +3,44 @@ import { NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import { producerAppendOf } from './producers/end-marker.ts'
-import { EpochHistory, type EpochStart } from './epoch-history.ts'
-import { segmentBases, settleLeftovers } from './segments/leftovers.ts'
+import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
+import { segmentBases, cleanUpLeftovers } from './segments/leftovers.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.ts'
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
 import { ProducerState } from './producers/producer-state.ts'
-import { replayProducers, rotIn } from './producers/replay.ts'
+import { replayProducers, replayError } from './producers/replay.ts'
 import { lookupWindowBytes, recoveryWindowBytes, run, scanBatches } from './segments/scan.ts'
 import { relativeOffsetMax, Segment } from './segments/segment.ts'
 import { writeSmall } from './small-file.ts'
-import { type FoundEnd, isTear } from './torn.ts'
+import { type InvalidBatch, isTornWrite } from './torn-write.ts'
 
 export const epochFileName = 'leader-epoch-checkpoint'
 
 /** The state of a log after loading. */
-export interface RecoveredLog {
+export interface LoadedLog {
   readonly segments: Segment[]
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
   /** Data and indexes are durable below this offset. It never exceeds the stored recovery point. */
   readonly recoveryPoint: Offset
-  readonly epochs: EpochHistory
+  readonly epochs: LeaderEpochCache
   readonly producers: ProducerState
   readonly snapshots: ProducerSnapshots
   /** Evidence of corruption that does not prevent the log from opening. */
-  readonly doubt: CorruptLogError | null
+  readonly suspectedCorruption: CorruptLogError | null
 }
 
 /** The mutable state of one recovery. */
-interface Recovery extends RecoveredLog {
+interface Recovery extends LoadedLog {
   readonly ports: LogPorts
   readonly options: PartitionLogOptions
   readonly now: Timestamp
   logStartOffset: Offset
   logEndOffset: Offset
   recoveryPoint: Offset
-  doubt: CorruptLogError | null
+  suspectedCorruption: CorruptLogError | null
   /** The number of offset gaps between the batches scanned so far. */
   gaps: number
 }
@@ -59,12 +59,12 @@ interface Recovery extends RecoveredLog {
  * `isNew` means that the directory was just created and has no segments. Loading may be interrupted at any point and repeated: it deletes
  * only data that step 2 would delete again.
  */
-export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<RecoveredLog> {
+export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<LoadedLog> {
   const { disk } = ports
   const { directory } = options
   const files = options.shared.files
   const now = ports.clock.wall()
-  const names = isNew ? new Set<string>() : settleLeftovers(disk, files, directory)
+  const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, options, names)
   const recovery: Recovery = {
@@ -75,10 +75,10 @@ export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, 
     logStartOffset: Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0),
     logEndOffset: segments[0]?.baseOffset ?? 0,
     recoveryPoint: options.recoveryPoint,
-    epochs: new EpochHistory(epochs ?? []),
+    epochs: new LeaderEpochCache(epochs ?? []),
     producers: new ProducerState(options.producerIdExpirationMs),
     snapshots: new ProducerSnapshots(disk, directory, names),
-    doubt: null,
+    suspectedCorruption: null,
     gaps: 0,
   }
   const hasRecords = segments.some((segment) => segment.size > 0)
@@ -87,11 +87,11 @@ export async function recoverLog(ports: LogPorts, options: PartitionLogOptions, 
   await findEnd(recovery, first).catch((error: unknown) => {
     throw error instanceof CorruptLogError ? explainUnreadable(files, error) : error
   })
-  refuseLoss(recovery)
-  if (options.machineRanOn === true) recovery.doubt ??= doubtOf(recovery, epochs ?? [])
+  rejectIfDataLost(recovery)
+  if (options.pageCacheSurvived === true) recovery.suspectedCorruption ??= findEpochMismatch(recovery, epochs ?? [])
   startAtLogStart(recovery)
   await completeEpochs(recovery)
-  settleEpochs(recovery, epochs)
+  reconcileEpochs(recovery, epochs)
   return recovery
 }
 
@@ -171,7 +171,7 @@ async function findEnd(recovery: Recovery, first: number): Promise<void> {
     }
     if (i > first) recovery.snapshots.write(segment.baseOffset, recovery.producers.list())
     const nextBase = segments[i + 1]?.baseOffset ?? Infinity
-    if (!(await recoverSegment(recovery, segment, nextBase).catch((error: unknown) => leaveUnrecovered(recovery, segment, error)))) {
+    if (!(await recoverSegment(recovery, segment, nextBase).catch((error: unknown) => markUnrecovered(recovery, segment, error)))) {
       dropFrom(recovery, i + 1)
       break
     }
@@ -182,7 +182,7 @@ async function findEnd(recovery: Recovery, first: number): Promise<void> {
  * Deletes the offset index of a segment whose recovery has failed. The next shutdown may mark the directory as clean although this log
  * never opened; the missing index makes every later startup recover the segment again.
  */
-async function leaveUnrecovered({ ports, options }: Recovery, { index }: Segment, error: unknown): Promise<never> {
+async function markUnrecovered({ ports, options }: Recovery, { index }: Segment, error: unknown): Promise<never> {
   options.shared.files.forget(index.file.path)
   ports.disk.remove(index.file.path)
   await ports.disk.syncDirectory(options.directory)
@@ -208,7 +208,7 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   if (end.problem !== null || end.nextOffset !== recovery.recoveryPoint) return findEnd(recovery, firstUnflushed(recovery))
   // The epoch checkpoint has no checksum, so a corrupt file may still parse. Compare it with the last batch.
   if (end.leaderEpoch >= 0 && recovery.epochs.epochForOffset(end.nextOffset - 1) !== end.leaderEpoch) {
-    tellOfHistory(recovery)
+    warnOfEpochMismatch(recovery)
     lowerRecoveryPoint(recovery, 0)
     return findEnd(recovery, 0)
   }
@@ -224,11 +224,11 @@ async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> 
   producers.load(snapshot?.entries ?? [], now)
   for (const step of replayProducers(segments, snapshot?.offset ?? 0, offset, producers)) {
     const end = await options.shared.files.pinned(step.segment.logPath, (file) => run(step.scan, file))
-    const finding = rotIn(step, end)
+    const finding = replayError(step, end)
     const cause = finding === null ? null : explainUnreadable(options.shared.files, finding)
     if (cause instanceof DiskError) throw cause
     // Messages of an old format have no producer ids.
-    if (!(cause instanceof OldFormatError)) recovery.doubt ??= cause
+    if (!(cause instanceof OldFormatError)) recovery.suspectedCorruption ??= cause
   }
 }
 
@@ -269,32 +269,32 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     return 'continue'
   })
   const end = size === 0 ? { position: 0, problem: null } : await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
-  if (end.problem !== null) refuseOldFormat(recovery, segment, end.position, end.problem)
+  if (end.problem !== null) rejectIfOldFormat(recovery, segment, end.position, end.problem)
   const superseded = recovery.logEndOffset === nextBase
   const isEnd = end.problem !== null || end.position < size || nextBase === Infinity
   if (afterGap !== null && recovery.gaps === 1 && isEnd && !options.config.cleanupCompact && (options.cleanedOffset ?? null) === null) {
-    await beginAnew(recovery, startOffset)
+    await rewindTo(recovery, startOffset)
     return recoverSegment(recovery, segment, nextBase, afterGap)
   }
   const problem = end.problem ?? (end.position < size ? 'found batches that an earlier truncation had removed' : null)
   if (problem !== null && !superseded) {
     const isLastSegment = nextBase === Infinity
-    await refuseRot(recovery, segment, { position: end.position, size, problem, isLastSegment }, end.problem !== null)
+    await rejectIfCorrupt(recovery, segment, { position: end.position, size, problem, isLastSegment }, end.problem !== null)
   }
-  if (problem !== null) await cutTail(recovery, segment, end.position, problem)
+  if (problem !== null) await truncateInvalidBytes(recovery, segment, end.position, problem)
   segment.finishIndexes()
   return problem === null || superseded
 }
 
 /** Messages of an old format are never truncated, not even above the recovery point. Throws OldFormatError, DiskError. */
-function refuseOldFormat({ options, logEndOffset }: Recovery, segment: Segment, position: number, problem: string): void {
+function rejectIfOldFormat({ options, logEndOffset }: Recovery, segment: Segment, position: number, problem: string): void {
   const finding = new CorruptLogError(segment.logPath, position, logEndOffset, problem)
   const cause = explainUnreadable(options.shared.files, finding)
   if (cause !== finding) throw cause
 }
 
 /** Resets the recovery to `offset`, so that the segment can be scanned again. */
-async function beginAnew(recovery: Recovery, offset: Offset): Promise<void> {
+async function rewindTo(recovery: Recovery, offset: Offset): Promise<void> {
   recovery.logEndOffset = offset
   recovery.epochs.truncateFromEnd(offset)
   recovery.producers.clear()
@@ -305,18 +305,18 @@ async function beginAnew(recovery: Recovery, offset: Offset): Promise<void> {
  * Rejects with CorruptLogError unless a crash can explain the invalid bytes. It cannot below the recovery point; and if the page cache has
  * survived, it explains only a torn last write.
  */
-async function refuseRot({ options, logEndOffset }: Recovery, segment: Segment, end: FoundEnd, isBad: boolean): Promise<void> {
+async function rejectIfCorrupt({ options, logEndOffset }: Recovery, segment: Segment, end: InvalidBatch, isBad: boolean): Promise<void> {
   if (options.onCorruption === 'truncate') return
   const refuse = (why: string): never => {
     throw new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
   }
   if (logEndOffset < options.recoveryPoint) refuse(`below the recovery point ${options.recoveryPoint}`)
-  if (options.machineRanOn !== true || !isBad) return
-  if (!(await options.shared.files.pinned(segment.logPath, (file) => isTear(file, end)))) refuse('which a process crash cannot cause')
+  if (options.pageCacheSurvived !== true || !isBad) return
+  if (!(await options.shared.files.pinned(segment.logPath, (file) => isTornWrite(file, end)))) refuse('which a process crash cannot cause')
 }
 
 /** Fsyncs immediately, so that a second crash cannot mix the truncated bytes with those appended in their place. */
-async function cutTail(recovery: Recovery, segment: Segment, position: number, problem: string): Promise<void> {
+async function truncateInvalidBytes(recovery: Recovery, segment: Segment, position: number, problem: string): Promise<void> {
   const { options, ports, logEndOffset } = recovery
   const bytes = segment.size - position
   ports.log.write(
@@ -328,7 +328,7 @@ async function cutTail(recovery: Recovery, segment: Segment, position: number, p
       position,
     },
   )
-  segment.cutAt(position)
+  segment.truncateLogFile(position)
   try {
     await options.shared.files.pinned(segment.logPath, (file) => file.sync())
   } catch (error) {
@@ -351,7 +351,7 @@ function dropFrom(recovery: Recovery, first: number): void {
 }
 
 /** A log that ends below its recovery point has lost durable data. */
-function refuseLoss(recovery: Recovery): void {
+function rejectIfDataLost(recovery: Recovery): void {
   const { options, logEndOffset } = recovery
   if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return
   if (options.recoveryPoint <= options.logStartOffset) return
@@ -371,7 +371,10 @@ function refuseLoss(recovery: Recovery): void {
  * There are two exceptions. The file's first epoch starts at the log start offset, which a crash may have moved back. And compaction, here
  * or in the log that this one was copied from, may have removed the first batches of an epoch.
  */
-function doubtOf({ epochs, logEndOffset, logStartOffset, options }: Recovery, found: readonly EpochStart[]): CorruptLogError | null {
+function findEpochMismatch(
+  { epochs, logEndOffset, logStartOffset, options }: Recovery,
+  found: readonly EpochStart[],
+): CorruptLogError | null {
   const isCleaned = (options.cleanedOffset ?? null) !== null
   for (const [i, { epoch, startOffset }] of found.entries()) {
     if (startOffset >= logEndOffset || startOffset <= logStartOffset) continue
@@ -401,7 +404,7 @@ function startAtLogStart(recovery: Recovery): void {
   recovery.logEndOffset = base
 }
 
-function tellOfHistory({ ports, options }: Recovery): void {
+function warnOfEpochMismatch({ ports, options }: Recovery): void {
   ports.log.write(
     'warn',
     'checkpoint-unreadable',
@@ -428,11 +431,11 @@ async function completeEpochs(recovery: Recovery): Promise<void> {
     await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
   }
   if (earlier.length === 0) return
-  tellOfHistory(recovery)
-  epochs.complete(earlier)
+  warnOfEpochMismatch(recovery)
+  epochs.prepend(earlier)
 }
 
-function settleEpochs(recovery: Recovery, found: ReturnType<typeof parseEpochs> | null): void {
+function reconcileEpochs(recovery: Recovery, found: ReturnType<typeof parseEpochs> | null): void {
   const { epochs, ports, options, segments, snapshots } = recovery
   epochs.truncateFromEnd(recovery.logEndOffset)
   epochs.truncateFromStart(recovery.logStartOffset)

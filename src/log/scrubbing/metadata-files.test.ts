@@ -5,8 +5,8 @@ import { LogWorld, makeBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { ScrubbingMeans } from './scrubbing.ts'
 
-const means: ScrubbingMeans = { pause: () => Promise.resolve(), isStopped: () => false }
-const folder = 'logs/t-0'
+const options: ScrubbingMeans = { pause: () => Promise.resolve(), isStopped: () => false }
+const directory = 'logs/t-0'
 
 /**
  * Creates three rolled segments and an active one, with two leader epochs, one idempotent producer, and an index entry for every second
@@ -23,10 +23,11 @@ async function filled() {
   return { world, log }
 }
 
-const contentOf = (world: LogWorld) => new Map(world.disk.list(folder).map((name) => [name, world.disk.readSmall(`${folder}/${name}`)]))
+const contentOf = (world: LogWorld) =>
+  new Map(world.disk.list(directory).map((name) => [name, world.disk.readSmall(`${directory}/${name}`)]))
 
-function spoil(world: LogWorld, name: string, prng: Prng): void {
-  const path = `${folder}/${name}`
+function corruptFile(world: LogWorld, name: string, prng: Prng): void {
+  const path = `${directory}/${name}`
   const before = world.disk.readSmall(path)
   const content = Buffer.from(before)
   while (content.equals(before)) {
@@ -46,26 +47,26 @@ test('the scrubber restores any corrupt index or metadata file, and deletes a co
     const before = contentOf(world)
     const active = `${String(log.activeBaseOffset).padStart(20, '0')}.`
     const name = prng.pick([...before.keys()].filter((it) => !it.endsWith('.log') && (!it.startsWith(active) || it.endsWith('.snapshot'))))
-    spoil(world, name, prng)
-    assert.deepEqual((await log.scrub(means)).rot, null)
+    corruptFile(world, name, prng)
+    assert.deepEqual((await log.scrub(options)).rot, null)
     if (name.endsWith('.snapshot')) before.delete(name)
     assert.deepEqual(contentOf(world), before, `seed ${seed}: ${name}`)
     assert.ok(world.warnings.length > 0, `seed ${seed}: ${name} is logged`)
-    const told = world.warnings.length
-    await log.scrub(means)
-    assert.equal(world.warnings.length, told, 'once')
+    const warningCount = world.warnings.length
+    await log.scrub(options)
+    assert.equal(world.warnings.length, warningCount, 'once')
   }
 })
 
 test('the scrubber rebuilds a time index that was truncated while the broker was down', async () => {
   const { world, log } = await filled()
   await log.close()
-  const path = `${folder}/${'0'.repeat(20)}.timeindex`
+  const path = `${directory}/${'0'.repeat(20)}.timeindex`
   const file = world.disk.open(path, { create: false })
   file.truncate(12)
   file.close()
   const again = await world.open({ recoveryPoint: 80, cleanShutdown: true })
-  await again.scrub(means)
+  await again.scrub(options)
   assert.equal((await again.offsetForTimestamp(1_000_049))?.offset, 7)
 })
 
@@ -77,7 +78,7 @@ test('the scrubber repairs nothing in a valid log, after any sequence of operati
     let log = await world.open()
     for (let step = 0; step < 60; step++) log = await someChange(world, log, prng, leaders)
     world.warnings.length = 0
-    assert.deepEqual([(await log.scrub(means)).rot, world.warnings], [null, []], `seed ${seed}`)
+    assert.deepEqual([(await log.scrub(options)).rot, world.warnings], [null, []], `seed ${seed}`)
   }
 })
 
@@ -112,6 +113,6 @@ async function someChange(world: LogWorld, log: PartitionLog, prng: Prng, leader
       return world.open({ cleanShutdown: true, logStartOffset: start })
     case 'die':
       log.abandon()
-      return world.open({ logStartOffset: start, machineRanOn: true })
+      return world.open({ logStartOffset: start, pageCacheSurvived: true })
   }
 }

@@ -5,7 +5,7 @@ import { LogWorld, makeBatch } from '../sim/log-world.ts'
 const batches = 10
 
 /** Builds a log of ten equal-sized batches in one segment, kills the process, and applies `change` to the file. */
-async function died(change: (content: Buffer, size: number) => Buffer) {
+async function crashed(change: (content: Buffer, size: number) => Buffer) {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
   for (let i = 0; i < batches; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
@@ -21,7 +21,7 @@ async function died(change: (content: Buffer, size: number) => Buffer) {
   return world
 }
 
-const start = { recoveryPoint: 0, onCorruption: 'refuse', machineRanOn: true } as const
+const start = { recoveryPoint: 0, onCorruption: 'refuse', pageCacheSurvived: true } as const
 
 function flip(at: number, content: Buffer): Buffer {
   content.writeUInt8((content[at] ?? 0) ^ 1, at)
@@ -36,12 +36,12 @@ function misplaced(content: Buffer, size: number): Buffer {
 describe('recovery after a process crash without a reboot', () => {
   test('truncates a torn write at any position to the last complete batch', async () => {
     for (const left of [1, 16, 17, 60, 61, 64]) {
-      const world = await died((content, size) => content.subarray(0, 9 * size + left))
+      const world = await crashed((content, size) => content.subarray(0, 9 * size + left))
       assert.equal((await world.open(start)).logEndOffset, 9, `${left} bytes`)
     }
   })
 
-  const rot: readonly (readonly [string, (content: Buffer, size: number) => Buffer])[] = [
+  const corruption: readonly (readonly [string, (content: Buffer, size: number) => Buffer])[] = [
     ['a flipped bit in the middle', (content, size) => flip(4 * size + 63, content)],
     ['a flipped bit in the last batch', (content, size) => flip(9 * size + 63, content)],
     ['an oversized length in the middle', (content, size) => flip(4 * size + 9, content)],
@@ -50,15 +50,15 @@ describe('recovery after a process crash without a reboot', () => {
     ['an invalid magic byte', (content, size) => flip(9 * size + 16, content)],
     ['a misdirected write', (content, size) => misplaced(content, size)],
   ]
-  for (const [name, change] of rot) {
+  for (const [name, change] of corruption) {
     test(`reports ${name} as corruption`, async () => {
-      const world = await died(change)
+      const world = await crashed(change)
       await assert.rejects(world.open(start), /which a process crash cannot cause/)
     })
 
     test(`would truncate ${name} after a reboot`, async () => {
-      const world = await died(change)
-      assert.ok((await world.open({ ...start, machineRanOn: false })).logEndOffset < batches)
+      const world = await crashed(change)
+      assert.ok((await world.open({ ...start, pageCacheSurvived: false })).logEndOffset < batches)
     })
   }
 })

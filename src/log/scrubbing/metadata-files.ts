@@ -8,9 +8,9 @@ import { partitionMetadataName } from '../options.ts'
  * Verifies leader-epoch-checkpoint, partition.metadata and the producer snapshots. The first two are rewritten from memory if they are
  * corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them. Rejects with DiskError.
  */
-export async function mendSideFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
-  if (log.logEndOffset > 0 && !log.epochsAreUnsaved) await mend(log, log.epochPath, log.epochsText())
-  if (topicId !== null) await mend(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
+export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
+  if (log.logEndOffset > 0 && !log.epochsAreUnsaved) await repair(log, log.epochPath, log.epochsText())
+  if (topicId !== null) await repair(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
   for (const offset of [...log.snapshots.list()]) {
     await pause()
     if (log.closed || log.failure !== null) return
@@ -24,7 +24,7 @@ export async function mendSideFiles(log: LocalLog, topicId: Uuid | null, pause: 
   }
 }
 
-async function mend(log: LocalLog, path: string, content: string): Promise<void> {
+async function repair(log: LocalLog, path: string, content: string): Promise<void> {
   if (log.closed || log.failure !== null || read(log, path) === content) return
   log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is missing or corrupt. Rewriting it from memory.`)
   await log.ports.disk.replaceSmall(path, content)

@@ -5,14 +5,14 @@ import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { ProducerEntry } from '../producers/producer-state.ts'
 import { Segment } from '../segments/segment.ts'
-import { BatchFilter, type BatchFate, type BatchFindings } from './batch-filter.ts'
+import { BatchFilter, type FilterResult, type BatchRetention } from './batch-filter.ts'
 import type { CleaningRun } from './cleaning-run.ts'
-import { batchesOf, type BatchInSegment, recordsPerLook } from './offset-map-building.ts'
+import { readBatches, type BatchInSegment, recordsPerTimeCheck } from './build-offset-map.ts'
 import type { OffsetMap } from './offset-map.ts'
-import { controlRecordOf, MarkerWatch, type TransactionEnds } from './transactions.ts'
+import { controlRecordOf, MarkerTracker, type TransactionEnds } from './transactions.ts'
 
 /** The counters of one cleaning pass. */
-export interface CleaningTally {
+export interface CleanerStats {
   bytesBefore: number
   bytesAfter: number
   recordsBefore: number
@@ -30,19 +30,19 @@ export interface RewriteRules {
   readonly now: Timestamp
   readonly deleteRetentionMs: Millis
   /** The end offset of the pass. As in Kafka, the last batch below it is always kept with its sequence. */
-  readonly endOfRound: Offset
+  readonly endOfPass: Offset
 }
 
 /**
  * Rewrites groups of segments into `.cleaned` files (Cleaner.cleanSegments, cleanInto). Groups must be passed in log order, because the
  * batches before a transaction marker decide whether it is retained.
  */
-export class Rewriting {
-  readonly tally: CleaningTally = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInSubstituteCodec: 0 }
+export class SegmentRewriter {
+  readonly stats: CleanerStats = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInSubstituteCodec: 0 }
   private readonly run: CleaningRun
   private readonly rules: RewriteRules
   private readonly ends: TransactionEnds
-  private readonly markers = new MarkerWatch()
+  private readonly markers = new MarkerTracker()
   private output: { readonly header: BatchHeader; readonly batch: Buffer }[] = []
   private outputBytes = 0
 
@@ -63,13 +63,13 @@ export class Rewriting {
     const [first] = group
     const last = group.findLast((segment) => segment.size > 0)
     if (first === undefined || last === undefined) return null
-    this.run.check()
+    this.run.checkAborted()
     const cleaned = Segment.createCleaned(log.options.shared.files, log.directory, first, group.at(-1) ?? first)
-    const rewrittenBefore = this.tally.batchesRewritten
+    const rewrittenBefore = this.stats.batchesRewritten
     try {
       for (const segment of group) await this.rewriteSegment(segment, cleaned, segment === last)
-      const changed = group.length > 1 || this.tally.batchesRewritten > rewrittenBefore
-      this.tally.bytesAfter += cleaned.size
+      const changed = group.length > 1 || this.stats.batchesRewritten > rewrittenBefore
+      this.stats.bytesAfter += cleaned.size
       if (changed) await this.finish(cleaned)
       else this.discard(cleaned)
       return changed ? cleaned : null
@@ -96,11 +96,11 @@ export class Rewriting {
 
   private async finish(cleaned: Segment): Promise<void> {
     const { log } = this.run
-    this.run.check()
+    this.run.checkAborted()
     cleaned.finishIndexes()
     for (const path of [cleaned.logPath, ...cleaned.indexPaths()]) {
       // After a failed fsync the kernel may have dropped dirty pages, so the whole directory goes offline (S-6).
-      this.run.check()
+      this.run.checkAborted()
       await log.options.shared.files.pinned(path, (file) => file.sync().catch((error: unknown) => log.failWith(error)))
     }
     cleaned.unsynced = false
@@ -108,7 +108,7 @@ export class Rewriting {
   }
 
   private async rewriteSegment(segment: Segment, cleaned: Segment, isLast: boolean): Promise<void> {
-    for await (const found of batchesOf(this.run, segment, 0)) {
+    for await (const found of readBatches(this.run, segment, 0)) {
       const { header, batch } = found
       if (!batchCrcIsValid(batch, 0, batch.length)) {
         const position = found.endPosition - batch.length
@@ -119,50 +119,50 @@ export class Rewriting {
           'CRC-32C does not match; the batch is not rewritten, because a new CRC would hide the corruption',
         )
       }
-      const fate = await this.fateOf(found, isLast && found.endPosition === segment.size)
-      this.note(header, fate)
-      if (fate.kind === 'kept') this.put(header, Buffer.from(batch))
-      else if (fate.kind === 'rewritten') this.put(readBatchHeader(fate.batch, 0), fate.batch)
+      const result = await this.filterBatch(found, isLast && found.endPosition === segment.size)
+      this.updateStats(header, result)
+      if (result.kind === 'kept') this.put(header, Buffer.from(batch))
+      else if (result.kind === 'rewritten') this.put(readBatchHeader(result.batch, 0), result.batch)
       if (this.outputBytes >= outputBytesMax) await this.write(cleaned)
-      if (this.run.isDue) await this.run.breathe()
+      if (this.run.shouldYield) await this.run.yieldNow()
     }
     await this.write(cleaned)
   }
 
-  private async fateOf({ header, batch }: BatchInSegment, isLastBatch: boolean): Promise<BatchFate> {
-    const hasGone = this.hasGone(header, batch)
-    const findings = {
-      discardRecords: header.isControl ? hasGone && header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now : hasGone,
-      markerOfEmptyTransaction: header.isControl && hasGone,
-      leave: this.toLeave(header, isLastBatch),
+  private async filterBatch({ header, batch }: BatchInSegment, isLastBatch: boolean): Promise<FilterResult> {
+    const shouldDiscard = this.shouldDiscard(header, batch)
+    const retention = {
+      discardRecords: header.isControl ? shouldDiscard && header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now : shouldDiscard,
+      markerOfEmptyTransaction: header.isControl && shouldDiscard,
+      remainder: this.remainderOf(header, isLastBatch),
     }
-    const plain = findings.discardRecords
+    const plain = retention.discardRecords
       ? Buffer.alloc(0)
       : await this.run.inSlices((budget) => recordBytesInSlices(batch, 0, header, budget))
-    const filter = new BatchFilter(header, batch, plain, findings, this.rules)
-    while (!filter.walk(recordsPerLook)) if (this.run.isDue) await this.run.breathe()
-    return this.run.inSlices((budget) => filter.fate(budget))
+    const filter = new BatchFilter(header, batch, plain, retention, this.rules)
+    while (!filter.walk(recordsPerTimeCheck)) if (this.run.shouldYield) await this.run.yieldNow()
+    return this.run.inSlices((budget) => filter.result(budget))
   }
 
   /** True for aborted data, and for a marker whose transaction has no batches left (Cleaner.shouldDiscardBatch). */
-  private hasGone(header: BatchHeader, batch: Buffer): boolean {
+  private shouldDiscard(header: BatchHeader, batch: Buffer): boolean {
     if (header.isControl) return this.markers.onControl(header, controlRecordOf(batch))
     this.markers.onData(header)
     return this.ends.isAborted(header)
   }
 
-  private toLeave(header: BatchHeader, isLastBatch: boolean): BatchFindings['leave'] {
-    if (header.lastOffset + 1 === this.rules.endOfRound) return 'sequence'
+  private remainderOf(header: BatchHeader, isLastBatch: boolean): BatchRetention['remainder'] {
+    if (header.lastOffset + 1 === this.rules.endOfPass) return 'sequence'
     if (isLastOfProducer(header, this.run.log.producers.entry(header.producerId))) return 'sequence'
     return isLastBatch ? 'offsets' : 'nothing'
   }
 
-  private note(header: BatchHeader, fate: BatchFate): void {
-    const { tally } = this
-    tally.bytesBefore += header.sizeBytes
-    tally.recordsBefore += header.recordCount
-    if (fate.kind !== 'kept') tally.batchesRewritten += 1
-    if (fate.kind === 'rewritten' && fate.header === 'records' && fate.codec !== header.codec) tally.batchesInSubstituteCodec += 1
+  private updateStats(header: BatchHeader, result: FilterResult): void {
+    const { stats } = this
+    stats.bytesBefore += header.sizeBytes
+    stats.recordsBefore += header.recordCount
+    if (result.kind !== 'kept') stats.batchesRewritten += 1
+    if (result.kind === 'rewritten' && result.header === 'records' && result.codec !== header.codec) stats.batchesInSubstituteCodec += 1
   }
 
   private put(header: BatchHeader, batch: Buffer): void {
@@ -172,7 +172,7 @@ export class Rewriting {
 
   private async write(cleaned: Segment): Promise<void> {
     if (this.output.length === 0) return
-    this.run.check()
+    this.run.checkAborted()
     const { output, outputBytes } = this
     this.output = []
     this.outputBytes = 0

@@ -29,42 +29,42 @@ export class IndexRebuilder {
     if (segment === log.active || segment.size === 0 || this.inProgress.has(baseOffset)) return
     this.inProgress.add(baseOffset)
     const { generation } = log
-    const isThere = (): boolean => log.generation === generation && !log.closed && log.failure === null
-    const made = segment.beside()
+    const isUnchanged = (): boolean => log.generation === generation && !log.closed && log.failure === null
+    const rebuilt = segment.forIndexRebuild()
     try {
-      if (!(await fill(log, segment, made, pause, isThere))) return
-      for (const path of made.indexPaths())
+      if (!(await fill(log, segment, rebuilt, pause, isUnchanged))) return
+      for (const path of rebuilt.indexPaths())
         await log.options.shared.files.pinned(path, (file) => file.sync().catch((error: unknown) => log.failWith(error)))
-      if (!isThere()) return
-      log.replaceIndexes(segment, made)
+      if (!isUnchanged()) return
+      log.replaceIndexes(segment, rebuilt)
       log.ports.log.write('info', 'index-mended', `Rebuilt index file ${segment.index.file.path} from its segment`)
     } catch (error) {
-      if (!isThere()) return
+      if (!isUnchanged()) return
       if (error instanceof CorruptLogError) log.reportIfCorrupt(error)
       else if (error instanceof DiskError)
         log.ports.log.write('warn', 'index-not-mended', `Cannot rebuild the indexes of ${segment.logPath}: ${error.message}`)
       else throw error
     } finally {
-      made.close()
+      rebuilt.close()
       this.inProgress.delete(baseOffset)
-      if (isThere()) discard(log, made)
+      if (isUnchanged()) discard(log, rebuilt)
     }
   }
 }
 
 /** If this fails, the next startup deletes the files. */
-function discard(log: LocalLog, made: Segment): void {
+function discard(log: LocalLog, rebuilt: Segment): void {
   try {
-    for (const path of made.indexPaths()) log.ports.disk.remove(path)
+    for (const path of rebuilt.indexPaths()) log.ports.disk.remove(path)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
   }
 }
 
-async function fill(log: LocalLog, segment: Segment, made: Segment, pause: Pause, isThere: () => boolean): Promise<boolean> {
-  made.resetIndexes()
+async function fill(log: LocalLog, segment: Segment, rebuilt: Segment, pause: Pause, isUnchanged: () => boolean): Promise<boolean> {
+  rebuilt.resetIndexes()
   const scan = scanBatches({ from: 0, until: segment.size, checkCrc: false, windowBytes: replayWindowBytes }, (header, position) => {
-    made.noteBatch(header, position, log.config.indexIntervalBytes)
+    rebuilt.noteBatch(header, position, log.config.indexIntervalBytes)
     return 'continue'
   })
   const end = await log.options.shared.files.pinned(segment.logPath, async (file) => {
@@ -72,14 +72,14 @@ async function fill(log: LocalLog, segment: Segment, made: Segment, pause: Pause
     while (step.done !== true) {
       const read = await file.readAsync(step.value.position, step.value.into)
       await pause(read)
-      if (!isThere()) return null
+      if (!isUnchanged()) return null
       step = scan.next(read)
     }
     return step.value
   })
   if (end === null) return false
   if (end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, segment.baseOffset, end.problem)
-  made.size = end.position
-  made.finishIndexes()
+  rebuilt.size = end.position
+  rebuilt.finishIndexes()
   return true
 }

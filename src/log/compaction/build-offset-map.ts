@@ -12,7 +12,7 @@ import type { OffsetMap } from './offset-map.ts'
 import type { TransactionEnds } from './transactions.ts'
 
 /** Records processed between two checks of the time slice. */
-export const recordsPerLook = 256
+export const recordsPerTimeCheck = 256
 
 export interface BatchInSegment {
   readonly header: BatchHeader
@@ -23,7 +23,7 @@ export interface BatchInSegment {
 }
 
 /** Yields the batches of a segment, starting at the batch boundary `from`. Rejects with DiskError, CorruptLogError, CleaningAborted. */
-export async function* batchesOf(run: CleaningRun, segment: Segment, from: number): AsyncGenerator<BatchInSegment> {
+export async function* readBatches(run: CleaningRun, segment: Segment, from: number): AsyncGenerator<BatchInSegment> {
   let position = from
   let needed = batchHeaderBytes
   while (position < segment.size) {
@@ -46,15 +46,15 @@ export async function* batchesOf(run: CleaningRun, segment: Segment, from: numbe
 /** Returns null if the window does not hold the whole header. Throws CorruptLogError if the batch extends beyond the segment. */
 function headerAt(segment: Segment, window: Buffer, position: number, at: number): BatchHeader | null {
   const left = segment.size - position - at
-  if (left < batchHeaderBytes) throw cutOff(segment, position + at)
+  if (left < batchHeaderBytes) throw incompleteBatch(segment, position + at)
   if (window.length - at < batchHeaderBytes) return null
   const header = headerOrProblem(window, at)
   if (typeof header === 'string') throw new CorruptLogError(segment.logPath, position + at, segment.baseOffset, header)
-  if (header.sizeBytes > left) throw cutOff(segment, position + at)
+  if (header.sizeBytes > left) throw incompleteBatch(segment, position + at)
   return header
 }
 
-function cutOff(segment: Segment, position: number): CorruptLogError {
+function incompleteBatch(segment: Segment, position: number): CorruptLogError {
   return new CorruptLogError(segment.logPath, position, segment.baseOffset, 'a batch extends beyond the end of its segment')
 }
 
@@ -65,16 +65,16 @@ function cutOff(segment: Segment, position: number): CorruptLogError {
 export async function buildOffsetMap(run: CleaningRun, map: OffsetMap, ends: TransactionEnds, from: Offset, until: Offset): Promise<void> {
   for (const segment of segmentsBetween(run.log, from, until)) {
     const start = segment.size === 0 || segment.baseOffset >= from ? 0 : positionOf(segment, from)
-    for await (const { header, batch } of batchesOf(run, segment, start)) {
+    for await (const { header, batch } of readBatches(run, segment, start)) {
       if (header.lastOffset < from) continue
       if (!batchCrcIsValid(batch, 0, batch.length))
         throw new CorruptLogError(segment.logPath, 0, header.baseOffset, 'CRC-32C does not match')
       if (!header.isControl && !ends.isAborted(header) && !(await addBatch(run, map, header, batch, from))) return
-      map.lookedAt(header.lastOffset)
-      if (run.isDue) await run.breathe()
+      map.advanceTo(header.lastOffset)
+      if (run.shouldYield) await run.yieldNow()
     }
   }
-  map.lookedAt(until - 1)
+  map.advanceTo(until - 1)
 }
 
 /** Returns false when the map is full. */
@@ -88,7 +88,7 @@ async function addBatch(run: CleaningRun, map: OffsetMap, header: BatchHeader, b
       if (map.isFull) return false
       map.put(plain, cursor.keyAt, cursor.keyLength, offset)
     }
-    if (i % recordsPerLook === recordsPerLook - 1 && run.isDue) await run.breathe()
+    if (i % recordsPerTimeCheck === recordsPerTimeCheck - 1 && run.shouldYield) await run.yieldNow()
   }
   return true
 }

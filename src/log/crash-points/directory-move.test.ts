@@ -9,16 +9,16 @@ import { LogDirectory } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
-import { checkLog, Known, topicId } from './fixture.test.ts'
+import { checkLog, ExpectedLog, topicId } from './fixture.test.ts'
 
 const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? '3')
 const config = { ...defaultLogConfig, segmentBytes: 2500, indexIntervalBytes: 200 }
 
 /** A log that moves from directory `a` to `b`. As in a broker, the metadata assigns it to `b` before the future log is promoted. */
-class Moving {
+class MoveWorld {
   readonly disk = new MemoryDisk()
   readonly clock = new StillClock()
-  readonly known = new Known()
+  readonly known = new ExpectedLog()
   private directories: readonly LogDirectory[] = []
 
   constructor() {
@@ -118,13 +118,13 @@ async function copy(from: PartitionLog, to: PartitionLog): Promise<void> {
   }
 }
 
-async function prepared(): Promise<Moving> {
-  const world = new Moving()
+async function prepared(): Promise<MoveWorld> {
+  const world = new MoveWorld()
   await world.prepare()
   return world
 }
 
-async function cutOff(world: Moving, change: number, sectors: number, work: () => Promise<void>): Promise<void> {
+async function runWithCrash(world: MoveWorld, change: number, sectors: number, work: () => Promise<void>): Promise<void> {
   world.disk.crashAfter(world.disk.changes + change, sectors)
   try {
     await work()
@@ -133,7 +133,7 @@ async function cutOff(world: Moving, change: number, sectors: number, work: () =
   }
 }
 
-async function pointsOf(world: Moving, work: () => Promise<void>): Promise<readonly (readonly [change: number, sectors: number])[]> {
+async function pointsOf(world: MoveWorld, work: () => Promise<void>): Promise<readonly (readonly [change: number, sectors: number])[]> {
   const points: [number, number][] = []
   const first = world.disk.changes
   world.disk.onChange = (action, _path, sectors) => {
@@ -144,10 +144,10 @@ async function pointsOf(world: Moving, work: () => Promise<void>): Promise<reado
   return [...points, [world.disk.changes - first, 0]]
 }
 
-async function check(world: Moving, died: boolean): Promise<void> {
+async function check(world: MoveWorld, isProcessCrash: boolean): Promise<void> {
   await world.open()
   const log = world.log()
-  await checkLog(log, world.known, died)
+  await checkLog(log, world.known, isProcessCrash)
   // Remove the replaced log as a broker does, then append and restart once more.
   if (world.a.logs.get('t-0') !== log) world.a.remove('t', 0)
   const end = log.logEndOffset
@@ -183,9 +183,9 @@ test('a log that moves between directories keeps all acknowledged data after a c
   assert.ok(recoveries > 0)
 })
 
-async function again(change: number, sectors: number, seed: number | null): Promise<Moving> {
+async function again(change: number, sectors: number, seed: number | null): Promise<MoveWorld> {
   const world = await prepared()
-  await cutOff(world, change, sectors, () => world.run())
+  await runWithCrash(world, change, sectors, () => world.run())
   world.crash(seed)
   return world
 }
@@ -196,7 +196,7 @@ async function crashInRecovery(change: number, sectors: number, seed: number | n
   const points = await pointsOf(first, () => first.open())
   for (const [at, torn] of points) {
     const world = await again(change, sectors, seed)
-    await cutOff(world, at, torn, () => world.open())
+    await runWithCrash(world, at, torn, () => world.open())
     world.crash(seed)
     await check(world, seed === null)
   }
