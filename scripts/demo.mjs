@@ -35,7 +35,7 @@ const { NodeProcess } = await load('cli/dev/node-process.js')
 const { prepareStorage } = await load('cli/dev/prepare-storage.js')
 const { Story } = await load('cli/dev/story.js')
 
-const folder = mkdtempSync(join(tmpdir(), 'odradek-demo-'))
+const directory = mkdtempSync(join(tmpdir(), 'odradek-demo-'))
 const story = new Story((text) => process.stdout.write(text), process.stdout.isTTY === true)
 const since = (start) => `${Math.round(performance.now() - start)} ms`
 
@@ -47,7 +47,7 @@ let isEnding = false
 process.on('exit', () => {
   isEnding = true
   for (const node of nodes) node.kill()
-  rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
 process.on('uncaughtException', (error) => fail(error))
@@ -94,7 +94,7 @@ async function freePort() {
 }
 
 async function startCluster() {
-  const layout = layOut({ nodes: 3, port: await freePort(), data: join(folder, 'data'), memory: false, fresh: false, set: [] })
+  const layout = layOut({ nodes: 3, port: await freePort(), data: join(directory, 'data'), memory: false, fresh: false, set: [] })
   prepareStorage(layout)
   nodes = layout.places.map(
     (place) =>
@@ -122,7 +122,7 @@ class Writer {
     /** @type {{ at: number, values: number }[][]} per partition: when each record was acknowledged */
     this.acks = partitions.map(() => [])
     this.errors = 0
-    this.goesOn = true
+    this.isRunning = true
   }
 
   async start() {
@@ -132,7 +132,7 @@ class Writer {
 
   /** @param {number} partition */
   async write(partition) {
-    for (let n = 0; this.goesOn; n += 1) {
+    for (let n = 0; this.isRunning; n += 1) {
       try {
         await this.producer.send({ topic, acks: -1, messages: [{ partition, value: String(n) }] })
         this.acks[partition]?.push({ at: performance.now(), values: n })
@@ -148,7 +148,7 @@ class Writer {
   }
 
   async stop() {
-    this.goesOn = false
+    this.isRunning = false
     await this.done
     await this.producer.disconnect()
   }
@@ -181,7 +181,7 @@ class Reader {
     this.leaders = leaders
     /** @type {number[][]} per partition, in offset order */
     this.values = partitions.map(() => [])
-    this.goesOn = true
+    this.isRunning = true
     this.done = Promise.all(partitions.map((partition) => this.follow(partition)))
   }
 
@@ -191,12 +191,12 @@ class Reader {
     const consumer = new Consumer({ ...options, groupId: 'none' })
     consumer.on('error', () => {})
     let offset = 0n
-    while (this.goesOn) {
+    while (this.isRunning) {
       try {
         offset = await this.readOnce(consumer, partition, offset)
       } catch {
         await sleep(20)
-        await lookUp(this.admin, this.leaders).catch(() => {})
+        await refreshLeaders(this.admin, this.leaders).catch(() => {})
       }
     }
     await new Promise((done) => consumer.close(true, done))
@@ -207,8 +207,8 @@ class Reader {
     const wanted = { partition, currentLeaderEpoch: -1, fetchOffset: offset, lastFetchedEpoch: -1, partitionMaxBytes: 1_048_576 }
     const node = this.leaders.get(partition) ?? 1
     const topics = [{ topicId: this.topicId, partitions: [wanted] }]
-    const answer = await consumer.fetch({ node, topics, maxWaitTime: 100, minBytes: 1 })
-    for (const batch of answer.responses[0]?.partitions[0]?.records ?? []) {
+    const response = await consumer.fetch({ node, topics, maxWaitTime: 100, minBytes: 1 })
+    for (const batch of response.responses[0]?.partitions[0]?.records ?? []) {
       for (const record of batch.records) {
         const at = batch.firstOffset + BigInt(record.offsetDelta)
         // The first batch of a response can start before the fetch offset.
@@ -225,7 +225,7 @@ class Reader {
   }
 
   async stop() {
-    this.goesOn = false
+    this.isRunning = false
     await this.done
   }
 }
@@ -238,7 +238,7 @@ async function describe(admin) {
 }
 
 /** @param {import('@platformatic/kafka').Admin} admin @param {Map<number, number>} leaders */
-async function lookUp(admin, leaders) {
+async function refreshLeaders(admin, leaders) {
   const found = await describe(admin)
   for (const partition of partitions) leaders.set(partition, found.partitions[partition]?.leader ?? -1)
   return found
@@ -248,13 +248,13 @@ async function lookUp(admin, leaders) {
 
 /** @param {Writer} writer @param {Reader} reader */
 function compare(writer, reader) {
-  const sums = { lost: 0, doubled: 0, disordered: 0 }
+  const sums = { lost: 0, duplicated: 0, reordered: 0 }
   for (const partition of partitions) {
     const read = reader.values[partition] ?? []
-    const there = new Set(read)
-    sums.lost += (writer.acks[partition] ?? []).filter(({ values }) => !there.has(values)).length
-    sums.doubled += read.length - there.size
-    sums.disordered += read.filter((value, i) => i > 0 && value < (read[i - 1] ?? 0)).length
+    const distinct = new Set(read)
+    sums.lost += (writer.acks[partition] ?? []).filter(({ values }) => !distinct.has(values)).length
+    sums.duplicated += read.length - distinct.size
+    sums.reordered += read.filter((value, i) => i > 0 && value < (read[i - 1] ?? 0)).length
   }
   return sums
 }
@@ -280,7 +280,7 @@ await admin.createTopics({ topics: [topic], partitions: partitions.length, repli
 /** @type {Map<number, number>} */
 const leaders = new Map()
 const isInSync = async () =>
-  (await lookUp(admin, leaders)).partitions.every(
+  (await refreshLeaders(admin, leaders)).partitions.every(
     (it) => it !== undefined && it.leader > 0 && it.isr.length === 3 && it.replicas.length === 3,
   )
 await until('all replicas are in the ISR', isInSync)
@@ -293,13 +293,13 @@ story.note('Producing with kafkajs (idempotent, acks=all) and consuming with @pl
 await sleep(beforeKillMs)
 story.note(`${writer.count()} records acknowledged, ${reader.count()} consumed`)
 
-await lookUp(admin, leaders)
+await refreshLeaders(admin, leaders)
 const victim = nodes[(leaders.get(0) ?? 1) - 1]
-const led = partitions.filter((partition) => leaders.get(partition) === victim.place.id)
+const leaderPartitions = partitions.filter((partition) => leaders.get(partition) === victim.place.id)
 const killed = performance.now()
-story.note(`Killing node ${victim.place.id} (kill -9), the leader of ${led.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
+story.note(`Killing node ${victim.place.id} (kill -9), the leader of ${leaderPartitions.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
 victim.kill()
-await until('the new leaders acknowledge records', () => led.every((it) => (writer.acks[it]?.at(-1)?.at ?? 0) > killed + 50))
+await until('the new leaders acknowledge records', () => leaderPartitions.every((it) => (writer.acks[it]?.at(-1)?.at ?? 0) > killed + 50))
 story.note(`Failover complete: acknowledgements resumed ${since(killed)} after the kill`, 'green')
 await sleep(afterFailoverMs)
 
@@ -324,19 +324,19 @@ await admin.close()
 
 const live = compare(writer, reader)
 const sums = compare(writer, again)
-const gap = Math.max(...led.map((partition) => writer.gapMs(partition, killed, returned)))
-const held = [live, sums].every(({ lost, doubled, disordered }) => lost + doubled + disordered === 0) && writer.errors === 0
+const gap = Math.max(...leaderPartitions.map((partition) => writer.gapMs(partition, killed, returned)))
+const passed = [live, sums].every(({ lost, duplicated, reordered }) => lost + duplicated + reordered === 0) && writer.errors === 0
 isEnding = true
 await Promise.all(nodes.map((node) => node.stop()))
 layout.release()
 
 story.line(`
   Acknowledged      ${writer.count()} records in ${((stopped - begin) / 1000).toFixed(1)} s
-  Consumed live     ${reader.count()} records: ${live.lost} lost, ${live.doubled} duplicated, ${live.disordered} out of order
-  Consumed again    ${again.count()} records: ${sums.lost} lost, ${sums.doubled} duplicated, ${sums.disordered} out of order
+  Consumed live     ${reader.count()} records: ${live.lost} lost, ${live.duplicated} duplicated, ${live.reordered} out of order
+  Consumed again    ${again.count()} records: ${sums.lost} lost, ${sums.duplicated} duplicated, ${sums.reordered} out of order
   Producer errors   ${writer.errors}
   Failover time     ${gap.toFixed(0)} ms (the longest pause in acknowledgements, including client retries)
   ISR restored      ${inSyncMs} ms after the restart
 
-  ${story.paint(held ? 'green' : 'red', held ? 'PASSED: every acknowledged record was read exactly once and in order.' : 'FAILED: records were lost, duplicated, reordered or not accepted.')}  (${since(begin)})`)
-process.exit(held ? 0 : 1)
+  ${story.paint(passed ? 'green' : 'red', passed ? 'PASSED: every acknowledged record was read exactly once and in order.' : 'FAILED: records were lost, duplicated, reordered or not accepted.')}  (${since(begin)})`)
+process.exit(passed ? 0 : 1)

@@ -16,15 +16,15 @@ if (!Number.isSafeInteger(operations) || operations < 1 || !Number.isSafeInteger
 if (process.env.ODRADEK_DIST === undefined) prepare()
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const load = (name) => import(pathToFileURL(join(dist, 'sim', 'history', name)).href)
-const { recordGoodHistory, goodOptions } = await load('good-history.js')
+const { recordValidHistory, modelOptions } = await load('valid-history.js')
 const { HistoryRecorder } = await load('recorder.js')
-const { examine } = await load('judge.js')
+const { examine } = await load('checker.js')
 const { describeVerdict } = await load('describe.js')
 
 const begin = performance.now()
-const history = recordGoodHistory(seed, operations, new HistoryRecorder())
+const history = recordValidHistory(seed, operations, new HistoryRecorder())
 const recorded = performance.now()
-const verdict = examine(history, goodOptions)
+const verdict = examine(history, modelOptions)
 const tookMs = performance.now() - recorded
 const bytes = process.resourceUsage().maxRSS * 1024
 process.stdout.write(`${describeVerdict(verdict).join('\n')}\n`)

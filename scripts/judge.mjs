@@ -30,9 +30,9 @@ function readArguments() {
       return { name, inputs: inputs.split(','), outputs: outputs.split(',') }
     })
     const lag = values['lag-max']
-    const options = { expiring: values.expiring, copies, toldMax: Number(values['told-max']) }
+    const options = { expiring: values.expiring, copies, reportedMax: Number(values['told-max']) }
     if (lag !== undefined) options.realtimeLagMsMax = Number(lag)
-    if (positionals.length === 0 || Number.isNaN(options.toldMax) || Number.isNaN(options.realtimeLagMsMax ?? 0)) return null
+    if (positionals.length === 0 || Number.isNaN(options.reportedMax) || Number.isNaN(options.realtimeLagMsMax ?? 0)) return null
     return { files: positionals, options }
   } catch (error) {
     process.stderr.write(`${error.message}\n`)
@@ -60,7 +60,7 @@ if (process.env.ODRADEK_DIST === undefined) prepare()
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const load = (name) => import(pathToFileURL(join(dist, 'sim', 'history', name)).href)
 const { HistoryReader } = await load('ndjson.js')
-const { examine } = await load('judge.js')
+const { examine } = await load('checker.js')
 const { describeVerdict } = await load('describe.js')
 
 const reader = new HistoryReader()

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { root } from './prepare.mjs'
 
 const systems = ['aix', 'android', 'darwin', 'freebsd', 'linux', 'netbsd', 'openbsd', 'openharmony', 'sunos', 'win32']
-const processors = ['arm64', 'arm', 'ia32', 'loong64', 'mips64el', 'ppc64', 'riscv64', 's390x', 'x64']
+const architectures = ['arm64', 'arm', 'ia32', 'loong64', 'mips64el', 'ppc64', 'riscv64', 's390x', 'x64']
 
 /** @param {Record<string, any>} packages @returns {{ name: string, version: string, wantedBy: string }[]} */
 export function missingPlatforms(packages) {
@@ -23,7 +23,7 @@ export function missingPlatforms(packages) {
 function platform(name) {
   const words = (name.split('/').at(-1) ?? '').split('-')
   const os = systems.find((it) => words.includes(it))
-  const cpu = processors.find((it) => words.includes(it))
+  const cpu = architectures.find((it) => words.includes(it))
   if (os === undefined || cpu === undefined)
     throw new Error(`cannot derive a platform from the name ${name}: add it to package-lock.json manually`)
   const libc = os === 'linux' ? words.find((it) => it.startsWith('musl') || it.startsWith('gnu')) : undefined

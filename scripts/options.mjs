@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 
 /** The file's header comment, without the comment markers. @param {string} file */
-function headOf(file) {
+function headerComment(file) {
   const lines = readFileSync(file, 'utf8').split('\n')
   const end = lines.findIndex((line) => !line.startsWith('//') && !line.startsWith('#!'))
   return lines
@@ -21,7 +21,7 @@ function headOf(file) {
  */
 export function optionsOf(options, args = process.argv.slice(2)) {
   if (args.includes('--help')) {
-    process.stdout.write(`${headOf(process.argv[1] ?? '')}\n`)
+    process.stdout.write(`${headerComment(process.argv[1] ?? '')}\n`)
     process.exit(0)
   }
   try {

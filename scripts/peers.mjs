@@ -18,11 +18,11 @@ import {
 delete process.env.ODRADEK_REQUIRE_PEERS
 let failed = 0
 
-/** @param {string} what @param {() => unknown} make */
-function step(what, make) {
+/** @param {string} what @param {() => unknown} run */
+function step(what, run) {
   const started = Date.now()
   try {
-    make()
+    run()
     process.stdout.write(`ok   ${what} ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
   } catch (error) {
     failed += 1

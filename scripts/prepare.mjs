@@ -14,9 +14,9 @@ const stampFile = join(dist, '.stamp')
 /** A hash of the path, size and modification time of every source. An unchanged stamp means that nothing needs compiling. */
 function sourceStamp() {
   const hash = createHash('sha1')
-  const visit = (folder) => {
-    for (const entry of readdirSync(folder, { withFileTypes: true })) {
-      const path = join(folder, entry.name)
+  const visit = (directory) => {
+    for (const entry of readdirSync(directory, { withFileTypes: true })) {
+      const path = join(directory, entry.name)
       if (entry.isDirectory()) visit(path)
       else if (entry.name.endsWith('.ts')) {
         const { size, mtimeMs } = statSync(path)

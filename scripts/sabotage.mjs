@@ -10,18 +10,18 @@ import { join } from 'node:path'
 import { optionsOf } from './options.mjs'
 import { bundle, root } from '../test/sabotage/bundle.mjs'
 import { mutants, notApplicable } from '../test/sabotage/mutants.mjs'
-import { pageOf } from '../test/sabotage/page.mjs'
-import { hunted } from '../test/sabotage/hunted.mjs'
+import { formatReport } from '../test/sabotage/report.mjs'
+import { runMutant } from '../test/sabotage/run-mutant.mjs'
 
-const pagePath = join(root, '.build', 'sabotage', 'report.md')
+const reportPath = join(root, '.build', 'sabotage', 'report.md')
 const options = { only: { type: 'string' }, missing: { type: 'boolean', default: false }, jobs: { type: 'string' } }
 const values = optionsOf(options)
 const resultsPath = join(root, '.build', 'sabotage', 'results.json')
-const isWhole = values.only === undefined && !values.missing
+const isFullRun = values.only === undefined && !values.missing
 /** By mutant name: the definition that was last tested, and its result. */
-const known = new Map(isWhole || !existsSync(resultsPath) ? [] : JSON.parse(readFileSync(resultsPath, 'utf8')))
-const asOf = ({ edits, hunters }) => JSON.stringify({ edits, hunters })
-const isKnown = (mutant) => known.get(mutant.name)?.as === asOf(mutant)
+const known = new Map(isFullRun || !existsSync(resultsPath) ? [] : JSON.parse(readFileSync(resultsPath, 'utf8')))
+const definitionOf = ({ edits, hunters }) => JSON.stringify({ edits, hunters })
+const isKnown = (mutant) => known.get(mutant.name)?.as === definitionOf(mutant)
 const chosen = mutants.filter(
   (mutant) =>
     (values.only === undefined || `${mutant.subject}: ${mutant.name}`.includes(values.only)) && !(values.missing && isKnown(mutant)),
@@ -38,16 +38,16 @@ const queue = [...chosen]
 
 async function work() {
   for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
-    const result = await hunted(mutant, clean)
+    const result = await runMutant(mutant, clean)
     results.set(mutant.name, result)
-    known.set(mutant.name, { as: asOf(mutant), result })
+    known.set(mutant.name, { as: definitionOf(mutant), result })
     writeFileSync(resultsPath, JSON.stringify([...known]))
     const seconds = (result.wallMs / 1000).toFixed(1)
-    process.stdout.write(`${results.size} of ${chosen.length}  ${mutant.name}: ${told(result)} (${seconds} s)\n`)
+    process.stdout.write(`${results.size} of ${chosen.length}  ${mutant.name}: ${describe(result)} (${seconds} s)\n`)
   }
 }
 
-function told({ outcome, found, why }) {
+function describe({ outcome, found, why }) {
   if (outcome !== 'killed') return `${outcome.toUpperCase()}: ${why}`
   return `${found.rule} in ${found.simulation}, seed ${found.seed}: ${found.line.slice(0, 160)}`
 }
@@ -59,7 +59,8 @@ process.stdout.write(
     `${survivors.length === 0 ? '' : `; not killed: ${survivors.map(({ name }) => name).join('; ')}`}\n`,
 )
 const left = mutants.filter((mutant) => !isKnown(mutant)).length
-if (left === 0) writeFileSync(pagePath, pageOf(mutants, new Map(mutants.map(({ name }) => [name, known.get(name).result])), notApplicable))
+if (left === 0)
+  writeFileSync(reportPath, formatReport(mutants, new Map(mutants.map(({ name }) => [name, known.get(name).result])), notApplicable))
 else
   process.stdout.write(
     `.build/sabotage/report.md was not updated: ${left} other mutants have no current result. Run them with --missing.\n`,

@@ -21,9 +21,9 @@ const IMPLICIT_FACTORY = {
   records: 'records',
 }
 
-function* jsonFiles(folder) {
-  for (const name of readdirSync(folder)) {
-    const path = join(folder, name)
+function* jsonFiles(directory) {
+  for (const name of readdirSync(directory)) {
+    const path = join(directory, name)
     if (statSync(path).isDirectory()) yield* jsonFiles(path)
     else if (name.endsWith('.json')) yield path
   }
@@ -95,16 +95,16 @@ export type ${definition.name}Draft = Draft<typeof ${name}>
   return { text, used, needsMax }
 }
 
-const [folder, ...names] = process.argv.slice(2)
-if (folder === undefined || names.length === 0) {
+const [directory, ...names] = process.argv.slice(2)
+if (directory === undefined || names.length === 0) {
   console.error('usage: node scripts/schema-from-definition.mjs DIRECTORY NAME [NAME …]')
   process.exit(2)
 }
 const wanted = new Set(names.flatMap((name) => [name, `${name}Request`, `${name}Response`]))
-const definitions = [...jsonFiles(folder)].map(parse).filter((it) => wanted.has(it.name))
+const definitions = [...jsonFiles(directory)].map(parse).filter((it) => wanted.has(it.name))
 definitions.sort((a, b) => [...wanted].indexOf(a.name) - [...wanted].indexOf(b.name))
 if (definitions.length === 0) {
-  console.error(`no definition named ${names.join(', ')} below ${folder}`)
+  console.error(`no definition named ${names.join(', ')} below ${directory}`)
   process.exit(1)
 }
 const drafts = definitions.map(draft)

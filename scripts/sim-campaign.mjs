@@ -16,44 +16,44 @@ function load(dist, name) {
 }
 
 /** Runs `count` seeds starting at `from`, or as many as fit into `minutes`. Resolves with the exit status. */
-export async function runCampaign({ dist, quorum, from, count, minutes, jobs, ledger }) {
-  const { addReport, emptySum, ledgerHead, ledgerRow, nextSeed } = await load(dist, 'ledger')
+export async function runCampaign({ dist, quorum, from, count, minutes, jobs, savesResults }) {
+  const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await load(dist, 'results')
   // One file per quorum type, because the same seed is a different run in each.
-  const ledgerPath = join(resultsDirectory, `results-${quorum}.md`)
-  const known = existsSync(ledgerPath) ? readFileSync(ledgerPath, 'utf8') : ledgerHead
+  const resultsPath = join(resultsDirectory, `results-${quorum}.md`)
+  const known = existsSync(resultsPath) ? readFileSync(resultsPath, 'utf8') : resultsHeader
   const first = from ?? (minutes === null ? 1 : nextSeed(known))
-  const sum = emptySum()
+  const totals = emptyTotals()
   const started = performance.now()
   const deadline = minutes === null ? Infinity : started + minutes * 60_000
   let next = first
   const take = () => (next < first + count && performance.now() < deadline ? next++ : null)
-  const tell = () => {
-    sum.wallMs = performance.now() - started
-    process.stdout.write(`${progressOf(sum)}\n`)
+  const printProgress = () => {
+    totals.wallMs = performance.now() - started
+    process.stdout.write(`${progressOf(totals)}\n`)
   }
-  const timer = setInterval(tell, progressMs)
+  const timer = setInterval(printProgress, progressMs)
   const processes = Array.from({ length: jobs ?? availableParallelism() }, () =>
-    runProcess([dist, quorum], take, (result) => onResult(result, quorum, sum, addReport)),
+    runProcess([dist, quorum], take, (result) => onResult(result, quorum, totals, addReport)),
   )
   await Promise.all(processes)
   clearInterval(timer)
-  tell()
-  if (ledger) {
+  printProgress()
+  if (savesResults) {
     const commit = execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim()
-    const row = ledgerRow(sum, { date: new Date().toISOString().slice(0, 10), commit, first })
+    const row = resultsRow(totals, { date: new Date().toISOString().slice(0, 10), commit, first })
     mkdirSync(resultsDirectory, { recursive: true })
-    appendFileSync(ledgerPath, existsSync(ledgerPath) ? row : ledgerHead + row)
-    process.stdout.write(`Appended the results to ${ledgerPath}\n`)
+    appendFileSync(resultsPath, existsSync(resultsPath) ? row : resultsHeader + row)
+    process.stdout.write(`Appended the results to ${resultsPath}\n`)
   }
-  return sum.findings.length === 0 ? 0 : 1
+  return totals.findings.length === 0 ? 0 : 1
 }
 
-function onResult({ seed, report, failure }, quorum, sum, addReport) {
-  if (failure === null) return addReport(sum, report)
-  sum.findings.push({ seed, rule: failure.rule })
+function onResult({ seed, report, failure }, quorum, totals, addReport) {
+  if (failure === null) return addReport(totals, report)
+  totals.findings.push({ seed, rule: failure.rule })
   const again = quorum === 'kraft' ? '' : ` --quorum ${quorum}`
   process.stdout.write(
-    `${failure.told}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain   (--shrink minimizes the faults)\n\n`,
+    `${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain   (--shrink minimizes the faults)\n\n`,
   )
 }
 
@@ -94,21 +94,21 @@ async function repeat(args, { seed, report }, onDone) {
     (alone) => {
       const digest = alone.report?.digest ?? alone.failure.rule
       if (digest === report.digest) return
-      const told = `seed ${seed} has digest ${digest} in a fresh process, but ${report.digest} after other seeds: state leaks between seeds`
-      onDone({ seed, report: null, failure: { rule: 'determinism', told } })
+      const description = `seed ${seed} has digest ${digest} in a fresh process, but ${report.digest} after other seeds: state leaks between seeds`
+      onDone({ seed, report: null, failure: { rule: 'determinism', description } })
     },
   )
 }
 
-function progressOf(sum) {
-  const seconds = sum.wallMs / 1000
-  const faults = [...sum.faults.values()].reduce((all, it) => all + it, 0)
-  const simulated = sum.simulatedMs / 3_600_000
+function progressOf(totals) {
+  const seconds = totals.wallMs / 1000
+  const faults = [...totals.faults.values()].reduce((all, it) => all + it, 0)
+  const simulated = totals.simulatedMs / 3_600_000
   return [
-    `${seconds.toFixed(0)} s: ${sum.seeds} seeds passed, ${sum.findings.length} failed`,
-    `${simulated.toFixed(2)} simulated hours (${(sum.simulatedMs / 1000 / seconds).toFixed(1)} times real time)`,
-    `${(sum.events / seconds).toFixed(0)} events/s`,
-    `${faults} faults, ${sum.acknowledged} records acknowledged`,
+    `${seconds.toFixed(0)} s: ${totals.seeds} seeds passed, ${totals.findings.length} failed`,
+    `${simulated.toFixed(2)} simulated hours (${(totals.simulatedMs / 1000 / seconds).toFixed(1)} times real time)`,
+    `${(totals.events / seconds).toFixed(0)} events/s`,
+    `${faults} faults, ${totals.acknowledged} records acknowledged`,
   ].join('; ')
 }
 

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 const [dist, quorum] = process.argv.slice(2)
 const { runSeed, describeFailure } = await import(pathToFileURL(join(dist, 'sim', 'campaign', 'run-seed.js')).href)
 
-async function answer(seed) {
+async function runAndReport(seed) {
   const { report, failure } = await runSeed(seed, { overrides: { quorum } })
-  process.send({ seed, report, failure: failure === null ? null : { rule: failure.rule, told: describeFailure(failure) } })
+  process.send({ seed, report, failure: failure === null ? null : { rule: failure.rule, description: describeFailure(failure) } })
 }
 
-process.on('message', (seed) => void answer(seed))
+process.on('message', (seed) => void runAndReport(seed))

@@ -49,7 +49,7 @@ if (only === 'cluster' || seed !== undefined || minutes !== undefined) {
     minutes: minutes === undefined ? null : Number(minutes),
     jobs: jobs === undefined ? null : Number(jobs),
   }
-  process.exit(await runCampaign({ dist, quorum, ...limits, ledger: values.ledger }))
+  process.exit(await runCampaign({ dist, quorum, ...limits, savesResults: values.ledger }))
 }
 const load = (...names) => import(pathToFileURL(join(dist, 'sim', ...names)).href)
 const { simulate } = await load('raft-simulation.js')

@@ -10,26 +10,26 @@ import { root } from './prepare.mjs'
  * The layer and I/O class of each directory of src/. A directory imports only from itself and lower layers; `mayImport` lists exceptions
  * within its own layer.
  */
-const FOLDERS = {
-  base: { floor: 0, colour: 'pure' },
-  protocol: { floor: 1, colour: 'pure' },
-  config: { floor: 1, colour: 'pure' },
-  log: { floor: 1, colour: 'ported', sees: ['protocol', 'config'] },
-  raft: { floor: 1, colour: 'pure', sees: ['protocol'] },
-  'state-machine': { floor: 1, colour: 'pure', sees: ['protocol'] },
-  zookeeper: { floor: 1, colour: 'ported', sees: ['protocol'] },
-  metadata: { floor: 2, colour: 'pure' },
-  replication: { floor: 2, colour: 'pure' },
-  controller: { floor: 3, colour: 'pure' },
-  znodes: { floor: 3, colour: 'pure' },
-  groups: { floor: 3, colour: 'pure' },
-  client: { floor: 3, colour: 'ported' },
-  server: { floor: 3, colour: 'ported' },
-  quorum: { floor: 4, colour: 'ported' },
-  broker: { floor: 4, colour: 'ported', sees: ['quorum'] },
-  node: { floor: 5, colour: 'shell' },
-  sim: { floor: 5, colour: 'shell' },
-  cli: { floor: 6, colour: 'shell' },
+const DIRECTORIES = {
+  base: { layer: 0, ioClass: 'pure' },
+  protocol: { layer: 1, ioClass: 'pure' },
+  config: { layer: 1, ioClass: 'pure' },
+  log: { layer: 1, ioClass: 'ported', mayImport: ['protocol', 'config'] },
+  raft: { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
+  'state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
+  zookeeper: { layer: 1, ioClass: 'ported', mayImport: ['protocol'] },
+  metadata: { layer: 2, ioClass: 'pure' },
+  replication: { layer: 2, ioClass: 'pure' },
+  controller: { layer: 3, ioClass: 'pure' },
+  znodes: { layer: 3, ioClass: 'pure' },
+  groups: { layer: 3, ioClass: 'pure' },
+  client: { layer: 3, ioClass: 'ported' },
+  server: { layer: 3, ioClass: 'ported' },
+  quorum: { layer: 4, ioClass: 'ported' },
+  broker: { layer: 4, ioClass: 'ported', mayImport: ['quorum'] },
+  node: { layer: 5, ioClass: 'shell' },
+  sim: { layer: 5, ioClass: 'shell' },
+  cli: { layer: 6, ioClass: 'shell' },
 }
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
@@ -68,10 +68,10 @@ const WASM_LOADERS = new Set(['protocol/compression/libzstd.ts'])
 const problems = []
 const report = (file, line, text) => problems.push(`${relative(root, file)}${line === 0 ? '' : `:${line}`}: ${text}`)
 
-function walk(folder, filter) {
-  if (!existsSync(folder)) return []
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const path = join(folder, entry.name)
+function walk(directory, filter) {
+  if (!existsSync(directory)) return []
+  return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(directory, entry.name)
     return entry.isDirectory() ? walk(path, filter) : filter(entry.name) ? [path] : []
   })
 }
@@ -88,10 +88,10 @@ function withoutComments(text) {
 
 for (const file of sources) {
   const isTest = file.endsWith('.test.ts')
-  const folder = relative(src, file).split(sep)[0]
-  const rules = FOLDERS[folder]
+  const directory = relative(src, file).split(sep)[0]
+  const rules = DIRECTORIES[directory]
   if (rules === undefined) {
-    report(file, 0, `directory src/${folder} has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md`)
+    report(file, 0, `directory src/${directory} has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md`)
     continue
   }
   const code = withoutComments(readFileSync(file, 'utf8'))
@@ -103,23 +103,23 @@ for (const file of sources) {
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
       if (!path.startsWith(src + sep) || isTest) continue
       const other = relative(src, path).split(sep)[0]
-      if (other === folder || FOLDERS[other] === undefined) continue
-      const lower = FOLDERS[other].floor < rules.floor
-      if (!lower && !(rules.sees ?? []).includes(other))
-        report(file, line, `${folder} (layer ${rules.floor}) may not import ${other} (layer ${FOLDERS[other].floor})`)
-    } else if (target.startsWith('node:') && rules.colour !== 'shell' && !isTest) {
-      const allowed = NODE_MODULES_ALLOWED[folder] ?? NODE_MODULES_ALLOWED[rules.colour]
+      if (other === directory || DIRECTORIES[other] === undefined) continue
+      const lower = DIRECTORIES[other].layer < rules.layer
+      if (!lower && !(rules.mayImport ?? []).includes(other))
+        report(file, line, `${directory} (layer ${rules.layer}) may not import ${other} (layer ${DIRECTORIES[other].layer})`)
+    } else if (target.startsWith('node:') && rules.ioClass !== 'shell' && !isTest) {
+      const allowed = NODE_MODULES_ALLOWED[directory] ?? NODE_MODULES_ALLOWED[rules.ioClass]
       const loadsWasm = target === 'node:fs' && WASM_LOADERS.has(relative(src, file))
-      if (!allowed.has(target) && !loadsWasm) report(file, line, `${rules.colour} code may not import ${target}: go through base/ports.ts`)
+      if (!allowed.has(target) && !loadsWasm) report(file, line, `${rules.ioClass} code may not import ${target}: go through base/ports.ts`)
     }
   }
-  if (isTest || rules.colour === 'shell') continue
+  if (isTest || rules.ioClass === 'shell') continue
   code.split('\n').forEach((text, at) => {
-    const synchronous = rules.colour === 'pure' && !PORTS.has(relative(src, file))
+    const synchronous = rules.ioClass === 'pure' && !PORTS.has(relative(src, file))
     const bans = synchronous ? [...BANNED, ...PURE_ONLY] : BANNED
     for (const [pattern, what, instead] of bans) {
       if (pattern.test(text.replace(/'(?:[^'\\]|\\.)*'/g, "''")))
-        report(file, at + 1, `${what} in ${rules.colour} code; instead: ${instead}`)
+        report(file, at + 1, `${what} in ${rules.ioClass} code; instead: ${instead}`)
     }
   })
 }

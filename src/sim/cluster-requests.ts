@@ -67,10 +67,10 @@ export interface RawProduce {
 export function produceOver(peer: Peer, { topic, partition }: TopicPartition, records: Buffer, options: RawProduce = {}) {
   const { acks = -1, timeoutMs = 1_000, version = 12 } = options
   const body = { acks, timeoutMs, topicData: [{ name: topic, partitionData: [{ index: partition, records }] }] }
-  return peer.request(apis.produce, version, body, { timeoutMs: requestMs }).then((answer) => {
-    const found = answer.responses[0]?.partitionResponses[0]
+  return peer.request(apis.produce, version, body, { timeoutMs: requestMs }).then((response) => {
+    const found = response.responses[0]?.partitionResponses[0]
     assert(found !== undefined, 'the response includes the partition')
-    return { ...found, nodeEndpoints: answer.nodeEndpoints }
+    return { ...found, nodeEndpoints: response.nodeEndpoints }
   })
 }
 
@@ -95,13 +95,13 @@ export function fetchOver(peer: Peer, topicId: Uuid, partition: number, offset: 
   const { maxWaitMs = 0, minBytes = 1, partitionMaxBytes = 1 << 20, currentLeaderEpoch = -1 } = options
   const partitions = [{ partition, currentLeaderEpoch, fetchOffset: offset, partitionMaxBytes }]
   const body = { maxWaitMs, minBytes, maxBytes: 1 << 20, topics: [{ topicId, partitions }] }
-  return peer.request(apis.fetch, apis.fetch.versionMax, body, { timeoutMs: requestMs }).then((answer) => {
-    const found = answer.responses[0]?.partitions[0]
+  return peer.request(apis.fetch, apis.fetch.versionMax, body, { timeoutMs: requestMs }).then((response) => {
+    const found = response.responses[0]?.partitions[0]
     return {
-      errorCode: found?.errorCode ?? answer.errorCode,
+      errorCode: found?.errorCode ?? response.errorCode,
       partition: found ?? null,
       records: recordsIn(found?.records ?? null),
-      nodeEndpoints: answer.nodeEndpoints,
+      nodeEndpoints: response.nodeEndpoints,
     }
   })
 }

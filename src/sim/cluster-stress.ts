@@ -25,7 +25,7 @@ const produceTimeoutMs: Millis = 8_000
 const pauseBetweenFaultsMs = { least: 20, most: 1_800 }
 
 /** The outcomes of one producer's sends. */
-interface Told {
+interface SendOutcomes {
   readonly at: TopicPartition
   readonly acknowledged: string[]
   readonly unknown: Set<string>
@@ -39,18 +39,18 @@ export class ClusterStress {
   private readonly world: ClusterWorld
   private readonly options: StressOptions
   private readonly prng: Prng
-  private readonly told: Told[]
+  private readonly outcomes: SendOutcomes[]
   private readonly faults: string[] = []
   private readonly frozen = new Set<NodeId>()
   /** The node that lost power and may have lost records, while the cluster may still rely on it. */
-  private wounded: NodeId | null = null
+  private suspect: NodeId | null = null
   private producing = true
 
   constructor(seed: number, options: StressOptions) {
     this.world = new ClusterWorld(nodeCount, seed)
     this.options = options
     this.prng = new Prng(seed + 1_000_003)
-    this.told = Array.from({ length: options.partitions }, (_unused, partition) => ({
+    this.outcomes = Array.from({ length: options.partitions }, (_unused, partition) => ({
       at: { topic, partition },
       acknowledged: [],
       unknown: new Set<string>(),
@@ -61,20 +61,20 @@ export class ClusterStress {
     const { world } = this
     await world.startAll()
     await createTopic(world, topic, nodeCount, { 'min.insync.replicas': '2' }, this.options.partitions)
-    const producers = Promise.all(this.told.map((it) => this.produce(it)))
+    const producers = Promise.all(this.outcomes.map((it) => this.produce(it)))
     const end = world.clock.mono() + this.options.faultsMs
     while (world.clock.mono() < end) {
       await world.clock.advance(this.prng.between(pauseBetweenFaultsMs.least, pauseBetweenFaultsMs.most))
       await this.fault()
-      this.checkLives()
+      this.checkProcesses()
     }
     const healedMs = await this.heal()
     this.producing = false
     await world.run(producers, healMsMax)
     await world.clock.advance(1_500)
-    await this.judge()
-    const acknowledged = this.told.reduce((sum, it) => sum + it.acknowledged.length, 0)
-    const unknown = this.told.reduce((sum, it) => sum + it.unknown.size, 0)
+    await this.check()
+    const acknowledged = this.outcomes.reduce((sum, it) => sum + it.acknowledged.length, 0)
+    const unknown = this.outcomes.reduce((sum, it) => sum + it.unknown.size, 0)
     return { acknowledged, unknown, faults: this.faults, healedMs }
   }
 
@@ -82,7 +82,7 @@ export class ClusterStress {
     return [...this.faults, this.world.describe()].join('\n')
   }
 
-  private async produce({ at, acknowledged, unknown }: Told): Promise<void> {
+  private async produce({ at, acknowledged, unknown }: SendOutcomes): Promise<void> {
     const client = this.world.client(`producer-${at.partition}`)
     for (let n = 0; this.producing; n += 1) {
       const text = `${at.partition}-${n}`
@@ -126,23 +126,23 @@ export class ClusterStress {
 
   /** One node at a time may lose unflushed data, whatever happens to the others. See `DataLossPolicy`. */
   private mayLosePower(id: NodeId): boolean {
-    return !this.isWounded() || this.wounded === id
+    return !this.hasSuspect() || this.suspect === id
   }
 
   private powerOff(id: NodeId): void {
-    this.wounded = id
+    this.suspect = id
     this.world.kill(id, true)
   }
 
   /** Another node may lose power once the suspect has registered again and every partition has two replicas in the ISR or ELR. */
-  private isWounded(): boolean {
-    const { wounded, world } = this
-    if (wounded === null || world.activeController() === null) return wounded !== null
+  private hasSuspect(): boolean {
+    const { suspect, world } = this
+    if (suspect === null || world.activeController() === null) return suspect !== null
     const isSafe = [...world.image().topics.all()].every(({ partitions }) =>
       partitions.every((it) => it === undefined || it.isr.length + it.eligibleLeaderReplicas.length >= 2),
     )
-    if (world.node(wounded).life?.started === true && isSafe) this.wounded = null
-    return this.wounded !== null
+    if (world.node(suspect).life?.started === true && isSafe) this.suspect = null
+    return this.suspect !== null
   }
 
   private freeze(id: NodeId): void {
@@ -155,7 +155,7 @@ export class ClusterStress {
     this.world.thaw(id)
   }
 
-  private checkLives(): void {
+  private checkProcesses(): void {
     for (const { id, life } of this.world.nodes.values()) {
       assert(life === null || life.failure === null, `node ${id} failed: ${life?.failure ?? ''}`)
     }
@@ -167,7 +167,7 @@ export class ClusterStress {
     for (const [id, node] of world.nodes) if (node.life === null) world.start(id)
     const whole = (): boolean =>
       world.activeController() !== null &&
-      this.told.every(({ at }) => {
+      this.outcomes.every(({ at }) => {
         const state = world.partition(at.topic, at.partition)
         return state !== undefined && state.leader >= 0 && state.isr.length === nodeCount
       })
@@ -175,10 +175,10 @@ export class ClusterStress {
     return served + (await world.until(whole, healMsMax))
   }
 
-  private async judge(): Promise<void> {
-    for (const told of this.told) {
-      const { at } = told
-      const highWatermark = this.judgeOrder(told, await this.readAll(at))
+  private async check(): Promise<void> {
+    for (const outcomes of this.outcomes) {
+      const { at } = outcomes
+      const highWatermark = this.checkOrder(outcomes, await this.readAll(at))
       const replicas = [...this.world.nodes.keys()].map((id) => this.world.bytesOf(id, at.topic, at.partition, highWatermark))
       const [first] = replicas
       assert(first !== undefined && first.length > 0, 'the first replica has data')
@@ -203,13 +203,13 @@ export class ClusterStress {
   }
 
   /** Returns the number of values. */
-  private judgeOrder({ at, acknowledged, unknown }: Told, seen: readonly string[]): number {
+  private checkOrder({ at, acknowledged, unknown }: SendOutcomes, seen: readonly string[]): number {
     const name = partitionName(at.topic, at.partition)
     const twice = seen.find((text, index) => seen.indexOf(text) !== index)
     assert(twice === undefined, `${name}: ${twice ?? ''} is duplicated`)
     const known = new Set(acknowledged)
-    const stranger = seen.find((text) => !known.has(text) && !unknown.has(text))
-    assert(stranger === undefined, `${name}: ${stranger ?? ''} was never produced`)
+    const unexpected = seen.find((text) => !known.has(text) && !unknown.has(text))
+    assert(unexpected === undefined, `${name}: ${unexpected ?? ''} was never produced`)
     const kept = seen.filter((text) => known.has(text))
     const wrong = acknowledged.findIndex((text, index) => kept[index] !== text)
     assert(wrong < 0, `${name}: acknowledged value ${wrong} should be ${acknowledged[wrong] ?? ''}, but is ${kept[wrong] ?? 'missing'}`)

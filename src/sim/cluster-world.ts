@@ -42,7 +42,7 @@ const linesKept = 60
 const ballastBytes = 128 * 1024
 
 /** One incarnation of a node's process, from its start to its exit. */
-export interface NodeLife {
+export interface NodeIncarnation {
   readonly process: SimulatedProcess
   readonly broker: BrokerNode
   readonly controller: ControllerNode
@@ -60,7 +60,7 @@ export interface WorldNode {
   readonly clock: SkewedClock
   /** The latency of an asynchronous disk call. */
   diskDelayMs: () => Millis
-  life: NodeLife | null
+  life: NodeIncarnation | null
 }
 
 export interface LogLine {
@@ -84,7 +84,7 @@ export interface WorldSurroundings {
   /** The file descriptor limit that the listeners of each node share; unlimited when left out. */
   readonly descriptorLimit?: number
   readonly longAppends?: LongAppendOptions
-  readonly metadataPerTurn?: number
+  readonly metadataPerSlice?: number
   /** How long committed metadata takes to reach a node's broker; read for each batch. */
   readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly answerBytesMax?: number
@@ -112,33 +112,33 @@ export class ClusterWorld {
   readonly lines: string[] = []
   /** Null with KRaft. */
   readonly ensemble: ModelEnsemble | null
-  private readonly surroundings: WorldSurroundings
+  private readonly options: WorldSurroundings
 
   /** `properties` override the defaults of every node. `%id` in a value expands to the node id. */
-  constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, surroundings: WorldSurroundings = {}) {
-    this.surroundings = surroundings
-    this.network = new MemoryNetwork(this.clock, surroundings.network ?? { latencyMs: 1 })
+  constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, options: WorldSurroundings = {}) {
+    this.options = options
+    this.network = new MemoryNetwork(this.clock, options.network ?? { latencyMs: 1 })
     this.prng = new Prng(seed)
     const ids = Array.from({ length: count }, (_unused, at) => at + 1)
-    const quorum = surroundings.quorum ?? (process.env['ODRADEK_QUORUM'] === 'zookeeper' ? 'zookeeper' : 'kraft')
-    this.ensemble = quorum === 'kraft' ? null : this.makeEnsemble(seed)
+    const quorum = options.quorum ?? (process.env['ODRADEK_QUORUM'] === 'zookeeper' ? 'zookeeper' : 'kraft')
+    this.ensemble = quorum === 'kraft' ? null : this.createEnsemble(seed)
     const voters = ids.map((id) => `${id}@${host}:${controllerPort + id}`).join(',')
-    const agreed = {
+    const quorumProperties = {
       ...(this.ensemble === null
         ? { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
         : { 'zookeeper.connect': `${this.ensemble.connect}/kafka`, 'zookeeper.session.timeout.ms': String(zookeeperSessionMs) }),
     }
     for (const id of ids) {
-      const config = configOf(id, { ...agreed, ...properties })
+      const config = configOf(id, { ...quorumProperties, ...properties })
       const disk = new MemoryDisk()
       this.format(disk, config)
-      const clock = new SkewedClock(this.clock, surroundings.rateOf?.(id) ?? 1)
+      const clock = new SkewedClock(this.clock, options.rateOf?.(id) ?? 1)
       this.nodes.set(id, { id, disk, config, clock, diskDelayMs: () => 0, life: null })
     }
   }
 
-  private makeEnsemble(seed: number): ModelEnsemble {
-    const ensemble = new ModelEnsemble(this.network, this.clock, { tickMs: zookeeperSessionMs / 6, seed, ...this.surroundings.ensemble })
+  private createEnsemble(seed: number): ModelEnsemble {
+    const ensemble = new ModelEnsemble(this.network, this.clock, { tickMs: zookeeperSessionMs / 6, seed, ...this.options.ensemble })
     ensemble.launchAll()
     return ensemble
   }
@@ -179,53 +179,53 @@ export class ClusterWorld {
   }
 
   /** Starts a node's process on its existing disk. The result's `started` becomes true when the node is serving. */
-  start(id: NodeId): NodeLife {
+  start(id: NodeId): NodeIncarnation {
     const node = this.node(id)
     assert(node.life === null, `node ${id} is already running`)
     const process: SimulatedProcess = new SimulatedProcess(
       { clock: node.clock, network: this.network.from(placeOf(id)) },
-      this.surroundings.survivesCrashes === true ? (error) => (life.failure ??= reasonOf(error)) : null,
+      this.options.survivesCrashes === true ? (error) => (incarnation.failure ??= reasonOf(error)) : null,
     )
     node.disk.settle = () => {
       const delay = node.diskDelayMs()
       return delay === 0 ? Promise.resolve() : new Promise((resolve) => void process.after(delay, resolve))
     }
-    const { descriptorLimit } = this.surroundings
+    const { descriptorLimit } = this.options
     const ports: Ports = {
       ...process.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) }),
       ...(descriptorLimit === undefined ? {} : { connectionBudget: DescriptorBudget.create(() => descriptorLimit) }),
     }
     const { zookeeper } = node.config
-    const life: NodeLife = {
+    const incarnation: NodeIncarnation = {
       process,
       controller: new ControllerNode(ports, {
         config: node.config,
         identity: this.identityOf(node),
         rules: configRules(node.config.given),
-        ...(this.surroundings.metadataPerTurn === undefined ? {} : { recordsPerTurn: this.surroundings.metadataPerTurn }),
+        ...(this.options.metadataPerSlice === undefined ? {} : { recordsPerTurn: this.options.metadataPerSlice }),
         ...(zookeeper === null ? {} : { quorum: quorumFor(ports, node.config, zookeeper, clusterId) }),
       }),
       broker: new BrokerNode(ports, node.config, {
-        onFatal: (reason) => (life.failure ??= reason),
-        ...(this.surroundings.longAppends === undefined ? {} : { longAppends: this.surroundings.longAppends }),
-        ...(this.surroundings.metadataPerTurn === undefined ? {} : { metadataPerTurn: this.surroundings.metadataPerTurn }),
-        ...(this.surroundings.answerBytesMax === undefined ? {} : { answerBytesMax: this.surroundings.answerBytesMax }),
+        onFatal: (reason) => (incarnation.failure ??= reason),
+        ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
+        ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerTurn: this.options.metadataPerSlice }),
+        ...(this.options.answerBytesMax === undefined ? {} : { answerBytesMax: this.options.answerBytesMax }),
         observe: (cluster) => {
           const observer =
             zookeeper === null ? raftObserver(ports, node.config, clusterId) : observerFor(ports, node.config, zookeeper, cluster)
-          const { metadataDelayMs } = this.surroundings
+          const { metadataDelayMs } = this.options
           return metadataDelayMs === undefined ? observer : delayedObserver(observer, ports.clock, () => metadataDelayMs(id))
         },
       }),
       started: false,
       failure: null,
     }
-    node.life = life
-    Promise.all([life.controller.start(), life.broker.start()]).then(
-      () => (life.started = true),
-      (error: unknown) => (life.failure ??= reasonOf(error)),
+    node.life = incarnation
+    Promise.all([incarnation.controller.start(), incarnation.broker.start()]).then(
+      () => (incarnation.started = true),
+      (error: unknown) => (incarnation.failure ??= reasonOf(error)),
     )
-    return life
+    return incarnation
   }
 
   private identityOf({ disk, config }: WorldNode) {
@@ -311,8 +311,8 @@ export class ClusterWorld {
     return {
       write: (level, event, message) => {
         this.lines.push(`${this.clock.mono().toFixed(0)} node ${id} ${level} ${event}: ${message}`)
-        this.surroundings.onLine?.({ at: this.clock.mono(), node: id, level, event, message })
-        if (!containedErrorEvents.has(event) || this.surroundings.allowsContainedErrors === true) return
+        this.options.onLine?.({ at: this.clock.mono(), node: id, level, event, message })
+        if (!containedErrorEvents.has(event) || this.options.allowsContainedErrors === true) return
         // Thrown from the world's clock, where the node cannot contain it again.
         this.clock.endOfIteration(() => {
           throw new Error(`node ${id} contained an unexpected error (${event}): ${message}`)
@@ -330,9 +330,9 @@ export class ClusterWorld {
   /** The metadata image of the active controller, or of any running node if none is active. */
   image(): ClusterImage {
     const id = this.activeController()
-    const life = id === null ? [...this.nodes.values()].find((it) => it.life !== null)?.life : this.node(id).life
-    assert(life !== null && life !== undefined, 'at least one node is running')
-    return life.controller.image
+    const incarnation = id === null ? [...this.nodes.values()].find((it) => it.life !== null)?.life : this.node(id).life
+    assert(incarnation !== null && incarnation !== undefined, 'at least one node is running')
+    return incarnation.controller.image
   }
 
   partition(topic: string, partition: number): PartitionImage | undefined {
@@ -358,10 +358,10 @@ export class ClusterWorld {
 
   private wholeLog(id: NodeId, topic: string, partition: number): Buffer {
     const { disk, config } = this.node(id)
-    const folder = config.logDirs.map((it) => `${it}/${topic}-${partition}`).find((it) => disk.exists(it))
-    if (folder === undefined) return Buffer.alloc(0)
-    const segments = disk.list(folder).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${folder}/${name}`)))
+    const directory = config.logDirs.map((it) => `${it}/${topic}-${partition}`).find((it) => disk.exists(it))
+    if (directory === undefined) return Buffer.alloc(0)
+    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
+    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
   }
 
   /** Advances time until `done` returns true. Returns the elapsed time. */
@@ -386,8 +386,8 @@ export class ClusterWorld {
   }
 
   describe(): string {
-    const lives = [...this.nodes.values()].map(({ id, life }) => `node ${id}: ${life === null ? 'down' : (life.failure ?? 'up')}`)
-    return [...this.lines.slice(-linesKept), ...lives].join('\n')
+    const states = [...this.nodes.values()].map(({ id, life }) => `node ${id}: ${life === null ? 'down' : (life.failure ?? 'up')}`)
+    return [...this.lines.slice(-linesKept), ...states].join('\n')
   }
 }
 

@@ -64,7 +64,7 @@ async function work(world: LogWorld, log: PartitionLog, model: Model, prng: Prng
     case 0:
       model.truncate(prng.between(Math.max(0, model.end - 60), model.end + 3))
       log.truncateTo(model.end)
-      if (prng.chance(0.3)) checkFolds(log, await readAll(log))
+      if (prng.chance(0.3)) checkDerivedState(log, await readAll(log))
       return
     case 1:
       if (prng.chance(0.05)) await failingFlush(world, log)
@@ -79,7 +79,7 @@ async function work(world: LogWorld, log: PartitionLog, model: Model, prng: Prng
     case 3:
       return log.saveEpochs()
     case 4:
-      return appendRot(log, model, prng)
+      return appendCorrupt(log, model, prng)
     case 5:
       return writeAhead(log, model, makeBatch({ valueBytes: 700, records: 2 }), prng)
     default:
@@ -102,7 +102,7 @@ async function failingFlush({ disk }: LogWorld, log: PartitionLog): Promise<void
 }
 
 /** A follower must reject a batch with a flipped bit. */
-function appendRot(log: PartitionLog, model: Model, prng: Prng): void {
+function appendCorrupt(log: PartitionLog, model: Model, prng: Prng): void {
   const bytes = makeBatch({ baseOffset: log.logEndOffset, leaderEpoch: model.epoch, records: 2, valueBytes: 30 })
   const at = prng.between(23, bytes.length - 1)
   bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << prng.below(8)), at)
@@ -176,7 +176,7 @@ async function check(log: PartitionLog, model: Model, powerCut: boolean): Promis
     `S-1: the log (end ${log.logEndOffset}) is a prefix of none of ${model.versions.length} versions`,
   )
   assert.ok(log.logEndOffset >= model.durable, `S-1: the log ends at ${log.logEndOffset}, below durable offset ${model.durable}`)
-  checkFolds(log, content)
+  checkDerivedState(log, content)
   await checkLookups(log, content)
 }
 
@@ -185,7 +185,7 @@ function isPrefix(content: Buffer, version: readonly ModelBatch[]): boolean {
   return content.length <= whole.length && content.equals(whole.subarray(0, content.length))
 }
 
-function checkFolds(log: PartitionLog, content: Buffer): void {
+function checkDerivedState(log: PartitionLog, content: Buffer): void {
   const producers = new ProducerState(86_400_000)
   const epochs: { epoch: number; startOffset: Offset }[] = []
   for (const { at, header } of batchHeaders(content)) {
@@ -240,11 +240,11 @@ export async function simulateLogCrash(seed: number): Promise<void> {
   await again.close()
   const clean = await world.open({ cleanShutdown: true })
   assert.deepEqual({ ...clean.describe(), flushed: 0 }, { ...again.describe(), flushed: 0 })
-  await checkRot(world, clean)
+  await checkCorruption(world, clean)
 }
 
 /** Corruption in flushed data must not be treated as a torn tail. */
-async function checkRot(world: LogWorld, log: PartitionLog): Promise<void> {
+async function checkCorruption(world: LogWorld, log: PartitionLog): Promise<void> {
   await log.flush()
   // Kafka's recovery point may be at any offset; Odradek's is at the start of a segment.
   world.recoveryPoint = log.flushedOffset

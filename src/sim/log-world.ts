@@ -27,7 +27,7 @@ export function makeBatch(spec: BatchSpec = {}): Buffer {
   const count = spec.records ?? 1
   const timestamp = spec.timestamp ?? 1_000_000
   const value = Buffer.alloc(spec.valueBytes ?? 20, spec.fill ?? 0x61)
-  const records = Array.from({ length: count }, (_, i) => makeRecord(i, value))
+  const records = Array.from({ length: count }, (_, i) => buildRecord(i, value))
   const body = Buffer.concat(records)
   const header = Buffer.alloc(61)
   header.writeBigInt64BE(BigInt(spec.baseOffset ?? 0), 0)
@@ -46,7 +46,7 @@ export function makeBatch(spec: BatchSpec = {}): Buffer {
   return batch
 }
 
-function makeRecord(index: number, value: Buffer): Buffer {
+function buildRecord(index: number, value: Buffer): Buffer {
   const body = Buffer.concat([Buffer.from([0]), varint(index), varint(index), varint(-1), varint(value.length), value, varint(0)])
   return Buffer.concat([varint(body.length), body])
 }

@@ -17,7 +17,7 @@ export class ManualClock implements Clock {
   private now: Millis
   private readonly wallOffset: number
   private readonly timers = new Heap<Entry>((a, b) => a.at - b.at || a.order - b.order)
-  private turnEnd: (() => void)[] = []
+  private endOfIterationCallbacks: (() => void)[] = []
   private order = 0
   private eventsAtThisInstant = 0
   /** The number of timers that have fired. */
@@ -44,7 +44,7 @@ export class ManualClock implements Clock {
   }
 
   endOfIteration(run: () => void): void {
-    this.turnEnd.push(run)
+    this.endOfIterationCallbacks.push(run)
   }
 
   /** Runs everything that is due now. */
@@ -55,7 +55,7 @@ export class ManualClock implements Clock {
   /** Advances time by `delay`, one timer at a time. */
   async advance(delay: Millis): Promise<void> {
     const end = this.now + delay
-    await this.finishTurn()
+    await this.finishIteration()
     for (let next = this.timers.peek(); next !== undefined && next.at <= end; next = this.timers.peek()) {
       this.timers.pop()
       if (next.run === null) continue
@@ -64,7 +64,7 @@ export class ManualClock implements Clock {
       this.now = Math.max(this.now, next.at)
       this.events += 1
       next.run()
-      await this.finishTurn()
+      await this.finishIteration()
     }
     if (end > this.now) this.eventsAtThisInstant = 0
     this.now = end
@@ -72,13 +72,13 @@ export class ManualClock implements Clock {
     await new Promise((resolve) => void setImmediate(resolve))
   }
 
-  private async finishTurn(): Promise<void> {
+  private async finishIteration(): Promise<void> {
     for (;;) {
       // A tick scheduled from a microtask runs after all microtasks, and is much cheaper than an immediate.
       await new Promise((resolve) => process.nextTick(resolve))
-      if (this.turnEnd.length === 0) return
-      const runs = this.turnEnd
-      this.turnEnd = []
+      if (this.endOfIterationCallbacks.length === 0) return
+      const runs = this.endOfIterationCallbacks
+      this.endOfIterationCallbacks = []
       for (const run of runs) run()
     }
   }

@@ -114,7 +114,7 @@ export class MemoryConnection implements Connection {
   /** Delivers the bytes that are due, and then the close. */
   deliver(): void {
     const { events, network } = this
-    if (events === null || this.state === 'closed' || network.isHeldUp(this)) return
+    if (events === null || this.state === 'closed' || network.isSuspended(this)) return
     const ready = network.clock.mono() + timeGrain
     const broken = this.arriving.find((it) => it.at <= ready && 'code' in it && it.code !== null)
     if (broken !== undefined && 'code' in broken) return this.close(broken.code)

@@ -7,7 +7,7 @@ export class MemoryDirectory {
   private durable = new Map<string, Node>()
   private changes: ((entries: Map<string, Node>) => void)[] = []
   /** The total number of changes that are durable. */
-  private settled = 0
+  private durableChanges = 0
 
   change(apply: (entries: Map<string, Node>) => void): void {
     apply(this.entries)
@@ -21,12 +21,12 @@ export class MemoryDirectory {
   /** Starts an fsync. The current entries become durable when the returned function is called. */
   beginSync(): () => void {
     const entries = new Map(this.entries)
-    const count = this.settled + this.changes.length
+    const count = this.durableChanges + this.changes.length
     return () => {
-      if (count <= this.settled) return
+      if (count <= this.durableChanges) return
       this.durable = entries
-      this.changes.splice(0, count - this.settled)
-      this.settled = count
+      this.changes.splice(0, count - this.durableChanges)
+      this.durableChanges = count
     }
   }
 

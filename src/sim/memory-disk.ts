@@ -17,7 +17,7 @@ export interface MemoryDiskOptions {
   /** Called before every change. A returned error code fails the change. */
   readonly fault?: (action: DiskAction, path: string) => string | null
   /** Resolves when an asynchronous call should complete. Default: in a microtask. */
-  readonly settle?: () => Promise<void>
+  readonly completion?: () => Promise<void>
 }
 
 /**
@@ -64,7 +64,7 @@ export class MemoryDisk implements Disk {
   constructor(options: MemoryDiskOptions = {}) {
     this.spaceBytes = options.spaceBytes ?? Infinity
     this.fault = options.fault ?? (() => null)
-    this.settle = options.settle ?? (() => Promise.resolve())
+    this.settle = options.completion ?? (() => Promise.resolve())
   }
 
   bufferToSend(bytes: number): Buffer {
@@ -148,9 +148,9 @@ export class MemoryDisk implements Disk {
       const found = directory.entries.get(name)
       if (found instanceof MemoryFile) throw new DiskError('ENOTDIR', path, 'mkdir')
       if (found === undefined) this.beforeChange('mkdir', path)
-      const made = found ?? new MemoryDirectory()
-      if (found === undefined) directory.change((entries) => entries.set(name, made))
-      directory = made
+      const child = found ?? new MemoryDirectory()
+      if (found === undefined) directory.change((entries) => entries.set(name, child))
+      directory = child
     }
   }
 
@@ -353,13 +353,13 @@ export class MemoryDisk implements Disk {
     const growth = Math.max(0, position + content.length - node.size)
     const free = this.spaceBytes === Infinity ? Infinity : this.spaceBytes - this.usedBytes(this.root)
     if (growth <= free) {
-      return this.land(path, node, position, content)
+      return this.writeOrMisdirect(path, node, position, content)
     }
     node.write(position, content.subarray(0, Math.max(0, content.length - (growth - free))))
     throw new DiskError('ENOSPC', path, 'write')
   }
 
-  private land(path: string, node: MemoryFile, position: number, content: Buffer): void {
+  private writeOrMisdirect(path: string, node: MemoryFile, position: number, content: Buffer): void {
     const elsewhere = this.misdirect(path, position, content)
     if (elsewhere === null) return node.write(position, content)
     if (elsewhere !== 'nowhere') this.fileAt(elsewhere.path)?.write(elsewhere.position, content)

@@ -97,12 +97,12 @@ export class MemoryFile {
   }
 
   /** Corrupts bytes in place, without a write. This also affects data that is already durable. */
-  rot(position: number, content: Buffer): void {
+  corrupt(position: number, content: Buffer): void {
     content.copy(this.bytes, position, 0, Math.max(0, this.length - position))
   }
 
   /** Corrupts the file by dropping everything beyond `size`. */
-  lose(size: number): void {
+  dropTail(size: number): void {
     this.bytes.fill(0, size)
     this.length = size
     this.durableLength = Math.min(this.durableLength, size)

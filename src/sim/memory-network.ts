@@ -15,11 +15,11 @@ export interface MemoryNetworkOptions {
   readonly seed?: number
 }
 
-type Taker = (connection: Connection) => void
+type Acceptor = (connection: Connection) => void
 
 interface Bound {
   readonly place: Place
-  readonly take: Taker
+  readonly take: Acceptor
 }
 
 /** The times of TCP's connection attempts, relative to the first. */
@@ -64,7 +64,7 @@ export class MemoryNetwork implements Network {
     return this.dialFrom('', host, port, options.timeoutMs)
   }
 
-  listen(host: string, port: number, onConnection: Taker): Promise<Listener> {
+  listen(host: string, port: number, onConnection: Acceptor): Promise<Listener> {
     return this.listenAt('', host, port, onConnection)
   }
 
@@ -107,7 +107,7 @@ export class MemoryNetwork implements Network {
     })
   }
 
-  private listenAt(place: Place, host: string, port: number, onConnection: Taker): Promise<Listener> {
+  private listenAt(place: Place, host: string, port: number, onConnection: Acceptor): Promise<Listener> {
     const own = port === 0 ? (this.nextPort += 1) : port
     const key = `${host}:${own}`
     if (this.listeners.has(key)) return Promise.reject(new NetworkError('EADDRINUSE', `listen ${key}: in use`))
@@ -129,7 +129,7 @@ export class MemoryNetwork implements Network {
   /** Restores all links to their default state. */
   mendAll(): void {
     const now = this.clock.mono()
-    for (const [from, to] of this.links.mendAll(now)) this.releaseAfter(from, to, this.links.change(from, to, {}, now))
+    for (const [from, to] of this.links.restoreAll(now)) this.releaseAfter(from, to, this.links.change(from, to, {}, now))
   }
 
   /** Resets each connection between two places for which `isHit` returns true. Returns the number of resets. */
@@ -164,7 +164,7 @@ export class MemoryNetwork implements Network {
   }
 
   /** Whether delivery to this end is currently suspended. */
-  isHeldUp(connection: MemoryConnection): boolean {
+  isSuspended(connection: MemoryConnection): boolean {
     if (this.frozen.size > 0 && [...this.frozen].some((key) => key.endsWith(`:${connection.serverPort}`))) return true
     return this.links.isQuiet(connection.remotePlace, connection.place, this.clock.mono() + timeGrain)
   }

@@ -18,11 +18,11 @@ export interface LinkState {
   readonly bytesPerMs: number
 }
 
-export const plainLink: LinkState = { cut: false, refusesNew: false, delayMs: 0, jitterMs: 0, bytesPerMs: Infinity }
+export const defaultLink: LinkState = { cut: false, refusesNew: false, delayMs: 0, jitterMs: 0, bytesPerMs: Infinity }
 
 interface Link {
   state: LinkState
-  cutAt: Millis
+  blockedAt: Millis
   /** After the link is restored, TCP does not retransmit until this time. */
   quietUntil: Millis
 }
@@ -33,7 +33,7 @@ const retryMsMax: Millis = 3_000
 /** The state of all directed links. */
 export class NetworkLinks {
   /** The state of links that were never changed. */
-  plain: LinkState = plainLink
+  defaultState: LinkState = defaultLink
   private readonly links = new Map<string, Link>()
   private readonly prng: Prng
 
@@ -42,7 +42,7 @@ export class NetworkLinks {
   }
 
   stateOf(from: Place, to: Place): LinkState {
-    return this.links.get(keyOf(from, to))?.state ?? this.plain
+    return this.links.get(keyOf(from, to))?.state ?? this.defaultState
   }
 
   /** The link carries nothing now: it is blocked, or TCP has not retransmitted since it was restored. */
@@ -60,19 +60,19 @@ export class NetworkLinks {
   change(from: Place, to: Place, change: Partial<LinkState>, now: Millis): Millis {
     const key = keyOf(from, to)
     let link = this.links.get(key)
-    if (link === undefined) this.links.set(key, (link = { state: this.plain, cutAt: now, quietUntil: 0 }))
-    const wasCut = link.state.cut
+    if (link === undefined) this.links.set(key, (link = { state: this.defaultState, blockedAt: now, quietUntil: 0 }))
+    const wasBlocked = link.state.cut
     link.state = { ...link.state, ...change }
-    if (link.state.cut && !wasCut) link.cutAt = now
+    if (link.state.cut && !wasBlocked) link.blockedAt = now
     // With exponential backoff, TCP's next retry takes up to about as long as it has already been retrying.
-    if (wasCut && !link.state.cut) link.quietUntil = now + Math.min(now - link.cutAt, this.prng.fraction() * retryMsMax)
+    if (wasBlocked && !link.state.cut) link.quietUntil = now + Math.min(now - link.blockedAt, this.prng.fraction() * retryMsMax)
     return Math.max(0, link.quietUntil - now)
   }
 
   /** Restores all links to their default state. Returns the links that had been changed. */
-  mendAll(now: Millis): readonly (readonly [Place, Place])[] {
+  restoreAll(now: Millis): readonly (readonly [Place, Place])[] {
     const touched = [...this.links.keys()].map((key) => key.split('→') as [Place, Place])
-    for (const [from, to] of touched) this.change(from, to, this.plain, now)
+    for (const [from, to] of touched) this.change(from, to, this.defaultState, now)
     return touched
   }
 

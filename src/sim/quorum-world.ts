@@ -12,7 +12,7 @@ import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'
 
 /** A quorum listener that records the committed values and the leader changes. */
-export class Witness implements QuorumListener {
+export class RecordingListener implements QuorumListener {
   /** Values by offset; a snapshot's are numbered from 0. */
   values: string[] = []
   endOffset: Offset = 0
@@ -48,11 +48,11 @@ export class Witness implements QuorumListener {
   }
 }
 
-export interface Member {
+export interface QuorumMember {
   readonly id: NodeId
   readonly disk: MemoryDisk
   node: RaftNode
-  witness: Witness
+  witness: RecordingListener
   server: Server | null
 }
 
@@ -64,7 +64,7 @@ const step: Millis = 1
 export class QuorumWorld {
   readonly clock = new ManualClock()
   readonly network: MemoryNetwork
-  readonly members = new Map<NodeId, Member>()
+  readonly members = new Map<NodeId, QuorumMember>()
   readonly lines: string[] = []
   private readonly voters: readonly { readonly id: NodeId; readonly host: string; readonly port: number }[]
   private readonly prng: Prng
@@ -78,10 +78,10 @@ export class QuorumWorld {
   }
 
   /** Starts a voter, or an observer if the id is above those of the voters. A restarted node keeps its disk. */
-  async start(id: NodeId): Promise<Member> {
+  async start(id: NodeId): Promise<QuorumMember> {
     const disk = this.members.get(id)?.disk ?? new MemoryDisk()
     disk.settle = () => Promise.resolve()
-    const member: Member = { id, disk, node: this.makeNode(id, disk), witness: new Witness(), server: null }
+    const member: QuorumMember = { id, disk, node: this.createNode(id, disk), witness: new RecordingListener(), server: null }
     this.members.set(id, member)
     if (this.isVoter(id)) {
       const at = { host, port: firstPort + id, listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
@@ -91,7 +91,7 @@ export class QuorumWorld {
     return member
   }
 
-  private makeNode(id: NodeId, disk: MemoryDisk): RaftNode {
+  private createNode(id: NodeId, disk: MemoryDisk): RaftNode {
     return new RaftNode(this.ports(disk), {
       nodeId: id,
       clusterId: 'the-cluster',
@@ -114,14 +114,14 @@ export class QuorumWorld {
     return { clock: this.clock, entropy, disk, network: this.network, log }
   }
 
-  member(id: NodeId): Member {
+  member(id: NodeId): QuorumMember {
     const found = this.members.get(id)
     if (found === undefined) throw new RangeError(`no member ${id}`)
     return found
   }
 
   /** The running member that is the active leader, if any. */
-  leader(): Member | null {
+  leader(): QuorumMember | null {
     return [...this.members.values()].find((member) => member.witness.leading >= 0 && member.server !== null) ?? null
   }
 
@@ -160,7 +160,7 @@ export class QuorumWorld {
     await this.closeServer(member)
   }
 
-  private async closeServer(member: Member): Promise<void> {
+  private async closeServer(member: QuorumMember): Promise<void> {
     let closed = false
     void member.server?.close({ graceMs: 0 }).then(() => (closed = true))
     await this.until(() => closed, 5_000)

@@ -2,7 +2,7 @@ import type { SimulatedNode, Snapshot } from './raft-simulated-node.ts'
 import type { RaftWorld } from './raft-world.ts'
 
 /** Followers are not isolated before this time, so that the first leader can establish itself. */
-export const settledAfterMs = 2000
+export const startupMs = 2000
 
 /** The workload and the faults of the Raft simulation. */
 export class RaftFaults {
@@ -30,13 +30,13 @@ export class RaftFaults {
   }
 
   /** Corrupts one voter at a time, so the others still have the records that it acknowledged. */
-  rotOne(): void {
+  corruptOne(): void {
     if (!this.world.faulty || this.world.voters.some((voter) => voter.loss !== null)) return
     const node = this.world.random.pick(this.world.voters)
     this.world.crash(node)
     if (node.machine !== null) return
-    node.rot()
-    this.world.tell(`the log of ${node.name} is corrupted; it ended at ${node.loss?.endOffset}`)
+    node.corrupt()
+    this.world.record(`the log of ${node.name} is corrupted; it ended at ${node.loss?.endOffset}`)
   }
 
   pauseOne(): void {
@@ -44,37 +44,37 @@ export class RaftFaults {
     const node = this.world.random.pick(this.world.nodes)
     const forMs = this.world.random.chance(0.5) ? this.world.random.below(500) : this.world.random.between(500, 4000)
     node.pausedUntil = Math.max(node.pausedUntil, this.world.now + forMs)
-    this.world.tell(`${node.name} pauses until ${node.pausedUntil.toFixed(0)}`)
+    this.world.record(`${node.name} pauses until ${node.pausedUntil.toFixed(0)}`)
   }
 
   /** Blocks random directed links, isolates a node, or creates a bridge: two sides that only one node connects. */
   partition(): void {
-    this.world.cut.clear()
+    this.world.blockedLinks.clear()
     if (!this.world.faulty || this.world.random.chance(0.4)) return
     const shape = this.world.random.pick(['links', 'isolate', 'oneWay', 'bridge'] as const)
     const chosen = this.world.random.pick(this.world.nodes)
     for (const a of this.world.nodes) {
       for (const b of this.world.nodes) {
-        if (a !== b && this.isCut(shape, chosen, a, b)) this.world.cut.add(`${a.id}>${b.id}`)
+        if (a !== b && this.isBlocked(shape, chosen, a, b)) this.world.blockedLinks.add(`${a.id}>${b.id}`)
       }
     }
-    this.world.tell(`partition ${shape} around ${chosen.name}: ${[...this.world.cut].join(' ')}`)
+    this.world.record(`partition ${shape} around ${chosen.name}: ${[...this.world.blockedLinks].join(' ')}`)
   }
 
   isolateFollower(): void {
-    this.world.cut.clear()
+    this.world.blockedLinks.clear()
     const leader = this.world.voters.find((node) => node.machine?.role === 'leader')
-    if (!this.world.faulty || leader === undefined || this.world.now < settledAfterMs || this.world.random.chance(0.3)) return
+    if (!this.world.faulty || leader === undefined || this.world.now < startupMs || this.world.random.chance(0.3)) return
     const follower = this.world.random.pick(this.world.voters.filter((node) => node !== leader))
     const others = this.world.random.chance(0.5) ? [leader] : this.world.nodes
     for (const other of others) {
-      this.world.cut.add(`${follower.id}>${other.id}`)
-      this.world.cut.add(`${other.id}>${follower.id}`)
+      this.world.blockedLinks.add(`${follower.id}>${other.id}`)
+      this.world.blockedLinks.add(`${other.id}>${follower.id}`)
     }
-    this.world.tell(`${follower.name} is isolated from ${others.length === 1 ? 'the leader' : 'all nodes'}`)
+    this.world.record(`${follower.name} is isolated from ${others.length === 1 ? 'the leader' : 'all nodes'}`)
   }
 
-  private isCut(shape: 'links' | 'isolate' | 'oneWay' | 'bridge', chosen: SimulatedNode, a: SimulatedNode, b: SimulatedNode): boolean {
+  private isBlocked(shape: 'links' | 'isolate' | 'oneWay' | 'bridge', chosen: SimulatedNode, a: SimulatedNode, b: SimulatedNode): boolean {
     if (shape === 'links') return this.world.random.chance(0.3)
     if (shape === 'isolate') return a === chosen || b === chosen
     if (shape === 'oneWay') return a === chosen
@@ -88,7 +88,7 @@ export class RaftFaults {
     if (applied.offset > node.durable.endOffset) return
     const snapshot: Snapshot = { id: { offset: applied.offset, epoch: machine.epochBefore(applied.offset) }, hash: applied.hash }
     for (const store of [node.written, node.durable]) store.snapshots.push(snapshot)
-    this.world.tell(`${node.name} creates a snapshot at ${applied.offset}`)
+    this.world.record(`${node.name} creates a snapshot at ${applied.offset}`)
     this.world.step(node, { kind: 'snapshotCreated', snapshotId: snapshot.id })
   }
 
@@ -98,14 +98,14 @@ export class RaftFaults {
     const epoch = leader?.machine?.leaderEpoch() ?? null
     if (leader === undefined || epoch === null) return
     const leaves = this.world.random.chance(0.5)
-    this.world.tell(`${leader.name} is asked to ${leaves ? 'leave' : 'resign'}`)
+    this.world.record(`${leader.name} is asked to ${leaves ? 'leave' : 'resign'}`)
     this.world.step(leader, leaves ? { kind: 'shutdown' } : { kind: 'resign', epoch })
   }
 
   heal(): void {
     this.world.faulty = false
-    this.world.cut.clear()
-    this.world.tell('all faults end')
+    this.world.blockedLinks.clear()
+    this.world.record('all faults end')
     for (const node of this.world.nodes) {
       node.pausedUntil = Math.min(node.pausedUntil, this.world.now)
       this.world.start(node)

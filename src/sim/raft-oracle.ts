@@ -10,7 +10,7 @@ export class Oracle {
   private readonly leaders = new Map<Epoch, NodeId>()
   private readonly votes = new Map<string, NodeId>()
   /** By epoch and offset: the entry's value and the previous entry's epoch. All logs must agree on both (RAFT-5). */
-  private readonly made = new Map<string, { readonly value: number; readonly before: Epoch }>()
+  private readonly appended = new Map<string, { readonly value: number; readonly before: Epoch }>()
   private readonly voters: () => readonly SimulatedNode[]
   elections = 0
 
@@ -46,17 +46,17 @@ export class Oracle {
     this.votes.set(key, candidate)
   }
 
-  onSpoken(node: SimulatedNode, epoch: Epoch): void {
-    assert(epoch >= node.spokenEpoch, `RAFT-2: ${node.name} sent epoch ${epoch} after ${node.spokenEpoch}`)
-    node.spokenEpoch = epoch
+  onEpochSent(node: SimulatedNode, epoch: Epoch): void {
+    assert(epoch >= node.highestSentEpoch, `RAFT-2: ${node.name} sent epoch ${epoch} after ${node.highestSentEpoch}`)
+    node.highestSentEpoch = epoch
   }
 
   onAppend(node: SimulatedNode, offset: Offset, entry: Entry): void {
     const key = `${entry.epoch}:${offset}`
     const before = node.written.epochBefore(offset)
-    const made = this.made.get(key)
-    if (made === undefined) this.made.set(key, { value: entry.value, before })
-    else assert(made.value === entry.value && made.before === before, `RAFT-5: ${node.name} has a conflicting entry at ${key}`)
+    const appended = this.appended.get(key)
+    if (appended === undefined) this.appended.set(key, { value: entry.value, before })
+    else assert(appended.value === entry.value && appended.before === before, `RAFT-5: ${node.name} has a conflicting entry at ${key}`)
   }
 
   onTruncate(node: SimulatedNode, endOffset: Offset): void {
@@ -81,10 +81,13 @@ export class Oracle {
   private apply(node: SimulatedNode, offset: Offset): void {
     const entry = node.written.at(offset)
     assert(entry !== undefined, `${node.name} lacks offset ${offset}, which is below its high watermark`)
-    const agreed = this.committed[offset]
-    if (agreed === undefined) this.extend(offset, entry)
+    const expected = this.committed[offset]
+    if (expected === undefined) this.extend(offset, entry)
     else
-      assert(agreed.epoch === entry.epoch && agreed.value === entry.value, `RAFT-9: ${node.name} commits a conflicting entry at ${offset}`)
+      assert(
+        expected.epoch === entry.epoch && expected.value === entry.value,
+        `RAFT-9: ${node.name} commits a conflicting entry at ${offset}`,
+      )
     const hash = mixHash(mixHash(node.applied.hash, entry.epoch), entry.value)
     node.applied = { offset: offset + 1, hash }
     assert(this.hashes[offset + 1] === hash, `RAFT-9: the state of ${node.name} differs after offset ${offset}`)

@@ -92,7 +92,7 @@ export class SimulatedNode {
   readonly clockOffset: number
   machine: Raft | null = null
   /** Increases at each start and crash, so that late events for an earlier incarnation are dropped. */
-  life = 0
+  incarnation = 0
   pausedUntil = 0
   written = new Store()
   durable = new Store()
@@ -100,7 +100,7 @@ export class SimulatedNode {
   applied: { offset: Offset; hash: number } = { offset: 0, hash: 0 }
   wakeSequence = 0
   /** The highest epoch in any message that this node has sent, across restarts. */
-  spokenEpoch = 0
+  highestSentEpoch = 0
   receiving: Snapshot | null = null
   /** Set from the corruption of the log until the node has recovered its records. */
   loss: LogLoss | null = null
@@ -125,7 +125,7 @@ export class SimulatedNode {
   }
 
   /** Corrupts the log of a stopped node: all entries are lost, but the vote survives. */
-  rot(): void {
+  corrupt(): void {
     this.loss = {
       endOffset: this.durable.endOffset,
       epoch: Math.max(this.durable.state.epoch, this.durable.epochBefore(this.durable.endOffset)),

@@ -37,7 +37,7 @@ export function drawOptions(seed: number): SimulationOptions {
     delayMaxMs: random.chance(0.8) ? random.between(1, 20) : random.between(20, 300),
     slowDiskChance: maybe(() => random.fraction() * 0.1),
     crashEveryMs: maybe(() => random.between(200, 3000)),
-    rotEveryMs: rotOf(seed),
+    rotEveryMs: drawCorruptionInterval(seed),
     pauseEveryMs: maybe(() => random.between(300, 4000)),
     partitionEveryMs: maybe(() => random.between(300, 3000)),
     isolateFollowerEveryMs: 0,
@@ -50,7 +50,7 @@ export function drawOptions(seed: number): SimulationOptions {
 }
 
 /** Uses a separate generator, so corruption does not affect the seed's other options. */
-function rotOf(seed: number): number {
+function drawCorruptionInterval(seed: number): number {
   const random = new Prng(seed ^ 0x707)
   return random.chance(0.7) ? 0 : random.between(300, 3000)
 }

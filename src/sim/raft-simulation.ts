@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { RaftFaults, settledAfterMs } from './raft-faults.ts'
+import { RaftFaults, startupMs } from './raft-faults.ts'
 import type { SimulatedNode } from './raft-simulated-node.ts'
 import { drawOptions, type SimulationOptions } from './raft-simulation-options.ts'
 import { RaftWorld } from './raft-world.ts'
@@ -33,13 +33,13 @@ export function simulate(seed: number, changes: Partial<SimulationOptions> = {})
     return new Simulation(world).run()
   } catch (error) {
     const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    throw new SimulationFailure(`seed ${seed} at ${world.now.toFixed(1)} ms: ${why}\n${JSON.stringify(world.options)}\n${world.story()}`)
+    throw new SimulationFailure(`seed ${seed} at ${world.now.toFixed(1)} ms: ${why}\n${JSON.stringify(world.options)}\n${world.trace()}`)
   }
 }
 
 const firstStartMaxMs = 200
 const healMaxMs = 60_000
-const settleMaxMs = 20_000
+const convergeMaxMs = 20_000
 
 class Simulation {
   private readonly world: RaftWorld
@@ -55,21 +55,21 @@ class Simulation {
     for (const node of this.world.nodes) this.world.after(this.world.random.below(firstStartMaxMs), () => this.world.start(node))
     this.world.every(options.proposeEveryMs, () => this.faults.propose())
     this.world.every(options.crashEveryMs, () => this.faults.crashOne())
-    this.world.every(options.rotEveryMs, () => this.faults.rotOne())
+    this.world.every(options.rotEveryMs, () => this.faults.corruptOne())
     this.world.every(options.pauseEveryMs, () => this.faults.pauseOne())
     this.world.every(options.partitionEveryMs, () => this.faults.partition())
     this.world.every(options.isolateFollowerEveryMs, () => this.faults.isolateFollower())
     this.world.every(options.snapshotEveryMs, () => this.faults.snapshotOne())
     this.world.every(options.resignEveryMs, () => this.faults.resignOne())
-    this.world.runUntil(settledAfterMs, () => false)
+    this.world.runUntil(startupMs, () => false)
     const early = this.world.oracle.elections
     this.world.runUntil(options.faultsMs, () => false)
     this.faults.heal()
     const healedAt = this.world.now
-    const led = this.world.runUntil(healedAt + healMaxMs, () => this.establishedLeader() !== null)
-    assert(led, `RAFT-15: no leader ${healMaxMs} ms after the faults ended`)
+    const hasLeader = this.world.runUntil(healedAt + healMaxMs, () => this.establishedLeader() !== null)
+    assert(hasLeader, `RAFT-15: no leader ${healMaxMs} ms after the faults ended`)
     const healedLeaderMs = this.world.now - healedAt
-    this.settle()
+    this.converge()
     return {
       options,
       events: this.world.events,
@@ -82,12 +82,12 @@ class Simulation {
   }
 
   /** After the faults, a few more records must commit and reach every node. */
-  private settle(): void {
+  private converge(): void {
     const target = this.world.oracle.committed.length + 5
-    const done = this.world.runUntil(this.world.now + settleMaxMs, () => this.world.oracle.committed.length >= target)
+    const done = this.world.runUntil(this.world.now + convergeMaxMs, () => this.world.oracle.committed.length >= target)
     assert(done, 'RAFT-15: nothing was committed after the faults ended')
     this.faults.proposing = false
-    const converged = this.world.runUntil(this.world.now + settleMaxMs, () => this.world.nodes.every((node) => this.isConverged(node)))
+    const converged = this.world.runUntil(this.world.now + convergeMaxMs, () => this.world.nodes.every((node) => this.isConverged(node)))
     assert(converged, 'RAFT-15: the nodes do not converge')
     this.world.oracle.checkConverged(this.world.nodes)
   }

@@ -17,7 +17,7 @@ interface Event {
 }
 
 const chunksPerSnapshot = 3
-const storyLines = 80
+const traceLines = 80
 
 /** The nodes, the network between them and their disks, on one scheduler. */
 export class RaftWorld {
@@ -33,8 +33,8 @@ export class RaftWorld {
   readonly oracle: Oracle
   private readonly voterSet: VoterSet
   /** The blocked directed links, as `from>to`. */
-  readonly cut = new Set<string>()
-  private readonly tickets = new Map<number, { readonly from: SimulatedNode; readonly life: number; readonly call: number }>()
+  readonly blockedLinks = new Set<string>()
+  private readonly tickets = new Map<number, { readonly from: SimulatedNode; readonly incarnation: number; readonly call: number }>()
   private lastTicket = 0
   /** True until the faults end. */
   faulty = true
@@ -86,16 +86,16 @@ export class RaftWorld {
     return true
   }
 
-  tell(line: string): void {
+  record(line: string): void {
     this.lines.push(`${this.now.toFixed(1).padStart(9)} ${line}`)
-    if (this.lines.length > 2 * storyLines) this.lines.splice(0, storyLines)
+    if (this.lines.length > 2 * traceLines) this.lines.splice(0, traceLines)
   }
 
-  story(): string {
+  trace(): string {
     const nodes = this.nodes.map(
       (node) => `  ${node.name}: ${node.machine?.describe() ?? 'down'}${node.pausedUntil > this.now ? ' (paused)' : ''}`,
     )
-    return [...this.lines.slice(-storyLines), ...nodes].join('\n')
+    return [...this.lines.slice(-traceLines), ...nodes].join('\n')
   }
 
   private note(node: NodeId, what: number): void {
@@ -106,7 +106,7 @@ export class RaftWorld {
 
   start(node: SimulatedNode): void {
     if (node.machine !== null) return
-    node.life += 1
+    node.incarnation += 1
     node.machine = new Raft({
       local: { id: node.id, directoryId: NO_UUID },
       voters: this.voterSet,
@@ -117,7 +117,7 @@ export class RaftWorld {
       loss: node.loss,
       random: new Prng(this.random.uint32()),
     })
-    this.tell(`${node.name} starts: ${node.machine.describe()}`)
+    this.record(`${node.name} starts: ${node.machine.describe()}`)
     this.step(node, { kind: 'start' })
   }
 
@@ -154,26 +154,26 @@ export class RaftWorld {
   private checkQuorum(node: SimulatedNode): void {
     const epoch = node.machine?.epoch ?? 0
     const since = this.voters.map((voter) =>
-      voter === node ? this.now : (this.lastFetches.get(`${node.id}/${epoch}/${voter.id}`) ?? this.ledSince(node)),
+      voter === node ? this.now : (this.lastFetches.get(`${node.id}/${epoch}/${voter.id}`) ?? this.leaderSince(node)),
     )
-    const heard = since.sort((a, b) => b - a)[this.voterSet.majority - 1] ?? 0
-    const patience = (1.5 * defaultTiming.fetchTimeoutMs) / node.clockRate + 5
+    const lastMajorityFetchAt = since.sort((a, b) => b - a)[this.voterSet.majority - 1] ?? 0
+    const limitMs = (1.5 * defaultTiming.fetchTimeoutMs) / node.clockRate + 5
     assert(
-      this.now - heard <= patience || this.now - node.pausedUntil < 5,
-      `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority since ${heard.toFixed(1)}`,
+      this.now - lastMajorityFetchAt <= limitMs || this.now - node.pausedUntil < 5,
+      `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority since ${lastMajorityFetchAt.toFixed(1)}`,
     )
   }
 
-  private ledSince(node: SimulatedNode): number {
+  private leaderSince(node: SimulatedNode): number {
     return this.lastFetches.get(`${node.id}/${node.machine?.epoch ?? 0}`) ?? this.now
   }
 
   crash(node: SimulatedNode): void {
     if (node.machine === null) return
-    this.tell(`${node.name} crashes with ${node.pending.length} pending writes: ${node.machine.describe()}`)
+    this.record(`${node.name} crashes with ${node.pending.length} pending writes: ${node.machine.describe()}`)
     this.note(node.id, 3)
     node.crash(this.random.chance(0.5) ? 0 : this.random.below(node.pending.length + 1))
-    node.life += 1
+    node.incarnation += 1
     this.after(this.random.chance(0.5) ? this.random.below(10) : this.random.between(50, 3000), () => this.start(node))
   }
 
@@ -222,14 +222,14 @@ export class RaftWorld {
       case 'highWatermark':
         return this.oracle.onHighWatermark(node, Math.max(effect.offset, node.applied.offset))
       case 'restored':
-        this.tell(`${node.name} has recovered its log`)
+        this.record(`${node.name} has recovered its log`)
         node.loss = null
         return
       case 'shutdownComplete':
         this.after(0, () => this.crash(node))
         return
       default:
-        this.tell(`${node.name}: ${JSON.stringify(effect)}`)
+        this.record(`${node.name}: ${JSON.stringify(effect)}`)
     }
   }
 
@@ -249,7 +249,7 @@ export class RaftWorld {
     assert(snapshot !== null, 'the whole snapshot was fetched')
     this.oracle.onSnapshotInstalled(node, snapshot.id.offset, snapshot.hash)
     node.applied = { offset: snapshot.id.offset, hash: snapshot.hash }
-    this.tell(`${node.name} installs the snapshot at ${snapshot.id.offset}`)
+    this.record(`${node.name} installs the snapshot at ${snapshot.id.offset}`)
     this.write(node, write, (store) => store.replaceWith(snapshot))
   }
 
@@ -261,29 +261,29 @@ export class RaftWorld {
   /** Writes become durable later and in order, and the node is notified later still. A crash may fall between the two. */
   private persist(node: SimulatedNode, write: number, change: StoreChange): void {
     node.pending.push({ write, change })
-    const { life } = node
+    const { incarnation } = node
     const slow = this.faulty && this.random.chance(this.options.slowDiskChance)
     this.after(slow ? this.random.between(50, 900) : this.random.fraction() * 4, () => {
-      if (node.life === life && node.machine !== null) this.flush(node, life)
+      if (node.incarnation === incarnation && node.machine !== null) this.flush(node, incarnation)
     })
   }
 
-  private flush(node: SimulatedNode, life: number): void {
+  private flush(node: SimulatedNode, incarnation: number): void {
     const upTo = node.pending.length
     if (upTo === 0) return
     const flushed = node.pending.splice(0, upTo)
     for (const pending of flushed) pending.change(node.durable)
     const write = Math.max(...flushed.map((pending) => pending.write))
     if (this.faulty && this.options.crashEveryMs > 0 && this.random.chance(0.002)) return this.crash(node)
-    if (write > 0) this.deliver(node, life, this.random.fraction(), () => this.step(node, { kind: 'persisted', write }))
+    if (write > 0) this.deliver(node, incarnation, this.random.fraction(), () => this.step(node, { kind: 'persisted', write }))
   }
 
   // --- network ---
 
-  private deliver(node: SimulatedNode, life: number, delay: number, run: () => void): void {
+  private deliver(node: SimulatedNode, incarnation: number, delay: number, run: () => void): void {
     this.after(delay, () => {
-      if (node.life !== life || node.machine === null) return
-      if (node.pausedUntil > this.now) this.deliver(node, life, node.pausedUntil - this.now + this.random.fraction(), run)
+      if (node.incarnation !== incarnation || node.machine === null) return
+      if (node.pausedUntil > this.now) this.deliver(node, incarnation, node.pausedUntil - this.now + this.random.fraction(), run)
       else run()
     })
   }
@@ -293,30 +293,31 @@ export class RaftWorld {
   }
 
   private arrives(from: NodeId, to: NodeId): boolean {
-    if (this.cut.has(`${from}>${to}`)) return false
+    if (this.blockedLinks.has(`${from}>${to}`)) return false
     return !(this.faulty && this.random.chance(this.options.lossChance))
   }
 
   private send(node: SimulatedNode, call: number, to: NodeId, request: RaftRequest): void {
-    if (node.isVoter) this.oracle.onSpoken(node, request.epoch)
+    if (node.isVoter) this.oracle.onEpochSent(node, request.epoch)
     if (request.kind === 'vote' && !request.preVote) this.oracle.onVote(node.id, request.epoch, node.id)
     const peer = this.nodes[to - 1]
     assert(peer !== undefined, `node ${to} exists`)
-    const { life } = node
+    const { incarnation } = node
     const copies = this.faulty && this.random.chance(this.options.duplicateChance) ? 2 : 1
     for (let copy = 0; copy < copies; copy += 1) {
       if (!this.arrives(node.id, to)) continue
-      if (peer.machine === null) this.refuse(node, life, call)
-      else this.deliver(peer, peer.life, this.delay(), () => this.receive(peer, { from: node, life, call }, request))
+      if (peer.machine === null) this.refuse(node, incarnation, call)
+      else this.deliver(peer, peer.incarnation, this.delay(), () => this.receive(peer, { from: node, incarnation, call }, request))
     }
   }
 
   /** A connection to a dead process is usually refused at once. */
-  private refuse(node: SimulatedNode, life: number, call: number): void {
-    if (this.random.chance(0.9)) this.deliver(node, life, this.delay(), () => this.step(node, { kind: 'failed', call, refused: true }))
+  private refuse(node: SimulatedNode, incarnation: number, call: number): void {
+    if (this.random.chance(0.9))
+      this.deliver(node, incarnation, this.delay(), () => this.step(node, { kind: 'failed', call, refused: true }))
   }
 
-  private receive(node: SimulatedNode, sender: { from: SimulatedNode; life: number; call: number }, request: RaftRequest): void {
+  private receive(node: SimulatedNode, sender: { from: SimulatedNode; incarnation: number; call: number }, request: RaftRequest): void {
     this.lastTicket += 1
     this.tickets.set(this.lastTicket, sender)
     if (request.kind === 'fetch' || request.kind === 'fetchSnapshot')
@@ -325,35 +326,35 @@ export class RaftWorld {
   }
 
   private reply(node: SimulatedNode, ticket: number, reply: RaftReply): void {
-    const asker = this.tickets.get(ticket)
-    assert(asker !== undefined, `ticket ${ticket} gets exactly one response`)
+    const requester = this.tickets.get(ticket)
+    assert(requester !== undefined, `ticket ${ticket} gets exactly one response`)
     this.tickets.delete(ticket)
-    if (node.isVoter) this.oracle.onSpoken(node, reply.epoch)
-    if (reply.kind === 'vote' && reply.granted) this.onGranted(node, reply.epoch, asker)
+    if (node.isVoter) this.oracle.onEpochSent(node, reply.epoch)
+    if (reply.kind === 'vote' && reply.granted) this.onGranted(node, reply.epoch, requester)
     const response = this.respond(node, reply)
     // A crash right after a vote is the most likely to expose a vote that was not persisted.
     const forgetful = this.faulty && this.options.crashEveryMs > 0 && reply.kind === 'vote' && reply.granted && this.random.chance(0.1)
     if (forgetful) this.after(0, () => this.crash(node))
-    if (!this.arrives(node.id, asker.from.id)) return
+    if (!this.arrives(node.id, requester.from.id)) return
     const copies = this.faulty && this.random.chance(this.options.duplicateChance) ? 2 : 1
     for (let copy = 0; copy < copies; copy += 1) {
-      this.deliver(asker.from, asker.life, this.delay(), () => this.answered(asker.from, asker.call, response))
+      this.deliver(requester.from, requester.incarnation, this.delay(), () => this.onResponse(requester.from, requester.call, response))
     }
   }
 
   /** Pre-votes are not binding. A grant is a real vote only if the voter has stored it for this epoch. */
-  private onGranted(node: SimulatedNode, epoch: number, asker: { from: SimulatedNode }): void {
-    if (node.written.state.voted?.id === asker.from.id && node.written.state.epoch === epoch)
-      this.oracle.onVote(node.id, epoch, asker.from.id)
+  private onGranted(node: SimulatedNode, epoch: number, requester: { from: SimulatedNode }): void {
+    if (node.written.state.voted?.id === requester.from.id && node.written.state.epoch === epoch)
+      this.oracle.onVote(node.id, epoch, requester.from.id)
   }
 
   private fetched: { readonly from: number; readonly entries: readonly { readonly epoch: number; readonly value: number }[] } | null = null
   private chunk: Snapshot | null = null
 
-  private answered(node: SimulatedNode, call: number, answer: Response): void {
-    this.fetched = answer.fetched
-    this.chunk = answer.chunk
-    this.step(node, { kind: 'response', call, response: answer.response })
+  private onResponse(node: SimulatedNode, call: number, delivered: Response): void {
+    this.fetched = delivered.fetched
+    this.chunk = delivered.chunk
+    this.step(node, { kind: 'response', call, response: delivered.response })
     this.fetched = null
     this.chunk = null
   }

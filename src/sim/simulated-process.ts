@@ -54,16 +54,16 @@ export class SimulatedProcess implements Clock, Network {
   thaw(): void {
     if (this.state !== 'frozen') return
     this.state = 'running'
-    for (const run of this.held) this.world.clock.after(0, () => this.hear(run))
+    for (const run of this.held) this.world.clock.after(0, () => this.dispatch(run))
     this.held = []
   }
 
-  hear(run: () => void): void {
+  dispatch(run: () => void): void {
     if (this.state === 'frozen') this.held.push(run)
-    else if (this.state === 'running') this.carryOut(run)
+    else if (this.state === 'running') this.runGuarded(run)
   }
 
-  private carryOut(run: () => void): void {
+  private runGuarded(run: () => void): void {
     if (this.onCrash === null) return run()
     try {
       run()
@@ -84,7 +84,7 @@ export class SimulatedProcess implements Clock, Network {
   after(delay: Millis, run: () => void): Timer {
     let cancelled = false
     const timer = this.world.clock.after(delay, () =>
-      this.hear(() => {
+      this.dispatch(() => {
         if (!cancelled) run()
       }),
     )
@@ -96,14 +96,14 @@ export class SimulatedProcess implements Clock, Network {
   }
 
   endOfIteration(run: () => void): void {
-    this.world.clock.endOfIteration(() => this.hear(run))
+    this.world.clock.endOfIteration(() => this.dispatch(run))
   }
 
   dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
     return new Promise((resolve, reject) => {
       this.world.network.dial(host, port, options).then(
         (connection) => this.take(connection, resolve),
-        (error: Error) => this.hear(() => reject(error)),
+        (error: Error) => this.dispatch(() => reject(error)),
       )
     })
   }
@@ -126,20 +126,20 @@ export class SimulatedProcess implements Clock, Network {
   private take(connection: Connection, give: (connection: Connection) => void): void {
     if (this.isDead) return connection.destroy()
     this.connections.add(connection)
-    const seen = new HeardConnection(connection, this, () => void this.connections.delete(connection))
-    this.hear(() => give(seen))
+    const seen = new ProcessConnection(connection, this, () => void this.connections.delete(connection))
+    this.dispatch(() => give(seen))
   }
 }
 
 /** A connection whose events reach the program through its process. */
-class HeardConnection implements Connection {
+class ProcessConnection implements Connection {
   readonly remoteHost: string
   readonly remotePort: number
   readonly localPort: number
   private readonly inner: Connection
   private readonly process: SimulatedProcess
   private readonly onGone: () => void
-  private isGivenUp = false
+  private isClosedLocally = false
 
   constructor(inner: Connection, process: SimulatedProcess, onGone: () => void) {
     this.remoteHost = inner.remoteHost
@@ -151,16 +151,16 @@ class HeardConnection implements Connection {
   }
 
   start(events: ConnectionEvents): void {
-    const hear = (run: () => void): void => this.process.hear(run)
+    const dispatch = (run: () => void): void => this.process.dispatch(run)
     this.inner.start({
       onData: (bytes) => {
         const kept = this.process.isStopped ? copyBytes(bytes) : bytes
-        hear(() => (this.isGivenUp ? undefined : events.onData(kept)))
+        dispatch(() => (this.isClosedLocally ? undefined : events.onData(kept)))
       },
-      onDrain: () => hear(() => (this.isGivenUp ? undefined : events.onDrain())),
+      onDrain: () => dispatch(() => (this.isClosedLocally ? undefined : events.onDrain())),
       onClose: (code) => {
         this.onGone()
-        hear(() => events.onClose(code))
+        dispatch(() => events.onClose(code))
       },
     })
   }
@@ -182,12 +182,12 @@ class HeardConnection implements Connection {
   }
 
   end(): void {
-    this.isGivenUp = true
+    this.isClosedLocally = true
     this.inner.end()
   }
 
   destroy(): void {
-    this.isGivenUp = true
+    this.isClosedLocally = true
     this.inner.destroy()
   }
 }

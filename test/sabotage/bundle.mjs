@@ -5,8 +5,8 @@ import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 
-const folder = dirname(fileURLToPath(import.meta.url))
-export const root = dirname(dirname(folder))
+const directory = dirname(fileURLToPath(import.meta.url))
+export const root = dirname(dirname(directory))
 
 /**
  * Applies edits to the text of a source file. @throws Error if a `find` text does not occur exactly once, which means that the mutant is
@@ -47,7 +47,7 @@ function mutation(sources) {
 
 /** @param mutant null for the unmodified product. @returns the path of the program */
 export function bundle(mutant) {
-  return bundled(mutant, join(folder, 'hunters.mjs'), 'hunters.mjs')
+  return bundled(mutant, join(directory, 'detectors.mjs'), 'detectors.mjs')
 }
 
 /** Bundles one test file of src/. */

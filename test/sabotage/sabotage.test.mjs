@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bundle, editedSources } from './bundle.mjs'
-import { hunted } from './hunted.mjs'
+import { runMutant } from './run-mutant.mjs'
 import { mutants } from './mutants.mjs'
 
 /** Mutants that are killed within a second or two. */
@@ -40,7 +40,7 @@ test('the simulations kill the quick mutants', { timeout: 240_000 }, async (cont
   for (const name of quick) {
     const mutant = mutants.find((it) => it.name === name)
     assert.ok(mutant !== undefined, name)
-    const { outcome, found, why } = await hunted(mutant, clean)
+    const { outcome, found, why } = await runMutant(mutant, clean)
     assert.equal(outcome, 'killed', `${name}: ${why}`)
     context.diagnostic(`${name}: ${found.rule} in ${found.simulation}, seed ${found.seed}`)
   }

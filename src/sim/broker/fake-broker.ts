@@ -119,8 +119,9 @@ export class FakeBroker implements GroupHandlersContext {
 
   readonly controller: BrokerContext['controller'] = {
     request: async <Req extends Schema, Res extends Schema>(api: Api<Req, Res>, version: number, body: Draft<Req>) => {
-      const answer = api.name === 'Envelope' ? this.answerEnvelope(encode(api.request, version, body)) : this.answer(api, version, body)
-      return decode(api.response, version, encode(api.response, version, answer as Draft<Res>))
+      const response =
+        api.name === 'Envelope' ? this.respondToEnvelope(encode(api.request, version, body)) : this.respond(api, version, body)
+      return decode(api.response, version, encode(api.response, version, response as Draft<Res>))
     },
   }
 
@@ -128,14 +129,14 @@ export class FakeBroker implements GroupHandlersContext {
     return this.partitions.find((it) => it.topic === topic && it.partition === index)
   }
 
-  private answer(api: Api, version: number, request: unknown): Draft<Schema> {
+  private respond(api: Api, version: number, request: unknown): Draft<Schema> {
     this.seen.push({ api: api.name, version, request })
     const given = this.stub(api, version, request as Message<Schema>)
     if (given === null || typeof given === 'number') throw new NoControllerError('no controller is available')
     return given
   }
 
-  private answerEnvelope(bytes: Buffer): Draft<Schema> {
+  private respondToEnvelope(bytes: Buffer): Draft<Schema> {
     const envelope = decode(envelopeRequest, 0, bytes)
     const { header, body } = readRequestHeader(envelope.requestData, (key) => apiByKey.get(key))
     const api = apiByKey.get(header.requestApiKey)
@@ -211,14 +212,14 @@ export class FakePartition implements ServedPartition {
     this.log.logStartOffset = Math.max(this.log.logStartOffset, offset)
   }
 
-  watchLowWatermark(look: () => void): () => void {
-    this.watchers.add(look)
-    return () => this.watchers.delete(look)
+  watchLowWatermark(listener: () => void): () => void {
+    this.watchers.add(listener)
+    return () => this.watchers.delete(listener)
   }
 
   lowWatermarkIs(offset: number): void {
     this.replica.lowWatermark = offset
-    for (const look of this.watchers) look()
+    for (const listener of this.watchers) listener()
   }
 }
 
@@ -249,6 +250,6 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
 }
 
 /** Encodes and decodes a response as a client of that version would see it. Throws if the version cannot carry the response. */
-export function sent<Res extends Schema>(api: Api<Schema, Res>, version: number, answer: unknown): Message<Res> {
-  return decode(api.response, version, encode(api.response, version, answer as Draft<Res>))
+export function sent<Res extends Schema>(api: Api<Schema, Res>, version: number, response: unknown): Message<Res> {
+  return decode(api.response, version, encode(api.response, version, response as Draft<Res>))
 }

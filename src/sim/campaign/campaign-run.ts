@@ -3,28 +3,28 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld } from '../cluster-world.ts'
-import { examine } from '../history/judge.ts'
+import { examine } from '../history/checker.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
-import { plainLink } from '../network-links.ts'
+import { defaultLink } from '../network-links.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
-import type { ClientWorld } from './clients/client.ts'
-import { Damages } from './damages.ts'
+import type { ClientContext } from './clients/client.ts'
+import { CorruptionTracker } from './corruption-tracker.ts'
 import { Digest } from './digest.ts'
-import { EnsembleJudge } from './ensemble-judge.ts'
+import { EnsembleChecker } from './ensemble-checker.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { FaultKind, PlannedFault } from './fault-kinds.ts'
 import { Faults } from './faults.ts'
 import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
-import { PowerPermission } from './permission.ts'
-import { placesOf, Population } from './clients/population.ts'
-import { behind, dispensable, obstacles } from './progress.ts'
+import { DataLossPolicy } from './data-loss-policy.ts'
+import { placesOf, Workload } from './clients/workload.ts'
+import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
-import { QuorumJudge } from './quorum-judge.ts'
-import { ReplicaJudge } from './replica-judge.ts'
-import { Story } from './story.ts'
-import { hold, Violation } from './violation.ts'
-import { Weather } from './weather.ts'
+import { QuorumChecker } from './quorum-checker.ts'
+import { ReplicaChecker } from './replica-checker.ts'
+import { EventLog } from './event-log.ts'
+import { checkInvariant, Violation } from './violation.ts'
+import { NetworkFaults } from './network-faults.ts'
 
 const topic = 'campaign'
 /** The cluster must recover within this time after the faults end. */
@@ -32,7 +32,7 @@ const healMsMax: Millis = 30_000
 /** Time limit for the clients to finish their operations. */
 const quietMsMax: Millis = 30_000
 /** Interval between invariant checks while no fault begins or ends. */
-const lookMs: Millis = 250
+const checkIntervalMs: Millis = 250
 /** Interval between checks for processes that have exited. */
 const tickMs: Millis = 10
 
@@ -49,62 +49,62 @@ export interface RunReport {
 
 /** One run of the cluster simulation: a cluster, its clients and its faults. */
 export class CampaignRun {
-  readonly story: Story
+  readonly eventLog: EventLog
   private readonly options: CampaignOptions
   private readonly plan: readonly PlannedFault[]
   private readonly world: ClusterWorld
-  private readonly weather: Weather
-  private readonly damages: Damages
+  private readonly networkFaults: NetworkFaults
+  private readonly corruption: CorruptionTracker
   private readonly nodes: Nodes
-  private readonly permission: PowerPermission
+  private readonly lossPolicy: DataLossPolicy
   private readonly faults: Faults
-  private readonly replicaJudge: ReplicaJudge
-  private readonly quorumJudge: QuorumJudge | EnsembleJudge
+  private readonly replicaChecker: ReplicaChecker
+  private readonly quorumChecker: QuorumChecker | EnsembleChecker
   private readonly recorder: HistoryRecorder
   private readonly digest = new Digest()
   private readonly prng: Prng
-  private readonly of: ClientWorld
-  private readonly population: Population
+  private readonly context: ClientContext
+  private readonly workload: Workload
   private uncaught: Error | null = null
-  private nextLook = 0
+  private nextCheckAt = 0
   private healedMs = 0
 
   constructor(options: CampaignOptions, plan: readonly PlannedFault[]) {
     this.options = options
     this.plan = plan
     this.prng = new Prng(options.seed + 11_000_027)
-    this.story = new Story(() => this.world.clock.mono())
-    this.world = this.makeWorld()
-    this.weather = new Weather(this.world.network, { ...plainLink, jitterMs: options.jitterMs })
+    this.eventLog = new EventLog(() => this.world.clock.mono())
+    this.world = this.createWorld()
+    this.networkFaults = new NetworkFaults(this.world.network, { ...defaultLink, jitterMs: options.jitterMs })
     this.recorder = new HistoryRecorder((line) => this.digest.add(this.world.clock.mono(), line))
     const clients = placesOf(options)
-    this.damages = new Damages(this.world)
-    this.nodes = new Nodes(this.world, this.weather, this.story, clients, this.damages)
-    this.permission = new PowerPermission(this.world, this.nodes, this.damages, options.durable)
-    const { world, weather, nodes, story, prng, permission, damages } = this
-    this.faults = new Faults({ world, weather, nodes, story, prng, permission, damages, clients, topic })
-    this.replicaJudge = new ReplicaJudge(world, damages)
-    this.quorumJudge = world.ensemble === null ? new QuorumJudge(world) : new EnsembleJudge(world, world.ensemble)
-    this.of = { world, recorder: this.recorder, story, seed: options.seed, topic, partitions: options.partitions, topicId: null }
-    this.population = new Population(options, this.of)
+    this.corruption = new CorruptionTracker(this.world)
+    this.nodes = new Nodes(this.world, this.networkFaults, this.eventLog, clients, this.corruption)
+    this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
+    const { world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption } = this
+    this.faults = new Faults({ world, networkFaults, nodes, eventLog, prng, lossPolicy, corruption, clients, topic })
+    this.replicaChecker = new ReplicaChecker(world, corruption)
+    this.quorumChecker = world.ensemble === null ? new QuorumChecker(world) : new EnsembleChecker(world, world.ensemble)
+    this.context = { world, recorder: this.recorder, eventLog, seed: options.seed, topic, partitions: options.partitions, topicId: null }
+    this.workload = new Workload(options, this.context)
   }
 
-  private makeWorld(): ClusterWorld {
+  private createWorld(): ClusterWorld {
     const { options } = this
     const { ensemble } = options
-    const agreed =
+    const quorumSettings =
       ensemble === null
         ? ({ quorum: 'kraft' } as const)
         : ({ quorum: 'zookeeper', ensemble: { ...ensemble, size: ensemble.servers } } as const)
     const world = new ClusterWorld(options.nodes, options.seed, propertiesOf(options), {
       network: { latencyMs: options.latencyMs, pieceBytesMax: options.pieceBytesMax, seed: options.seed },
       rateOf: (id) => options.clockRates.get(id) ?? 1,
-      onLine: (line) => this.story.onLine(line),
+      onLine: (line) => this.eventLog.onLine(line),
       survivesCrashes: true,
       longAppends: { fromBytes: options.longAppendBytes, pieceBytes: Math.ceil(options.longAppendBytes / 4) },
       // Seeds that split small appends into slices also apply metadata one record at a time.
-      metadataPerTurn: options.longAppendBytes < 1_000_000 ? 1 : 200,
-      ...agreed,
+      metadataPerSlice: options.longAppendBytes < 1_000_000 ? 1 : 200,
+      ...quorumSettings,
     })
     for (const node of world.nodes.values()) {
       node.disk.syncsLate = true
@@ -119,20 +119,20 @@ export class CampaignRun {
     const { world, options } = this
     await world.startAll(20_000)
     const settings = options.hasBoundarySettings ? drawLosslessTopicSettings(new Prng(options.seed + 17_000_023)) : {}
-    this.story.tell(
+    this.eventLog.record(
       'campaign',
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
       true,
     )
-    this.of.topicId = await createTopic(
+    this.context.topicId = await createTopic(
       world,
       topic,
       options.replicationFactor,
       { ...settings, 'min.insync.replicas': '2' },
       options.partitions,
     )
-    this.story.tell('campaign', `${options.nodes} nodes are serving; faults begin`)
-    this.population.start()
+    this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
+    this.workload.start()
     await this.faultsPhase()
     await this.healPhase()
     await this.quietPhase()
@@ -147,7 +147,7 @@ export class CampaignRun {
       this.uncaught ??= reason
       return
     }
-    const life = this.nodes.lifeOf(Number(found))
+    const life = this.nodes.incarnationOf(Number(found))
     if (life !== null) life.failure ??= reason.stack ?? reason.message
   }
 
@@ -159,15 +159,15 @@ export class CampaignRun {
       simulatedMs: clock.mono(),
       events: clock.events,
       faults: this.faults.counts,
-      acknowledged: this.population.acknowledged,
+      acknowledged: this.workload.acknowledged,
       operations: this.recorder.history.size,
       healedMs: this.healedMs,
     }
   }
 
-  private look(): void {
-    this.replicaJudge.look()
-    this.quorumJudge.look((id) => this.nodes.isStopping(id))
+  private check(): void {
+    this.replicaChecker.check()
+    this.quorumChecker.check((id) => this.nodes.isStopping(id))
   }
 
   // --- Faults ---
@@ -177,7 +177,7 @@ export class CampaignRun {
     const begin = clock.mono()
     for (const planned of this.plan) {
       await this.passUntil(begin + planned.at)
-      if (this.faults.count < this.options.faultsAtOnceMax && this.faults.begin(planned)) this.look()
+      if (this.faults.count < this.options.faultsAtOnceMax && this.faults.begin(planned)) this.check()
     }
     await this.passUntil(begin + this.options.faultsMs)
   }
@@ -189,48 +189,49 @@ export class CampaignRun {
       await clock.advance(Math.min(tickMs, time - clock.mono()))
       if (this.uncaught !== null) throw this.uncaught
       const isDue = this.faults.nextEnd <= clock.mono()
-      this.nodes.look()
+      this.nodes.reapExited()
       this.faults.endDue()
-      if (!isDue && clock.mono() < this.nextLook) continue
-      this.nextLook = clock.mono() + lookMs
-      this.look()
+      if (!isDue && clock.mono() < this.nextCheckAt) continue
+      this.nextCheckAt = clock.mono() + checkIntervalMs
+      this.check()
     }
   }
 
   // --- Recovery ---
 
   private async healPhase(): Promise<void> {
-    this.story.tell('campaign', 'faults end')
-    this.population.settle()
-    const away = this.options.healsInTwoSteps ? this.whoStaysAway() : null
+    this.eventLog.record('campaign', 'faults end')
+    this.workload.stopDisruptions()
+    const away = this.options.healsInTwoSteps ? this.pickNodeToKeepDown() : null
     this.faults.endAll()
     if (away !== null) {
-      this.story.tell('fault', `node ${away} stays down; the others must make progress without it`)
+      this.eventLog.record('fault', `node ${away} stays down; the others must make progress without it`)
       this.nodes.kill(away)
       await this.demandProgress(this.nodes.ids.filter((id) => id !== away))
     }
     this.startAll(null)
-    this.story.tell('campaign', 'all nodes are started')
+    this.eventLog.record('campaign', 'all nodes are started')
     await this.demandProgress(this.nodes.ids)
   }
 
-  private whoStaysAway(): NodeId | null {
+  private pickNodeToKeepDown(): NodeId | null {
     if (this.world.activeController() === null) return null
-    const found = dispensable(this.world, this.permission.untrusted)
+    const found = dispensable(this.world, this.lossPolicy.suspect)
     return found.length === 0 ? null : this.prng.pick(found)
   }
 
   private startAll(but: NodeId | null): void {
-    for (const id of this.nodes.ids) if (id !== but && this.nodes.lifeOf(id) === null && !this.nodes.isStopping(id)) this.nodes.start(id)
+    for (const id of this.nodes.ids)
+      if (id !== but && this.nodes.incarnationOf(id) === null && !this.nodes.isStopping(id)) this.nodes.start(id)
   }
 
   /** A failed log directory stays offline until the next start. Restarts such nodes, as an operator would after repairing the disk. */
-  private restartCrippled(alive: readonly NodeId[]): void {
-    const { nodes, world, story } = this
+  private restartNodesWithOfflineDirectories(alive: readonly NodeId[]): void {
+    const { nodes, world, eventLog } = this
     for (const id of alive) {
       const known = world.image().brokers.byId(id)?.logDirs.length ?? Infinity
-      if (nodes.lifeOf(id)?.started !== true || nodes.isStopping(id) || known >= world.node(id).config.logDirs.length) continue
-      story.tell('cluster', `restarting node ${id}, which has an offline log directory`)
+      if (nodes.incarnationOf(id)?.started !== true || nodes.isStopping(id) || known >= world.node(id).config.logDirs.length) continue
+      eventLog.record('cluster', `restarting node ${id}, which has an offline log directory`)
       nodes.kill(id)
       nodes.start(id)
     }
@@ -240,29 +241,29 @@ export class CampaignRun {
   private async demandProgress(alive: readonly NodeId[]): Promise<void> {
     const { clock } = this.world
     const begin = clock.mono()
-    const acknowledged = this.population.acknowledged
+    const acknowledged = this.workload.acknowledged
     const [away = null] = this.nodes.ids.filter((id) => !alive.includes(id))
     await this.untilNothingIsStuck(() => {
       this.startAll(away)
-      this.restartCrippled(alive)
-      const silence = this.population.acknowledged > acknowledged ? [] : ['no produce has succeeded']
+      this.restartNodesWithOfflineDirectories(alive)
+      const silence = this.workload.acknowledged > acknowledged ? [] : ['no produce has succeeded']
       return [
         ...obstacles(this.world, alive),
-        ...(away === null ? this.damages.describe() : []),
+        ...(away === null ? this.corruption.describe() : []),
         ...silence,
-        ...this.population.obstacles(),
+        ...this.workload.obstacles(),
       ]
     })
     this.healedMs = Math.max(this.healedMs, clock.mono() - begin)
-    this.story.tell('campaign', `recovered after ${(clock.mono() - begin).toFixed(0)} ms`)
+    this.eventLog.record('campaign', `recovered after ${(clock.mono() - begin).toFixed(0)} ms`)
   }
 
   /** @throws Violation */
-  private async untilNothingIsStuck(look: () => readonly string[]): Promise<void> {
+  private async untilNothingIsStuck(check: () => readonly string[]): Promise<void> {
     const { clock } = this.world
     const begin = clock.mono()
-    for (let stuck = look(); stuck.length > 0; stuck = look()) {
-      hold(
+    for (let stuck = check(); stuck.length > 0; stuck = check()) {
+      checkInvariant(
         clock.mono() - begin < healMsMax,
         'REP-15',
         () => `not recovered after ${healMsMax / 1000} s without faults:\n  ${stuck.join('\n  ')}`,
@@ -275,24 +276,24 @@ export class CampaignRun {
 
   private async quietPhase(): Promise<void> {
     const { world } = this
-    await world.run(this.population.stop(), quietMsMax)
+    await world.run(this.workload.stop(), quietMsMax)
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
-    await world.run(drain(this.of, 'drain'), quietMsMax)
+    await world.run(drain(this.context, 'drain'), quietMsMax)
     // Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes.
     await this.untilNothingIsStuck(() => {
       this.startAll(null)
-      this.restartCrippled(this.nodes.ids)
-      const untold = this.quorumJudge instanceof EnsembleJudge ? this.quorumJudge.untold() : []
-      return [...obstacles(world, this.nodes.ids), ...behind(world), ...untold, ...this.damages.describe()]
+      this.restartNodesWithOfflineDirectories(this.nodes.ids)
+      const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
+      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world), ...undelivered, ...this.corruption.describe()]
     })
-    this.replicaJudge.lookAtEnd()
-    if (this.quorumJudge instanceof EnsembleJudge) this.quorumJudge.lookAtEnd()
-    else this.quorumJudge.look((id) => this.nodes.isStopping(id))
-    this.judgeHistory()
+    this.replicaChecker.checkAtEnd()
+    if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
+    else this.quorumChecker.check((id) => this.nodes.isStopping(id))
+    this.checkHistory()
   }
 
-  private judgeHistory(): void {
+  private checkHistory(): void {
     const verdict = examine(this.recorder.history)
     const [first] = verdict.errors
     if (first === undefined) return
@@ -302,7 +303,7 @@ export class CampaignRun {
 }
 
 /** A starting node waits this long for ZooKeeper. It then exits and is restarted. */
-const reachMs: Millis = 6_000
+const zookeeperConnectMs: Millis = 6_000
 
 /** Segments of a few dozen batches, so that rolls are frequent: a roll must also make the new file names durable. */
 const durableProperties = {
@@ -320,7 +321,7 @@ const silentProperties = {
 }
 
 function ensembleProperties({ sessionMs }: EnsembleOptions): Record<string, string> {
-  return { 'zookeeper.session.timeout.ms': String(sessionMs), 'zookeeper.connection.timeout.ms': String(reachMs) }
+  return { 'zookeeper.session.timeout.ms': String(sessionMs), 'zookeeper.connection.timeout.ms': String(zookeeperConnectMs) }
 }
 
 function boundaryPropertiesOf({ hasBoundarySettings, seed }: CampaignOptions): Record<string, string> {
@@ -328,8 +329,8 @@ function boundaryPropertiesOf({ hasBoundarySettings, seed }: CampaignOptions): R
 }
 
 function propertiesOf(options: CampaignOptions): Record<string, string> {
-  const apart: Record<string, string> = options.metadataApart ? { 'metadata.log.dir': '/metadata/%id' } : {}
-  const agreed: Record<string, string> = options.ensemble === null ? {} : ensembleProperties(options.ensemble)
+  const apart: Record<string, string> = options.hasMetadataDirectory ? { 'metadata.log.dir': '/metadata/%id' } : {}
+  const quorumSettings: Record<string, string> = options.ensemble === null ? {} : ensembleProperties(options.ensemble)
   return {
     'metadata.log.max.record.bytes.between.snapshots': String(options.snapshotBytes),
     'replica.fetch.response.max.bytes': String(options.replicaFetchBytes),
@@ -346,6 +347,6 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     ...boundaryPropertiesOf(options),
     ...(options.durable ? durableProperties : {}),
     ...apart,
-    ...agreed,
+    ...quorumSettings,
   }
 }

@@ -15,7 +15,7 @@ const regressions = [
 const seedsTwice = [1, 2, 4, 7]
 const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
 
-async function holds(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
+async function expectPass(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
   const { report, failure } = await runSeed(seed, { overrides: { quorum, hasBoundarySettings } })
   if (failure !== null) assert.fail(describeFailure(failure))
   return report?.digest ?? ''
@@ -23,33 +23,33 @@ async function holds(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasB
 
 for (const seed of seedsTwice) {
   test(`a cluster survives its faults, with the same digest in two runs (seed ${seed})`, async () => {
-    assert.equal(await holds(seed), await holds(seed))
+    assert.equal(await expectPass(seed), await expectPass(seed))
   })
 }
 
-for (const seed of seedsOnce) test(`a cluster survives its faults (seed ${seed})`, () => holds(seed).then(() => {}))
+for (const seed of seedsOnce) test(`a cluster survives its faults (seed ${seed})`, () => expectPass(seed).then(() => {}))
 
-for (const { seed, what } of regressions) test(`regression: ${what} (seed ${seed})`, () => holds(seed).then(() => {}))
+for (const { seed, what } of regressions) test(`regression: ${what} (seed ${seed})`, () => expectPass(seed).then(() => {}))
 
 for (const seed of [21, 22, 23])
-  test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => holds(seed, 'kraft', true).then(() => {}))
+  test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => expectPass(seed, 'kraft', true).then(() => {}))
 
 const seedsOverEnsemble = [3, 4, 6, 8]
 
 test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same digest in two runs', async () => {
-  assert.equal(await holds(1, 'zookeeper'), await holds(1, 'zookeeper'))
+  assert.equal(await expectPass(1, 'zookeeper'), await expectPass(1, 'zookeeper'))
 })
 
 for (const seed of seedsOverEnsemble)
-  test(`a ZooKeeper-mode cluster survives node and ensemble faults (seed ${seed})`, () => holds(seed, 'zookeeper').then(() => {}))
+  test(`a ZooKeeper-mode cluster survives node and ensemble faults (seed ${seed})`, () => expectPass(seed, 'zookeeper').then(() => {}))
 
 test('corruption and misdirected writes are never served and are repaired', async () => {
-  let spoilt = 0
+  let corruptions = 0
   for (const seed of [2, 4]) {
     const faults = ['rot', 'misdirected', 'kill', 'stop'] as const
     const { report, failure } = await runSeed(seed, { overrides: { durable: false, faults } })
     assert.equal(failure === null ? '' : describeFailure(failure), '')
-    spoilt += (report?.faults.get('rot') ?? 0) + (report?.faults.get('misdirected') ?? 0)
+    corruptions += (report?.faults.get('rot') ?? 0) + (report?.faults.get('misdirected') ?? 0)
   }
-  assert.ok(spoilt > 0)
+  assert.ok(corruptions > 0)
 })

@@ -4,40 +4,40 @@ import { brokerIdPath } from '../../znodes/registration.ts'
 import { placeOf } from '../cluster-world.ts'
 import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import type { EnsembleFaultKind, PlannedFault, Target } from './fault-kinds.ts'
-import type { Begun, FaultSurroundings } from './faults.ts'
-import { between, oneWay, type WayFault } from './weather.ts'
+import type { StartedFault, FaultDeps } from './faults.ts'
+import { between, oneWay, type LinkFault } from './network-faults.ts'
 
 /** Faults of the ZooKeeper ensemble and its sessions. */
 export class EnsembleFaults {
-  private readonly around: FaultSurroundings
+  private readonly deps: FaultDeps
   private readonly ensemble: ModelEnsemble
   /** The active lag faults. They can overlap, and the largest applies. */
   private readonly lags = new Set<{ readonly ms: number }>()
   private readonly usualLagMs: number
 
-  constructor(around: FaultSurroundings, ensemble: ModelEnsemble) {
-    this.around = around
+  constructor(deps: FaultDeps, ensemble: ModelEnsemble) {
+    this.deps = deps
     this.ensemble = ensemble
     this.usualLagMs = ensemble.lagMsMax
   }
 
   /** `node` is the target of faults that affect a node. Returns null if the fault cannot begin. */
-  begin(planned: PlannedFault & { readonly kind: EnsembleFaultKind }, node: NodeId | null): Begun | null {
+  begin(planned: PlannedFault & { readonly kind: EnsembleFaultKind }, node: NodeId | null): StartedFault | null {
     const { kind, target, amount, forMs } = planned
     switch (kind) {
       case 'serverKill':
       case 'serverFreeze':
       case 'serverCutOff':
-        return this.toServer(kind, this.serverOf(target), amount)
+        return this.beginServerFault(kind, this.serverOf(target), amount)
       case 'ensembleKill':
       case 'ensembleFreeze':
-        return this.toAll(kind)
+        return this.beginEnsembleFault(kind)
       case 'ensembleLate':
-        return this.holdUp(Math.min(forMs, Math.ceil(amount * 2_000)))
+        return this.addLag(Math.min(forMs, Math.ceil(amount * 2_000)))
       case 'controllerRemoved':
         return this.removeController()
       default:
-        return node === null ? null : this.toNode(kind, node, amount)
+        return node === null ? null : this.beginNodeFault(kind, node, amount)
     }
   }
 
@@ -50,7 +50,7 @@ export class EnsembleFaults {
     return this.ensemble.places[at] ?? ''
   }
 
-  private toServer(kind: 'serverKill' | 'serverFreeze' | 'serverCutOff', at: number | null, amount: number): Begun | null {
+  private beginServerFault(kind: 'serverKill' | 'serverFreeze' | 'serverCutOff', at: number | null, amount: number): StartedFault | null {
     const { ensemble } = this
     if (at === null || ensemble.members[at]?.isUp !== true) return null
     if (kind === 'serverKill') {
@@ -63,18 +63,18 @@ export class EnsembleFaults {
     }
     const others = ensemble.places.filter((it) => it !== this.placeAt(at))
     if (others.length === 0) return null
-    const { nodes } = this.around
+    const { nodes } = this.deps
     // A server that loses only its leader keeps responding to clients for a while.
     const isAlone = amount < 0.5
-    const ways = between([this.placeAt(at)], isAlone ? [...others, ...nodes.places] : others, { cut: true })
-    return this.cut(`ZooKeeper server ${at + 1} is isolated from ${isAlone ? 'all servers and nodes' : 'the other servers'}`, ways)
+    const links = between([this.placeAt(at)], isAlone ? [...others, ...nodes.places] : others, { cut: true })
+    return this.blockLinks(`ZooKeeper server ${at + 1} is isolated from ${isAlone ? 'all servers and nodes' : 'the other servers'}`, links)
   }
 
-  private cut(text: string, ways: readonly WayFault[]): Begun {
-    return { text, end: this.around.weather.begin(ways) }
+  private blockLinks(text: string, links: readonly LinkFault[]): StartedFault {
+    return { text, end: this.deps.networkFaults.begin(links) }
   }
 
-  private toAll(kind: 'ensembleKill' | 'ensembleFreeze'): Begun | null {
+  private beginEnsembleFault(kind: 'ensembleKill' | 'ensembleFreeze'): StartedFault | null {
     const { ensemble } = this
     const hit = ensemble.members.filter((it) => it.isUp).map((it) => it.where.at)
     if (hit.length === 0) return null
@@ -87,35 +87,35 @@ export class EnsembleFaults {
   }
 
   /** Each server applies each transaction after a random delay, so sessions see different states and watches fire late. */
-  private holdUp(ms: number): Begun {
+  private addLag(ms: number): StartedFault {
     const { ensemble, lags } = this
     const held = { ms }
-    const settle = (): void => void (ensemble.lagMsMax = Math.max(this.usualLagMs, ...[...lags].map((it) => it.ms)))
+    const applyLag = (): void => void (ensemble.lagMsMax = Math.max(this.usualLagMs, ...[...lags].map((it) => it.ms)))
     lags.add(held)
-    settle()
+    applyLag()
     const end = (): void => {
       lags.delete(held)
-      settle()
+      applyLag()
     }
     return { text: `ZooKeeper followers lag up to ${ms} ms behind their leader`, end }
   }
 
-  private toNode(
+  private beginNodeFault(
     kind: 'cutFromEnsemble' | 'cutFromEnsembleOneWay' | 'cutFromServer' | 'sessionEnds',
     id: NodeId,
     amount: number,
-  ): Begun | null {
+  ): StartedFault | null {
     const { places } = this.ensemble
     const here = [placeOf(id)]
     switch (kind) {
       case 'cutFromEnsemble':
-        return this.cut(`node ${id} is isolated from the ensemble`, between(here, places, { cut: true }))
+        return this.blockLinks(`node ${id} is isolated from the ensemble`, between(here, places, { cut: true }))
       case 'cutFromEnsembleOneWay':
-        if (amount < 0.5) return this.cut(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { cut: true }))
-        return this.cut(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { cut: true }))
+        if (amount < 0.5) return this.blockLinks(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { cut: true }))
+        return this.blockLinks(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { cut: true }))
       case 'cutFromServer': {
         const at = Math.floor(amount * places.length)
-        return this.cut(`node ${id} is isolated from ZooKeeper server ${at + 1}`, between(here, [this.placeAt(at)], { cut: true }))
+        return this.blockLinks(`node ${id} is isolated from ZooKeeper server ${at + 1}`, between(here, [this.placeAt(at)], { cut: true }))
       }
       case 'sessionEnds':
         return this.endSession(id, amount)
@@ -123,14 +123,16 @@ export class EnsembleFaults {
   }
 
   /** An administrator forces a controller election. The old controller keeps running, keeps its session and notices late. */
-  private removeController(): Begun | null {
-    const there = [paths.activeController, paths.controller].map((path) => `/kafka${path}`).filter((path) => this.ensemble.nodes.get(path))
-    if (there.length === 0 || !there.every((path) => this.ensemble.remove(path))) return null
+  private removeController(): StartedFault | null {
+    const existing = [paths.activeController, paths.controller]
+      .map((path) => `/kafka${path}`)
+      .filter((path) => this.ensemble.nodes.get(path))
+    if (existing.length === 0 || !existing.every((path) => this.ensemble.remove(path))) return null
     return { text: 'the znodes of the active controller are deleted', end: () => {} }
   }
 
   /** An administrator, or a clock jump on a server, can expire a session. */
-  private endSession(id: NodeId, amount: number): Begun | null {
+  private endSession(id: NodeId, amount: number): StartedFault | null {
     const path = amount < 0.5 ? brokerIdPath(id) : paths.controller
     const owner = this.ensemble.nodes.get(`/kafka${path}`)?.owner
     if (owner === undefined || !this.ensemble.expire(owner)) return null

@@ -4,8 +4,15 @@ import type { CampaignOptions } from './options.ts'
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
   const { ensemble } = options
-  const agreed = ensemble === null ? [] : [ensembleOf(ensemble)]
-  return [clusterOf(options), ...agreed, worldOf(options), clientsOf(options), faultsOf(options), howToRead].join('\n')
+  const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
+  return [
+    describeCluster(options),
+    ...quorumSettings,
+    describeEnvironment(options),
+    describeClients(options),
+    describeFaults(options),
+    howToRead,
+  ].join('\n')
 }
 
 const howToRead = `
@@ -13,22 +20,22 @@ How to read it: times are in simulated seconds. "fault" lines mark the start and
 starts and exits, "node" lines come from a node's log, "client" lines show what a client observed, and "campaign" lines mark the phases.
 The run injects faults, waits for the cluster to recover, and then checks the client history and compares the replicas.`
 
-function clusterOf({ nodes, partitions, replicationFactor, logDirs, metadataApart }: CampaignOptions): string {
-  const disks = `${logDirs === 1 ? 'one log directory' : `${logDirs} log directories`}${metadataApart ? ' and one for the metadata' : ''}`
+function describeCluster({ nodes, partitions, replicationFactor, logDirs, hasMetadataDirectory }: CampaignOptions): string {
+  const disks = `${logDirs === 1 ? 'one log directory' : `${logDirs} log directories`}${hasMetadataDirectory ? ' and one for the metadata' : ''}`
   return (
-    `The cluster: ${nodes} nodes, each a broker and a controller, with ${disks}. Topic "campaign" has ${several(partitions, 'partition')} ` +
+    `The cluster: ${nodes} nodes, each a broker and a controller, with ${disks}. Topic "campaign" has ${countOf(partitions, 'partition')} ` +
     `with ${replicationFactor} replicas and min.insync.replicas=2.`
   )
 }
 
-function ensembleOf({ servers, sessionMs, faults }: EnsembleOptions): string {
+function describeZooKeeper({ servers, sessionMs, faults }: EnsembleOptions): string {
   return (
-    `The ensemble: ${several(servers, 'ZooKeeper server')}, with a session timeout of ${sessionMs} ms. ` +
+    `The ensemble: ${countOf(servers, 'ZooKeeper server')}, with a session timeout of ${sessionMs} ms. ` +
     `Its faults: ${faults.join(', ')}.`
   )
 }
 
-function worldOf({ latencyMs, jitterMs, pieceBytesMax, diskDelayMs, clockRates }: CampaignOptions): string {
+function describeEnvironment({ latencyMs, jitterMs, pieceBytesMax, diskDelayMs, clockRates }: CampaignOptions): string {
   const rates = [...clockRates.values()]
   const drift = (Math.max(...rates) - Math.min(...rates)) * 100
   return (
@@ -37,22 +44,22 @@ function worldOf({ latencyMs, jitterMs, pieceBytesMax, diskDelayMs, clockRates }
   )
 }
 
-function clientsOf({ producers, readers, classicMembers, consumerMembers, hasAdmin }: CampaignOptions): string {
+function describeClients({ producers, readers, classicMembers, consumerMembers, hasAdmin }: CampaignOptions): string {
   const groups = [
     ...(classicMembers > 0 ? [`a group of ${classicMembers} members (classic protocol)`] : []),
     ...(consumerMembers > 0 ? [`a group of ${consumerMembers} members (consumer protocol)`] : []),
     ...(hasAdmin ? ['an operator'] : []),
   ]
-  return `The clients: ${several(producers, 'idempotent producer')} with acks=all, ${[several(readers, 'reader'), ...groups].join(', ')}.`
+  return `The clients: ${countOf(producers, 'idempotent producer')} with acks=all, ${[countOf(readers, 'reader'), ...groups].join(', ')}.`
 }
 
-function faultsOf({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {
+function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {
   const then = healsInTwoSteps
     ? 'then one node stays down for a while and the others must make progress without it'
     : 'then all faults end at once'
   return `The faults: for ${faultsMs / 1000} s, up to ${faultsAtOnceMax} at once, of these kinds: ${[...new Set(faults)].join(', ')}; ${then}.`
 }
 
-function several(count: number, what: string): string {
+function countOf(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`
 }

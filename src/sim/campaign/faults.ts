@@ -6,20 +6,20 @@ import type { DiskAction } from '../memory-disk.ts'
 import type { Place } from '../network-links.ts'
 import { EnsembleFaults } from './ensemble-faults.ts'
 import { type FaultKind, isOfEnsemble, type PlannedFault, type Target, targetName } from './fault-kinds.ts'
-import type { Damages } from './damages.ts'
+import type { CorruptionTracker } from './corruption-tracker.ts'
 import type { Nodes } from './nodes.ts'
-import type { PowerPermission } from './permission.ts'
-import { RotFaults } from './rot-faults.ts'
-import type { Story } from './story.ts'
-import { between, oneWay, type Weather, type WayFault } from './weather.ts'
+import type { DataLossPolicy } from './data-loss-policy.ts'
+import { CorruptionFaults } from './corruption-faults.ts'
+import type { EventLog } from './event-log.ts'
+import { between, oneWay, type NetworkFaults, type LinkFault } from './network-faults.ts'
 
-export interface FaultSurroundings {
+export interface FaultDeps {
   readonly world: ClusterWorld
   readonly nodes: Nodes
-  readonly weather: Weather
-  readonly permission: PowerPermission
-  readonly damages: Damages
-  readonly story: Story
+  readonly networkFaults: NetworkFaults
+  readonly lossPolicy: DataLossPolicy
+  readonly corruption: CorruptionTracker
+  readonly eventLog: EventLog
   readonly prng: Prng
   readonly clients: readonly Place[]
   /** The topic that partition targets refer to. */
@@ -27,12 +27,12 @@ export interface FaultSurroundings {
 }
 
 /** A fault that has begun: its description and the function that ends it. */
-export interface Begun {
+export interface StartedFault {
   readonly text: string
   readonly end: () => void
 }
 
-interface UnderWay {
+interface ActiveFault {
   readonly planned: PlannedFault
   readonly until: Millis
   readonly end: () => void
@@ -47,27 +47,27 @@ const hourMs: Millis = 3_600_000
 export class Faults {
   /** The number of injected faults of each kind. */
   readonly counts = new Map<FaultKind, number>()
-  private readonly around: FaultSurroundings
-  private readonly rot: RotFaults
+  private readonly deps: FaultDeps
+  private readonly corruptionFaults: CorruptionFaults
   private readonly ensemble: EnsembleFaults | null
   /** The normal latency of each disk that has been slowed. It is saved once, because slow-disk faults can overlap. */
   private readonly usualDelays = new Map<NodeId, () => Millis>()
-  private underWay: UnderWay[] = []
+  private active: ActiveFault[] = []
 
-  constructor(around: FaultSurroundings) {
-    this.around = around
-    this.rot = new RotFaults(around)
-    const { ensemble } = around.world
-    this.ensemble = ensemble === null ? null : new EnsembleFaults(around, ensemble)
+  constructor(deps: FaultDeps) {
+    this.deps = deps
+    this.corruptionFaults = new CorruptionFaults(deps)
+    const { ensemble } = deps.world
+    this.ensemble = ensemble === null ? null : new EnsembleFaults(deps, ensemble)
   }
 
   get count(): number {
-    return this.underWay.length
+    return this.active.length
   }
 
   /** The time at which the next active fault ends; Infinity if none is active. */
   get nextEnd(): Millis {
-    return Math.min(Infinity, ...this.underWay.map((it) => it.until))
+    return Math.min(Infinity, ...this.active.map((it) => it.until))
   }
 
   /** Returns false if the fault cannot begin in the current state. */
@@ -77,36 +77,36 @@ export class Faults {
     const { kind, target, forMs } = planned
     const duration = forMs === 0 ? '' : ` for ${forMs} ms`
     const aim = target.kind === 'node' ? '' : ` (${targetName(target)})`
-    this.around.story.tell('fault', `#${planned.number} ${begun.text}${aim}${duration}`)
+    this.deps.eventLog.record('fault', `#${planned.number} ${begun.text}${aim}${duration}`)
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1)
-    if (forMs > 0) this.underWay.push({ planned, until: this.around.world.clock.mono() + forMs, end: begun.end })
+    if (forMs > 0) this.active.push({ planned, until: this.deps.world.clock.mono() + forMs, end: begun.end })
     return true
   }
 
   /** Ends the faults that have expired. */
   endDue(): void {
-    const now = this.around.world.clock.mono()
-    this.endThose((it) => it.until <= now)
+    const now = this.deps.world.clock.mono()
+    this.endMatching((it) => it.until <= now)
   }
 
   endAll(): void {
-    this.endThose(() => true)
+    this.endMatching(() => true)
   }
 
-  private endThose(isOver: (fault: UnderWay) => boolean): void {
-    const over = this.underWay.filter(isOver)
-    this.underWay = this.underWay.filter((it) => !isOver(it))
+  private endMatching(isOver: (fault: ActiveFault) => boolean): void {
+    const over = this.active.filter(isOver)
+    this.active = this.active.filter((it) => !isOver(it))
     for (const { planned, end } of over) {
-      this.around.story.tell('fault', `#${planned.number} ends`)
+      this.deps.eventLog.record('fault', `#${planned.number} ends`)
       end()
     }
   }
 
-  private attempt(planned: PlannedFault): Begun | null {
+  private attempt(planned: PlannedFault): StartedFault | null {
     const id = this.resolve(planned.target)
     const { kind } = planned
     if (isOfEnsemble(kind)) return this.ensemble?.begin({ ...planned, kind }, id) ?? null
-    if (planned.kind === 'killAll' || planned.kind === 'powerCutAll') return this.toAll(planned.kind)
+    if (planned.kind === 'killAll' || planned.kind === 'powerCutAll') return this.killAll(planned.kind)
     if (id === null) return null
     switch (planned.kind) {
       case 'kill':
@@ -114,28 +114,28 @@ export class Faults {
       case 'emptyDisk':
       case 'freeze':
       case 'stop':
-        return this.toProcess(planned.kind, id)
+        return this.beginProcessFault(planned.kind, id)
       case 'rot':
       case 'misdirected':
-        return this.rot.begin(planned, id)
+        return this.corruptionFaults.begin(planned, id)
       case 'killAtWrite':
         return this.killAtWrite(planned, id)
       case 'slowDisk':
       case 'fullDisk':
       case 'writeError':
       case 'syncError':
-        return this.toDisk(planned, id)
+        return this.beginDiskFault(planned, id)
       case 'wallClock':
-        return this.toWallClock(planned, id)
+        return this.shiftWallClock(planned, id)
       case 'resets':
         return this.resetConnections(planned, id)
       default:
-        return this.toWays(planned, id)
+        return this.beginLinkFault(planned, id)
     }
   }
 
   private resolve(target: Target): NodeId | null {
-    const { world, topic } = this.around
+    const { world, topic } = this.deps
     if (target.kind === 'node') return target.id
     if (target.kind === 'controller') return world.activeController()
     if (target.kind === 'server' || target.kind === 'serverThatLeads') return null
@@ -149,9 +149,9 @@ export class Faults {
 
   // --- Processes ---
 
-  private toProcess(kind: 'kill' | 'powerCut' | 'emptyDisk' | 'freeze' | 'stop', id: NodeId): Begun | null {
-    const { nodes } = this.around
-    const life = nodes.lifeOf(id)
+  private beginProcessFault(kind: 'kill' | 'powerCut' | 'emptyDisk' | 'freeze' | 'stop', id: NodeId): StartedFault | null {
+    const { nodes } = this.deps
+    const life = nodes.incarnationOf(id)
     if (life === null) return null
     const start = (): void => {
       if (!nodes.isStopping(id)) nodes.start(id)
@@ -166,7 +166,7 @@ export class Faults {
       nodes.stop(id)
       return { text: `node ${id} begins a controlled shutdown`, end: start }
     }
-    const lossy = kind === 'kill' ? null : this.loseMore(kind, id)
+    const lossy = kind === 'kill' ? null : this.killWithDataLoss(kind, id)
     if (lossy !== null) return { text: lossy, end: start }
     nodes.kill(id)
     return { text: `node ${id} is killed`, end: start }
@@ -175,12 +175,12 @@ export class Faults {
   /**
    * Kills a node with the loss of unflushed data, or of all its logs, if the guarantees cover that loss. Returns a description, or null.
    */
-  private loseMore(kind: 'powerCut' | 'emptyDisk', id: NodeId): string | null {
-    const { world, nodes, permission } = this.around
+  private killWithDataLoss(kind: 'powerCut' | 'emptyDisk', id: NodeId): string | null {
+    const { world, nodes, lossPolicy } = this.deps
     const { config } = world.node(id)
     if (kind === 'emptyDisk' && config.logDirs.includes(config.metadataLogDir)) return null
-    if (kind === 'powerCut' && permission.isUnlimited) return this.cutPower(id)
-    if (!permission.mayLose(id)) return null
+    if (kind === 'powerCut' && lossPolicy.isUnlimited) return this.cutPower(id)
+    if (!lossPolicy.mayLoseData(id)) return null
     if (kind === 'powerCut') return this.cutPower(id)
     nodes.kill(id)
     world.replaceLogDisks(id)
@@ -188,21 +188,21 @@ export class Faults {
   }
 
   private cutPower(id: NodeId): string {
-    this.around.nodes.cutPower(id)
+    this.deps.nodes.cutPower(id)
     return `node ${id} loses power and its unflushed data`
   }
 
   /** Kills the node just before one of its next disk changes, so that it dies between the messages sent before and after that change. */
-  private killAtWrite({ amount }: PlannedFault, id: NodeId): Begun | null {
-    const { world, nodes, story, permission } = this.around
+  private killAtWrite({ amount }: PlannedFault, id: NodeId): StartedFault | null {
+    const { world, nodes, eventLog, lossPolicy } = this.deps
     const { disk } = world.node(id)
-    if (!nodes.isRunning(id) || nodes.mayEnd(id)) return null
+    if (!nodes.isRunning(id) || nodes.mayExit(id)) return null
     let left = Math.ceil(amount * amount * writesToLiveMax)
     disk.fault = (action, path) => {
       left -= 1
       if (left > 0) return null
-      story.tell('fault', `node ${id} dies before it can ${action} ${path}`)
-      if (permission.isUnlimited) nodes.cutPower(id)
+      eventLog.record('fault', `node ${id} dies before it can ${action} ${path}`)
+      if (lossPolicy.isUnlimited) nodes.cutPower(id)
       else nodes.kill(id)
       // The killed node's code is still on the stack, and its remaining writes must not reach the disk.
       disk.fault = () => 'EIO'
@@ -211,14 +211,14 @@ export class Faults {
     }
     const end = (): void => {
       if (left > 0) disk.fault = () => null
-      if (nodes.lifeOf(id) === null) nodes.start(id)
+      if (nodes.incarnationOf(id) === null) nodes.start(id)
     }
     return { text: `node ${id} will be killed in ${left} disk changes`, end }
   }
 
-  private toAll(kind: 'killAll' | 'powerCutAll'): Begun | null {
-    const { nodes } = this.around
-    const alive = nodes.ids.filter((id) => nodes.lifeOf(id) !== null)
+  private killAll(kind: 'killAll' | 'powerCutAll'): StartedFault | null {
+    const { nodes } = this.deps
+    const alive = nodes.ids.filter((id) => nodes.incarnationOf(id) !== null)
     if (alive.length === 0) return null
     for (const id of alive) {
       if (kind === 'powerCutAll') nodes.cutPower(id)
@@ -235,48 +235,51 @@ export class Faults {
 
   // --- Network ---
 
-  private toWays(planned: PlannedFault, id: NodeId): Begun | null {
-    const found = this.waysOf(planned, id)
-    return found === null ? null : { text: found.text, end: this.around.weather.begin(found.ways) }
+  private beginLinkFault(planned: PlannedFault, id: NodeId): StartedFault | null {
+    const found = this.linksFor(planned, id)
+    return found === null ? null : { text: found.text, end: this.deps.networkFaults.begin(found.links) }
   }
 
-  private waysOf({ kind, amount, forMs }: PlannedFault, id: NodeId): { readonly text: string; readonly ways: readonly WayFault[] } | null {
-    const { nodes, clients } = this.around
+  private linksFor(
+    { kind, amount, forMs }: PlannedFault,
+    id: NodeId,
+  ): { readonly text: string; readonly links: readonly LinkFault[] } | null {
+    const { nodes, clients } = this.deps
     const here = [placeOf(id)]
     const others = nodes.places.filter((it) => it !== placeOf(id))
-    const everybody = [...others, ...clients, ...this.servers]
+    const allOthers = [...others, ...clients, ...this.servers]
     const other = this.otherOf(id, amount)
     switch (kind) {
       case 'isolate':
-        if (amount < 0.5) return { text: `node ${id} is isolated from the other nodes`, ways: between(here, others, { cut: true }) }
-        return { text: `node ${id} is isolated from all nodes and clients`, ways: between(here, everybody, { cut: true }) }
+        if (amount < 0.5) return { text: `node ${id} is isolated from the other nodes`, links: between(here, others, { cut: true }) }
+        return { text: `node ${id} is isolated from all nodes and clients`, links: between(here, allOthers, { cut: true }) }
       case 'isolateOneWay':
-        if (amount < 0.5) return { text: `all traffic to node ${id} is blocked`, ways: oneWay(everybody, here, { cut: true }) }
-        return { text: `all traffic from node ${id} is blocked`, ways: oneWay(here, everybody, { cut: true }) }
+        if (amount < 0.5) return { text: `all traffic to node ${id} is blocked`, links: oneWay(allOthers, here, { cut: true }) }
+        return { text: `all traffic from node ${id} is blocked`, links: oneWay(here, allOthers, { cut: true }) }
       case 'halves':
         return this.halves(amount)
       case 'bridge':
         return this.bridge(id)
       case 'cutPair':
-        return { text: `nodes ${id} and ${other} are partitioned from each other`, ways: between(here, [placeOf(other)], { cut: true }) }
+        return { text: `nodes ${id} and ${other} are partitioned from each other`, links: between(here, [placeOf(other)], { cut: true }) }
       case 'cutPairOneWay':
-        return { text: `traffic from node ${id} to node ${other} is blocked`, ways: oneWay(here, [placeOf(other)], { cut: true }) }
+        return { text: `traffic from node ${id} to node ${other} is blocked`, links: oneWay(here, [placeOf(other)], { cut: true }) }
       case 'cutFromController':
-        return this.cutFromController(id)
+        return this.isolateFromController(id)
       case 'cutFromClients':
-        return { text: `node ${id} is isolated from all clients`, ways: between(here, clients, { cut: true }) }
+        return { text: `node ${id} is isolated from all clients`, links: between(here, clients, { cut: true }) }
       case 'clog':
-        if (forMs > clogMsMax) return { text: `traffic from node ${id} is delayed`, ways: oneWay(here, everybody, { delayMs: clogMsMax }) }
-        return { text: `traffic to node ${id} is delayed`, ways: oneWay(everybody, here, { delayMs: forMs }) }
+        if (forMs > clogMsMax) return { text: `traffic from node ${id} is delayed`, links: oneWay(here, allOthers, { delayMs: clogMsMax }) }
+        return { text: `traffic to node ${id} is delayed`, links: oneWay(allOthers, here, { delayMs: forMs }) }
       case 'slowLink':
         return this.slowLink(id, amount)
       case 'narrowLink':
         return {
           text: `links between node ${id} and the other nodes are limited to ${Math.ceil(amount * 20)} KB/s`,
-          ways: between(here, others, { bytesPerMs: Math.ceil(amount * 20) }),
+          links: between(here, others, { bytesPerMs: Math.ceil(amount * 20) }),
         }
       case 'refuseDials':
-        return { text: `new connections to node ${id} are blocked`, ways: oneWay(everybody, here, { refusesNew: true }) }
+        return { text: `new connections to node ${id} are blocked`, links: oneWay(allOthers, here, { refusesNew: true }) }
       default:
         return null
     }
@@ -284,16 +287,16 @@ export class Faults {
 
   /** The ZooKeeper servers, if any. */
   private get servers(): readonly Place[] {
-    return this.around.world.ensemble?.places ?? []
+    return this.deps.world.ensemble?.places ?? []
   }
 
   private otherOf(id: NodeId, amount: number): NodeId {
-    const others = this.around.nodes.ids.filter((it) => it !== id)
+    const others = this.deps.nodes.ids.filter((it) => it !== id)
     return others[Math.floor(amount * others.length)] ?? id
   }
 
   private halves(amount: number) {
-    const { nodes, clients } = this.around
+    const { nodes, clients } = this.deps
     const all = nodes.ids
     const from = Math.floor(amount * all.length)
     const size = Math.floor(all.length / 2)
@@ -303,38 +306,38 @@ export class Faults {
     const beside = [...clients, ...this.servers]
     const near = beside.filter((_unused, at) => at % 2 === 0)
     const far = beside.filter((_unused, at) => at % 2 === 1)
-    const ways = between([...few.map(placeOf), ...near], [...many.map(placeOf), ...far], { cut: true })
-    return { text: `nodes ${few.join(', ')} are partitioned from nodes ${many.join(', ')}`, ways }
+    const links = between([...few.map(placeOf), ...near], [...many.map(placeOf), ...far], { cut: true })
+    return { text: `nodes ${few.join(', ')} are partitioned from nodes ${many.join(', ')}`, links }
   }
 
   /** Partitions the nodes into two sides. Only the middle node reaches both. */
   private bridge(middle: NodeId) {
-    const others = this.around.nodes.ids.filter((it) => it !== middle)
+    const others = this.deps.nodes.ids.filter((it) => it !== middle)
     const left = others.filter((_unused, at) => at % 2 === 0)
     const right = others.filter((_unused, at) => at % 2 === 1)
-    const ways = between(left.map(placeOf), right.map(placeOf), { cut: true })
-    return { text: `nodes ${left.join(', ')} are partitioned from nodes ${right.join(', ')}; node ${middle} reaches both sides`, ways }
+    const links = between(left.map(placeOf), right.map(placeOf), { cut: true })
+    return { text: `nodes ${left.join(', ')} are partitioned from nodes ${right.join(', ')}; node ${middle} reaches both sides`, links }
   }
 
-  private cutFromController(id: NodeId) {
-    const controller = this.around.world.activeController()
+  private isolateFromController(id: NodeId) {
+    const controller = this.deps.world.activeController()
     if (controller === null || controller === id) return null
-    const ways = between([placeOf(id)], [placeOf(controller)], { cut: true })
-    return { text: `node ${id} is isolated from the active controller, node ${controller}`, ways }
+    const links = between([placeOf(id)], [placeOf(controller)], { cut: true })
+    return { text: `node ${id} is isolated from the active controller, node ${controller}`, links }
   }
 
   private slowLink(id: NodeId, amount: number) {
-    const { nodes, clients } = this.around
+    const { nodes, clients } = this.deps
     const delayMs = Math.ceil(amount * 300)
     const others = [...nodes.places.filter((it) => it !== placeOf(id)), ...clients, ...this.servers]
     return {
       text: `all links of node ${id} have ${delayMs} ms of extra latency`,
-      ways: between([placeOf(id)], others, { delayMs, jitterMs: delayMs }),
+      links: between([placeOf(id)], others, { delayMs, jitterMs: delayMs }),
     }
   }
 
-  private resetConnections({ amount }: PlannedFault, id: NodeId): Begun | null {
-    const { world, nodes, clients, prng } = this.around
+  private resetConnections({ amount }: PlannedFault, id: NodeId): StartedFault | null {
+    const { world, nodes, clients, prng } = this.deps
     let count = 0
     for (const place of [...nodes.places, ...clients, ...this.servers]) {
       if (place === placeOf(id)) continue
@@ -346,15 +349,15 @@ export class Faults {
 
   // --- Clocks and disks ---
 
-  private toWallClock({ amount }: PlannedFault, id: NodeId): Begun {
-    const { clock } = this.around.world.node(id)
+  private shiftWallClock({ amount }: PlannedFault, id: NodeId): StartedFault {
+    const { clock } = this.deps.world.node(id)
     const by = Math.round((amount * 2 - 1) * hourMs)
     clock.wallShiftMs = by
     return { text: `the wall clock of node ${id} is shifted by ${(by / 60_000).toFixed(1)} minutes`, end: nothing }
   }
 
-  private toDisk({ kind, amount }: PlannedFault, id: NodeId): Begun | null {
-    const { world, nodes, permission } = this.around
+  private beginDiskFault({ kind, amount }: PlannedFault, id: NodeId): StartedFault | null {
+    const { world, nodes, lossPolicy } = this.deps
     const node = world.node(id)
     const { disk } = node
     if (nodes.hasDiskFault(id) || nodes.isFull(id)) return null
@@ -362,7 +365,7 @@ export class Faults {
       const most = Math.ceil(amount * amount * 1_500)
       const usual = this.usualDelays.get(id) ?? node.diskDelayMs
       this.usualDelays.set(id, usual)
-      const slow = (): Millis => this.around.prng.between(1, most)
+      const slow = (): Millis => this.deps.prng.between(1, most)
       node.diskDelayMs = slow
       const end = (): void => {
         if (node.diskDelayMs === slow) node.diskDelayMs = usual
@@ -381,7 +384,7 @@ export class Faults {
       }
       return { text: `the disk of node ${id} has ${disk.spaceBytes - disk.usedSpace()} bytes left`, end }
     }
-    if (!permission.mayLose(id)) return null
+    if (!lossPolicy.mayLoseData(id)) return null
     const ends = nodes.beginDiskFault(id)
     const action: DiskAction = kind === 'writeError' ? 'write' : 'sync'
     const { logDirs } = node.config

@@ -1,10 +1,10 @@
 import type { Millis, NodeId } from '../../base/units.ts'
-import { type ClusterWorld, type NodeLife, placeOf } from '../cluster-world.ts'
+import { type ClusterWorld, type NodeIncarnation, placeOf } from '../cluster-world.ts'
 import type { Place } from '../network-links.ts'
-import type { Damages } from './damages.ts'
-import { hold } from './violation.ts'
-import type { Story } from './story.ts'
-import { between, type Weather } from './weather.ts'
+import type { CorruptionTracker } from './corruption-tracker.ts'
+import { checkInvariant } from './violation.ts'
+import type { EventLog } from './event-log.ts'
+import { between, type NetworkFaults } from './network-faults.ts'
 
 /** Delay before a process that exited is restarted, as by a supervisor. */
 const restartMs: Millis = 300
@@ -16,25 +16,31 @@ const stopMsMax: Millis = 20_000
 /** Starts, stops and kills the node processes, and restarts those that exit. */
 export class Nodes {
   private readonly world: ClusterWorld
-  private readonly weather: Weather
-  private readonly story: Story
+  private readonly networkFaults: NetworkFaults
+  private readonly eventLog: EventLog
   private readonly clients: readonly Place[]
-  private readonly damages: Damages
+  private readonly corruption: CorruptionTracker
   /** The time until which a disk fault excuses a node's exit. */
   private readonly diskFaultUntil = new Map<NodeId, Millis>()
   private readonly full = new Set<NodeId>()
   private readonly restartAt = new Map<NodeId, Millis>()
-  private readonly frozen = new Map<NodeId, NodeLife>()
-  private readonly stopping = new Set<NodeLife>()
+  private readonly frozen = new Map<NodeId, NodeIncarnation>()
+  private readonly stopping = new Set<NodeIncarnation>()
   /** For each powered-off node, the function that reconnects it to the network. */
   private readonly powerless = new Map<NodeId, () => void>()
 
-  constructor(world: ClusterWorld, weather: Weather, story: Story, clients: readonly Place[], damages: Damages) {
+  constructor(
+    world: ClusterWorld,
+    networkFaults: NetworkFaults,
+    eventLog: EventLog,
+    clients: readonly Place[],
+    corruption: CorruptionTracker,
+  ) {
     this.world = world
-    this.weather = weather
-    this.story = story
+    this.networkFaults = networkFaults
+    this.eventLog = eventLog
     this.clients = clients
-    this.damages = damages
+    this.corruption = corruption
   }
 
   get ids(): readonly NodeId[] {
@@ -45,7 +51,7 @@ export class Nodes {
     return this.ids.map(placeOf)
   }
 
-  lifeOf(id: NodeId): NodeLife | null {
+  incarnationOf(id: NodeId): NodeIncarnation | null {
     return this.world.node(id).life
   }
 
@@ -55,19 +61,19 @@ export class Nodes {
 
   /** The process is up, and is neither shutting down nor paused. */
   isRunning(id: NodeId): boolean {
-    const life = this.lifeOf(id)
+    const life = this.incarnationOf(id)
     return life !== null && !this.frozen.has(id) && !this.stopping.has(life) && life.failure === null
   }
 
   get allServe(): boolean {
-    return this.ids.every((id) => this.isRunning(id) && this.lifeOf(id)?.started === true)
+    return this.ids.every((id) => this.isRunning(id) && this.incarnationOf(id)?.started === true)
   }
 
   start(id: NodeId): void {
     this.restartAt.delete(id)
     this.powerless.get(id)?.()
     this.powerless.delete(id)
-    if (this.lifeOf(id) === null) this.world.start(id)
+    if (this.incarnationOf(id) === null) this.world.start(id)
   }
 
   /**
@@ -76,20 +82,20 @@ export class Nodes {
   kill(id: NodeId): void {
     this.restartAt.delete(id)
     this.frozen.delete(id)
-    this.world.kill(id, this.damages.isDamaged(id))
+    this.world.kill(id, this.corruption.isCorrupt(id))
   }
 
   /** Peers get no signal: connection attempts are not refused, and open connections are not reset until the machine is back. */
   cutPower(id: NodeId): void {
     const others = [...this.places.filter((it) => it !== placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
-    this.powerless.set(id, this.weather.begin(between([placeOf(id)], others, { cut: true })))
+    this.powerless.set(id, this.networkFaults.begin(between([placeOf(id)], others, { cut: true })))
     this.restartAt.delete(id)
     this.frozen.delete(id)
     this.world.kill(id, true)
   }
 
   freeze(id: NodeId): void {
-    const life = this.lifeOf(id)
+    const life = this.incarnationOf(id)
     if (life === null) return
     this.frozen.set(id, life)
     this.world.freeze(id)
@@ -98,17 +104,17 @@ export class Nodes {
   thaw(id: NodeId): void {
     const life = this.frozen.get(id)
     this.frozen.delete(id)
-    if (life !== undefined && this.lifeOf(id) === life) this.world.thaw(id)
+    if (life !== undefined && this.incarnationOf(id) === life) this.world.thaw(id)
   }
 
   /** Begins a controlled shutdown, like SIGTERM. Calls `stopped` if the shutdown completes cleanly. */
   stop(id: NodeId, stopped: () => void = () => {}): void {
-    const life = this.lifeOf(id)
+    const life = this.incarnationOf(id)
     if (life === null) return
     this.stopping.add(life)
     const end = (how: string): void => {
-      if (!this.stopping.delete(life) || this.lifeOf(id) !== life) return
-      this.story.tell('cluster', `node ${id} has stopped${how}`)
+      if (!this.stopping.delete(life) || this.incarnationOf(id) !== life) return
+      this.eventLog.record('cluster', `node ${id} has stopped${how}`)
       this.kill(id)
       if (how === '') stopped()
     }
@@ -121,7 +127,7 @@ export class Nodes {
   }
 
   isStopping(id: NodeId): boolean {
-    const life = this.lifeOf(id)
+    const life = this.incarnationOf(id)
     return life !== null && this.stopping.has(life)
   }
 
@@ -151,31 +157,31 @@ export class Nodes {
   }
 
   /** The node's disk is failing or failed recently. */
-  mayEnd(id: NodeId): boolean {
+  mayExit(id: NodeId): boolean {
     return (this.diskFaultUntil.get(id) ?? -Infinity) > this.world.clock.mono()
   }
 
   /** Cleans up processes that have exited, and restarts them. @throws Violation if no fault explains an exit */
-  look(): void {
+  reapExited(): void {
     const now = this.world.clock.mono()
     for (const id of this.ids) {
-      const life = this.lifeOf(id)
-      if (life !== null && life.failure !== null) this.bury(id, life.failure)
+      const life = this.incarnationOf(id)
+      if (life !== null && life.failure !== null) this.handleExit(id, life.failure)
       const restartAt = this.restartAt.get(id)
       if (restartAt !== undefined && now >= restartAt && !this.hasDiskFault(id)) {
-        this.story.tell('cluster', `restarting node ${id}`)
+        this.eventLog.record('cluster', `restarting node ${id}`)
         this.start(id)
       }
     }
   }
 
-  private bury(id: NodeId, reason: string): void {
+  private handleExit(id: NodeId, reason: string): void {
     const [first] = reason.split('\n')
     const isDiskError = /DiskError|log director|EIO/.test(reason) && !/ENOSPC/.test(reason)
     // As in Kafka, a starting node exits if it cannot reach ZooKeeper.
     const isUnreached = this.world.ensemble !== null && reason.startsWith('EnsembleUnreachableError')
-    hold(isUnreached || (isDiskError && this.mayEnd(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
-    this.story.tell('cluster', `node ${id} exits: ${first ?? ''}`)
+    checkInvariant(isUnreached || (isDiskError && this.mayExit(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
+    this.eventLog.record('cluster', `node ${id} exits: ${first ?? ''}`)
     this.kill(id)
     this.restartAt.set(id, this.world.clock.mono() + restartMs)
   }

@@ -19,7 +19,7 @@ export interface CampaignOptions {
   /** Maximum latency of an asynchronous disk call. */
   readonly diskDelayMs: Millis
   /** The metadata log has its own directory. */
-  readonly metadataApart: boolean
+  readonly hasMetadataDirectory: boolean
   readonly logDirs: number
   /** Bytes of metadata records between snapshots. */
   readonly snapshotBytes: number
@@ -70,7 +70,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Op
     pieceBytesMax: prng.pick([65_536, 65_536, 1_460, 100]),
     clockRates: ratesOf(nodes, prng),
     diskDelayMs: prng.pick([0, 0.3, 2, 10]),
-    metadataApart: prng.chance(0.4),
+    hasMetadataDirectory: prng.chance(0.4),
     logDirs: prng.chance(0.25) ? 2 : 1,
     snapshotBytes: prng.pick([1_500, 6_000, 20_971_520]),
     faults: swarmOf(prng),
@@ -125,6 +125,6 @@ export function describeOptions(options: CampaignOptions): string {
   const { clockRates, faults, ensemble, ...rest } = options
   const plain = Object.entries(rest).map(([name, value]) => `${name} ${value}`)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
-  const agreed = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
-  return [...plain, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...agreed].join(', ')
+  const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
+  return [...plain, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
 }

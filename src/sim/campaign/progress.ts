@@ -29,7 +29,7 @@ export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readon
 }
 
 /** Lists the nodes whose metadata lags. */
-export function behind(world: ClusterWorld): readonly string[] {
+export function laggingNodes(world: ClusterWorld): readonly string[] {
   const offsets = new Map([...world.nodes].map(([id, { life }]) => [id, life?.broker.metadata.offset ?? -1]))
   const newest = Math.max(...offsets.values())
   return [...offsets]
@@ -44,13 +44,14 @@ function isMoving({ addingReplicas, removingReplicas }: PartitionImage): boolean
 /**
  * The nodes that can each stay down: the others keep a majority and a leader candidate for every partition. `suspect` may have lost data.
  */
-export function dispensable(world: ClusterWorld, untrusted: NodeId | null): readonly NodeId[] {
+export function dispensable(world: ClusterWorld, suspect: NodeId | null): readonly NodeId[] {
   const partitions = partitionsOf(world.image())
   return [...world.nodes.keys()].filter((id) => {
     // A node that has not finished starting leaves the ISRs when it registers.
     const serves = (it: NodeId): boolean => it !== id && world.node(it).life?.started === true
-    const isLed = ({ isr, eligibleLeaderReplicas: elr }: PartitionImage): boolean => isr.some(serves) || elr.some((it) => it !== id)
-    return isCovered(world, id, untrusted) && partitions.every(isLed)
+    const hasLeaderCandidate = ({ isr, eligibleLeaderReplicas: elr }: PartitionImage): boolean =>
+      isr.some(serves) || elr.some((it) => it !== id)
+    return isCovered(world, id, suspect) && partitions.every(hasLeaderCandidate)
   })
 }
 
@@ -58,9 +59,9 @@ export function dispensable(world: ClusterWorld, untrusted: NodeId | null): read
  * Whether every partition has an ISR or ELR member other than `id` and `suspect`, in both the committed metadata and the active
  * controller's uncommitted state.
  */
-export function isCovered(world: ClusterWorld, id: NodeId, untrusted: NodeId | null): boolean {
+export function isCovered(world: ClusterWorld, id: NodeId, suspect: NodeId | null): boolean {
   const hasOther = ({ isr, eligibleLeaderReplicas }: PartitionImage): boolean =>
-    [...isr, ...eligibleLeaderReplicas].some((it) => it !== id && it !== untrusted)
+    [...isr, ...eligibleLeaderReplicas].some((it) => it !== id && it !== suspect)
   return [world.image(), committedImage(world)].every((image) => partitionsOf(image).every(hasOther))
 }
 

@@ -12,7 +12,7 @@ export interface SeedFailure {
   readonly message: string
   readonly options: string
   /** The last major events. */
-  readonly story: string
+  readonly eventLog: string
   /** All events. */
   readonly timeline: string
 }
@@ -37,24 +37,24 @@ export interface SeedOptions {
 export async function runSeed(seed: number, { overrides = {}, plan }: SeedOptions = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const run = new CampaignRun(options, plan ?? drawPlan(options))
-  const told = { options: describeOptions(options), explained: explainOptions(options) }
+  const description = { options: describeOptions(options), explained: explainOptions(options) }
   const onUncaught = (error: unknown): void => run.onUncaught(error)
   process.on('unhandledRejection', onUncaught)
   try {
     const report = await run.run()
-    return { report, failure: null, ...told, timeline: run.story.timeline() }
+    return { report, failure: null, ...description, timeline: run.eventLog.timeline() }
   } catch (error) {
     const rule = error instanceof Violation ? error.rule : 'error'
     const message = error instanceof Violation ? error.message : error instanceof Error ? (error.stack ?? error.message) : String(error)
-    const story = run.story.brief()
-    const timeline = run.story.timeline()
-    return { report: null, failure: { seed, rule, message, options: told.options, story, timeline }, ...told, timeline }
+    const eventLog = run.eventLog.brief()
+    const timeline = run.eventLog.timeline()
+    return { report: null, failure: { seed, rule, message, options: description.options, eventLog, timeline }, ...description, timeline }
   } finally {
     process.off('unhandledRejection', onUncaught)
   }
 }
 
 /** Formats a failure report. */
-export function describeFailure({ seed, rule, message, options, story }: SeedFailure): string {
-  return `seed ${seed} violates ${rule}\n${message}\n\nOptions: ${options}\n\nEvents:\n${story}\n`
+export function describeFailure({ seed, rule, message, options, eventLog }: SeedFailure): string {
+  return `seed ${seed} violates ${rule}\n${message}\n\nOptions: ${options}\n\nEvents:\n${eventLog}\n`
 }

@@ -10,6 +10,6 @@ export class Violation extends Error {
 }
 
 /** @throws Violation */
-export function hold(isSo: boolean, rule: string, message: () => string): asserts isSo {
-  if (!isSo) throw new Violation(rule, message())
+export function checkInvariant(condition: boolean, rule: string, message: () => string): asserts condition {
+  if (!condition) throw new Violation(rule, message())
 }

@@ -35,29 +35,29 @@ export class NumberColumn {
 /** Numbers distinct values from 0, in order of first appearance. */
 export class Interned<T> {
   private readonly numbers = new Map<T, number>()
-  private readonly things: T[] = []
+  private readonly values: T[] = []
 
   get size(): number {
-    return this.things.length
+    return this.values.length
   }
 
-  add(thing: T): number {
-    const known = this.numbers.get(thing)
+  add(value: T): number {
+    const known = this.numbers.get(value)
     if (known !== undefined) return known
-    const number = this.things.length
-    this.numbers.set(thing, number)
-    this.things.push(thing)
+    const number = this.values.length
+    this.numbers.set(value, number)
+    this.values.push(value)
     return number
   }
 
   /** Returns -1 for a value that was never added. */
-  find(thing: T): number {
-    return this.numbers.get(thing) ?? -1
+  find(value: T): number {
+    return this.numbers.get(value) ?? -1
   }
 
   at(number: number): T {
-    const thing = this.things[number]
-    if (thing === undefined) throw new RangeError(`index ${number} is out of range for ${this.things.length} values`)
-    return thing
+    const value = this.values[number]
+    if (value === undefined) throw new RangeError(`index ${number} is out of range for ${this.values.length} values`)
+    return value
   }
 }

@@ -1,5 +1,5 @@
 import { type Anomaly, type CycleStep, anomalyRules } from './anomaly.ts'
-import type { Verdict } from './judge.ts'
+import type { Verdict } from './checker.ts'
 import type { HistoryRecord, Operation } from './operation.ts'
 
 const shownMax = 8
@@ -80,8 +80,8 @@ function list(things: readonly (number | string)[]): string {
 }
 
 function records(shown: readonly HistoryRecord[], count: number): string {
-  const told = shown.slice(0, shownMax)
-  return `${told.map(place).join(', ')}${count > told.length ? ` and ${count - told.length} more` : ''}`
+  const listed = shown.slice(0, shownMax)
+  return `${listed.map(place).join(', ')}${count > listed.length ? ` and ${count - listed.length} more` : ''}`
 }
 
 function spots(where: string, found: readonly HistoryRecord[]): string {
@@ -94,12 +94,12 @@ function times(count: number): string {
 
 /** Formats the result as lines: the errors, the anomalies that client settings allow, and the skipped checks. */
 export function describeVerdict(verdict: Verdict): string[] {
-  const { errors, errorCounts, allowedCounts, unjudged, worstRealtimeLag: worst } = verdict
+  const { errors, errorCounts, allowedCounts, unchecked, worstRealtimeLag: worst } = verdict
   return [
     `${verdict.operations} operations, ${verdict.records} records: ${errors.length === 0 ? 'no anomalies' : counts(errorCounts)}`,
     ...errors.map(describeAnomaly),
     ...(allowedCounts.size === 0 ? [] : [`allowed by client settings: ${counts(allowedCounts)}`]),
-    ...unjudged.map((what) => `not checked: ${what}`),
+    ...unchecked.map((what) => `not checked: ${what}`),
     worst === null ? 'no poll lagged' : `longest lag: ${worst.lagMs} ms on ${worst.key}, observed by ${worst.process} at ${worst.at} ms`,
   ]
 }

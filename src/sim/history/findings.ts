@@ -6,21 +6,21 @@ export class Findings {
   readonly allowed: Anomaly[] = []
   readonly errorCounts = new Map<AnomalyKind, number>()
   readonly allowedCounts = new Map<AnomalyKind, number>()
-  readonly unjudged: string[] = []
-  private readonly toldMax: number
+  readonly unchecked: string[] = []
+  private readonly reportedMax: number
 
-  constructor(toldMax: number) {
-    this.toldMax = toldMax
+  constructor(reportedMax: number) {
+    this.reportedMax = reportedMax
   }
 
-  error(kind: AnomalyKind, tell: () => Anomaly): void {
-    if (countUp(this.errorCounts, kind) <= this.toldMax) this.errors.push(tell())
+  error(kind: AnomalyKind, describe: () => Anomaly): void {
+    if (countUp(this.errorCounts, kind) <= this.reportedMax) this.errors.push(describe())
   }
 
   /** Records an error if `isError`, and an allowed anomaly otherwise. */
-  found(kind: AnomalyKind, isError: boolean, tell: () => Anomaly): void {
-    if (isError) this.error(kind, tell)
-    else if (countUp(this.allowedCounts, kind) <= this.toldMax) this.allowed.push(tell())
+  found(kind: AnomalyKind, isError: boolean, describe: () => Anomaly): void {
+    if (isError) this.error(kind, describe)
+    else if (countUp(this.allowedCounts, kind) <= this.reportedMax) this.allowed.push(describe())
   }
 }
 

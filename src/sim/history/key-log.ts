@@ -14,7 +14,7 @@ export class KeyLog {
   private readonly values: Int32Array
   /** Additional values observed at a position. */
   readonly conflicts = new Map<number, number[]>()
-  private sureBefore = new Int32Array(1)
+  private committedBefore = new Int32Array(1)
   private hint = 0
 
   /** `offsets` may be unsorted and contain duplicates. */
@@ -57,9 +57,9 @@ export class KeyLog {
 
   /** Adds a value at a position. Returns false if the position already has that value. */
   put(position: number, value: number): boolean {
-    const there = this.valueAt(position)
-    if (there === value) return false
-    if (there === none) {
+    const existing = this.valueAt(position)
+    if (existing === value) return false
+    if (existing === none) {
       this.values[position] = value
       return true
     }
@@ -71,23 +71,23 @@ export class KeyLog {
   }
 
   /** Computes which positions hold a committed value. Call once, after all values are added. */
-  settle(isSure: (value: number) => boolean): void {
-    this.sureBefore = new Int32Array(this.length + 1)
+  indexCommitted(isCommitted: (value: number) => boolean): void {
+    this.committedBefore = new Int32Array(this.length + 1)
     let count = 0
     for (let position = 0; position < this.length; position += 1) {
-      if (this.valuesAt(position).some(isSure)) count += 1
-      this.sureBefore[position + 1] = count
+      if (this.valuesAt(position).some(isCommitted)) count += 1
+      this.committedBefore[position + 1] = count
     }
   }
 
-  isSure(position: number): boolean {
-    return this.sureBefore[position + 1] !== this.sureBefore[position]
+  isCommitted(position: number): boolean {
+    return this.committedBefore[position + 1] !== this.committedBefore[position]
   }
 
   /** The number of committed positions strictly between two offsets. */
-  sureBetween(from: Offset, to: Offset): number {
+  committedBetween(from: Offset, to: Offset): number {
     if (to <= from + 1) return 0
-    return (this.sureBefore[this.lowerBound(to)] ?? 0) - (this.sureBefore[this.lowerBound(from + 1)] ?? 0)
+    return (this.committedBefore[this.lowerBound(to)] ?? 0) - (this.committedBefore[this.lowerBound(from + 1)] ?? 0)
   }
 }
 

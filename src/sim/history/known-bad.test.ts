@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type AnomalyKind, anomalyRules } from './anomaly.ts'
 import { describeAnomaly } from './describe.ts'
-import type { JudgeOptions } from './judge-options.ts'
-import { examine } from './judge.ts'
+import type { CheckerOptions } from './checker-options.ts'
+import { examine } from './checker.ts'
 import { HistoryScript } from './script.ts'
 
 /** A history with one defect. The checker must report exactly this kind of anomaly, `times` times. */
@@ -11,7 +11,7 @@ interface KnownBad {
   readonly name: string
   readonly kind: AnomalyKind
   readonly times?: number
-  readonly options?: JudgeOptions
+  readonly options?: CheckerOptions
   readonly write: (h: HistoryScript) => unknown
 }
 

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { AnomalyKind } from './anomaly.ts'
 import { describeAnomaly } from './describe.ts'
-import type { JudgeOptions } from './judge-options.ts'
-import { examine } from './judge.ts'
+import type { CheckerOptions } from './checker-options.ts'
+import { examine } from './checker.ts'
 import { HistoryScript } from './script.ts'
 
 /** A valid history that looks suspicious. `allowed` lists the anomalies that stricter client settings would make errors. */
 interface KnownGood {
   readonly name: string
   readonly allowed?: readonly AnomalyKind[]
-  readonly options?: JudgeOptions
+  readonly options?: CheckerOptions
   readonly write: (h: HistoryScript) => unknown
 }
 
@@ -252,13 +252,13 @@ test('lag is measured from the time when the record existed and the consumer was
 
 test('skipped checks are reported', () => {
   const h = new HistoryScript().send('p', ['x:a@0'])
-  assert.deepEqual(examine(h.history).unjudged, ['H-4 and H-12: the history has no final drain'])
+  assert.deepEqual(examine(h.history).unchecked, ['H-4 and H-12: the history has no final drain'])
 })
 
 test('all anomalies are counted, but only the first few of each kind are kept', () => {
   const h = new HistoryScript()
   for (let offset = 0; offset < 100; offset += 1) h.poll('c', [`x:${offset}@${offset}`])
-  const verdict = examine(h.history, { toldMax: 3 })
+  const verdict = examine(h.history, { reportedMax: 3 })
   assert.equal(verdict.errors.length, 3)
   assert.equal(verdict.errorCounts.get('unwritten-read'), 100)
 })

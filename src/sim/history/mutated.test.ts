@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { goodOptions, recordGoodHistory } from './good-history.ts'
-import { examine } from './judge.ts'
+import { modelOptions, recordValidHistory } from './valid-history.ts'
+import { examine } from './checker.ts'
 import { type Mutation, historyOf, mutate, mutations } from './mutate.ts'
 import type { HistoryEvent } from './ndjson.ts'
 import { HistoryRecorder } from './recorder.ts'
@@ -26,12 +26,12 @@ for (const mutation of mutations) {
     const missed: number[] = []
     for (let seed = 1; tried < 100; seed += 1) {
       const events: HistoryEvent[] = []
-      recordGoodHistory(seed, 60, new HistoryRecorder(null, (event) => events.push(event)))
+      recordValidHistory(seed, 60, new HistoryRecorder(null, (event) => events.push(event)))
       const changed = mutate(events, mutation, seed)
-      const before = examine(historyOf(events), goodOptions)
+      const before = examine(historyOf(events), modelOptions)
       if (changed === null || before.allowed.length > 0) continue
       tried += 1
-      const { errors, allowed } = examine(historyOf(changed), goodOptions)
+      const { errors, allowed } = examine(historyOf(changed), modelOptions)
       if (errors.length + allowed.length > 0) found += 1
       else missed.push(seed)
     }

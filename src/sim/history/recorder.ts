@@ -20,19 +20,19 @@ export class HistoryRecorder {
   /** Declares the non-default settings of a process. Call before its first operation. */
   client(process: Process, declaration: Partial<ClientDeclaration>): void {
     this.history.declare(process, declaration)
-    this.tell({ type: 'client', process, declaration })
+    this.emit({ type: 'client', process, declaration })
   }
 
   invoke(process: Process, request: OperationRequest, t: Millis): OperationId {
     const id = this.history.begin(process, request, t)
-    this.tell({ type: 'invoke', id, process, t, request })
+    this.emit({ type: 'invoke', id, process, t, request })
     return id
   }
 
   /** Records sends that a transaction did not list in its invocation. Call before sending them. */
   sending(id: OperationId, sends: readonly SentRecord[]): void {
     this.history.addSends(id, sends)
-    this.tell({ type: 'sends', id, sends })
+    this.emit({ type: 'sends', id, sends })
   }
 
   ok(id: OperationId, t: Millis, result: OperationResult = {}): void {
@@ -51,10 +51,10 @@ export class HistoryRecorder {
 
   private end(id: OperationId, outcome: Outcome, t: Millis, result: OperationResult, error?: string): void {
     this.history.end(id, outcome, t, result, error)
-    this.tell({ type: outcome, id, t, result, ...(error === undefined ? {} : { error }) })
+    this.emit({ type: outcome, id, t, result, ...(error === undefined ? {} : { error }) })
   }
 
-  private tell(event: HistoryEvent): void {
+  private emit(event: HistoryEvent): void {
     this.write?.(`${historyLine(event)}\n`)
     this.observe?.(event)
   }

@@ -59,8 +59,8 @@ export class HistoryScript {
   }
 
   commit(process: Process, key: string, offset: number, generation?: number, outcome: Outcome = 'ok'): this {
-    const asked = { f: 'commit', group: 'g', positions: [{ key, offset }] } as const
-    return this.op(process, generation === undefined ? asked : { ...asked, generation }, {}, outcome)
+    const request = { f: 'commit', group: 'g', positions: [{ key, offset }] } as const
+    return this.op(process, generation === undefined ? request : { ...request, generation }, {}, outcome)
   }
 
   committed(process: Process, key: string, offset: number): this {

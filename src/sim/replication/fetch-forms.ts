@@ -19,8 +19,8 @@ export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buf
 const noEndOffset = { epoch: -1, endOffset: -1 }
 
 /** Fills in the defaults that a response would get from encoding and decoding. */
-export function toResponse(answer: FetchAnswer): FetchResponse {
-  const responses = (answer.responses ?? []).map(({ topicId: id, partitions }) => ({
+export function toResponse(response: FetchAnswer): FetchResponse {
+  const responses = (response.responses ?? []).map(({ topicId: id, partitions }) => ({
     topic: '',
     topicId: id ?? '',
     partitions: partitions.map((data) => ({
@@ -37,7 +37,7 @@ export function toResponse(answer: FetchAnswer): FetchResponse {
       records: Buffer.isBuffer(data.records) ? data.records : null,
     })),
   }))
-  return { throttleTimeMs: 0, errorCode: answer.errorCode ?? 0, sessionId: answer.sessionId ?? 0, responses, nodeEndpoints: [] }
+  return { throttleTimeMs: 0, errorCode: response.errorCode ?? 0, sessionId: response.sessionId ?? 0, responses, nodeEndpoints: [] }
 }
 
 /** Fills in the defaults that a request would get from encoding and decoding. */

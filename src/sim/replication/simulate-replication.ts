@@ -5,11 +5,9 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/fetch.ts'
 import type { IsrAnswer, PartitionEffect } from '../../replication/partition-replica.ts'
-import { SimulatedBroker } from './simulated-broker.ts'
-import type { BrokerOptions, BrokerWorld } from './broker-world.ts'
-import { ShippedController } from './shipped-controller.ts'
-import type { PartitionController, Proposal } from './partition-controller.ts'
-import { Judge } from './simulated-judge.ts'
+import { type BrokerOptions, type BrokerWorld, SimulatedBroker } from './simulated-broker.ts'
+import { PartitionController, type Proposal } from './partition-controller.ts'
+import { ReplicationChecker } from './replication-checker.ts'
 
 const faultsUntil = 3_000
 const quietFrom = 4_500
@@ -71,10 +69,10 @@ class Simulation implements BrokerWorld {
   readonly prng: Prng
   readonly options: ReplicationOptions
   readonly controller: PartitionController
-  readonly judge: Judge
+  readonly checker: ReplicationChecker
   private readonly brokers: readonly SimulatedBroker[]
   private readonly events = new Heap<Event>((a, b) => a.at - b.at || a.number - b.number)
-  private readonly cut = new Set<string>()
+  private readonly blockedLinks = new Set<string>()
   private readonly produces = new Map<number, { readonly broker: SimulatedBroker; readonly incarnation: number; readonly offset: Offset }>()
   private scheduled = 0
   private published: number
@@ -85,24 +83,24 @@ class Simulation implements BrokerWorld {
     this.prng = new Prng(seed)
     this.options = { ...drawOptions(this.prng), ...overrides }
     const ids = Array.from({ length: this.options.brokers }, (_, i) => i + 1)
-    this.controller = new ShippedController(ids, this.options.minIsr)
+    this.controller = new PartitionController(ids, this.options.minIsr)
     this.published = this.controller.history.length - 1
     this.brokers = ids.map((id) => new SimulatedBroker(id, this, this.controller.image))
-    this.judge = new Judge(this.brokers, this.controller, this.options.minIsr)
+    this.checker = new ReplicationChecker(this.brokers, this.controller, this.options.minIsr)
   }
 
   run(): void {
-    for (const broker of this.brokers) this.after(broker, 0, () => broker.learn(this.controller.image, 0))
+    for (const broker of this.brokers) this.after(broker, 0, () => broker.applyImage(this.controller.image, 0))
     this.at(0, () => this.produceSometimes())
-    this.at(0, () => this.upkeepSometimes())
+    this.at(0, () => this.runBackgroundTasks())
     this.at(20, () => this.faultSometimes())
     this.at(faultsUntil, () => this.heal())
     while (this.now < end) {
       const event = this.events.pop()
       if (event === undefined) break
-      this.happen(event)
+      this.runEvent(event)
     }
-    this.judge.verdict(this.values)
+    this.checker.checkAtEnd(this.values)
     for (const [value, { broker, incarnation }] of this.produces)
       assert(broker.incarnation !== incarnation, `P-4: the produce of ${value} to broker ${broker.id} never got a response`)
   }
@@ -111,55 +109,57 @@ class Simulation implements BrokerWorld {
     this.schedule(this.now + Math.max(0, delay), broker, run)
   }
 
-  sendFetch(from: SimulatedBroker, to: NodeId, request: FetchRequest, answered: (answer: FetchResponse | null) => void): void {
-    let isAnswered = false
-    const answerOnce = (answer: FetchResponse | null): void => {
-      if (!isAnswered) answered(answer)
-      isAnswered = true
+  sendFetch(from: SimulatedBroker, to: NodeId, request: FetchRequest, onResponse: (response: FetchResponse | null) => void): void {
+    let hasResponded = false
+    const respondOnce = (response: FetchResponse | null): void => {
+      if (!hasResponded) onResponse(response)
+      hasResponded = true
     }
     const target = this.broker(to)
-    this.after(from, request.maxWaitMs + 4 * this.options.delayMax + 50, () => answerOnce(null))
-    if (!target.isUp) this.after(from, this.delay(), () => answerOnce(null))
+    this.after(from, request.maxWaitMs + 4 * this.options.delayMax + 50, () => respondOnce(null))
+    if (!target.isUp) this.after(from, this.delay(), () => respondOnce(null))
     this.transmit(from.id, to, () =>
       this.after(target, this.delay(), () =>
-        target.handleFetch(request, (answer) => this.transmit(to, from.id, () => this.after(from, this.delay(), () => answerOnce(answer)))),
+        target.handleFetch(request, (response) =>
+          this.transmit(to, from.id, () => this.after(from, this.delay(), () => respondOnce(response))),
+        ),
       ),
     )
   }
 
   sendProposal(from: SimulatedBroker, proposal: Proposal): void {
     const { machine, brokerEpoch } = from
-    let isAnswered = false
-    const answer = (outcome: IsrAnswer): void => {
-      if (!isAnswered && machine === from.machine) from.input({ type: 'isrAnswered', proposal: proposal.proposal, answer: outcome })
-      isAnswered = true
+    let hasResponded = false
+    const onResult = (outcome: IsrAnswer): void => {
+      if (!hasResponded && machine === from.machine) from.input({ type: 'isrAnswered', proposal: proposal.proposal, answer: outcome })
+      hasResponded = true
     }
-    this.after(from, proposalTimeout, () => answer({ error: ErrorCode.REQUEST_TIMED_OUT }))
+    this.after(from, proposalTimeout, () => onResult({ error: ErrorCode.REQUEST_TIMED_OUT }))
     this.deliver(from.id, 0, () =>
       this.at(this.now + this.proposalDelay(), () => {
         const outcome = this.controller.alterPartition(from.id, brokerEpoch, proposal)
-        this.judge.note('alter-partition', from.id, outcome.error, proposal.isr.length)
-        if (outcome.error === ErrorCode.NONE) this.judge.isrChanged(from, proposal)
-        this.deliver(0, from.id, () => this.after(from, this.delay(), () => answer(outcome)))
+        this.checker.note('alter-partition', from.id, outcome.error, proposal.isr.length)
+        if (outcome.error === ErrorCode.NONE) this.checker.isrChanged(from, proposal)
+        this.deliver(0, from.id, () => this.after(from, this.delay(), () => onResult(outcome)))
       }),
     )
   }
 
   onEffect(broker: SimulatedBroker, effect: PartitionEffect): void {
-    this.judge.onEffect(broker, effect)
+    this.checker.onEffect(broker, effect)
     if (effect.type !== 'produceDone') return
     const produce = this.produces.get(effect.ticket)
     assert(produce?.broker === broker, 'P-4: a produce got two responses, or was never sent')
     this.produces.delete(effect.ticket)
-    if (effect.error === ErrorCode.NONE) this.judge.acknowledged(broker, produce.offset, effect.ticket)
+    if (effect.error === ErrorCode.NONE) this.checker.acknowledged(broker, produce.offset, effect.ticket)
   }
 
   onAppend(broker: SimulatedBroker, asLeader: boolean): void {
-    this.judge.onAppend(broker, asLeader)
+    this.checker.onAppend(broker, asLeader)
   }
 
   onTruncate(broker: SimulatedBroker, before: Offset, highWatermark: Offset): void {
-    this.judge.onTruncate(broker, before, highWatermark)
+    this.checker.onTruncate(broker, before, highWatermark)
   }
 
   private at(at: Millis, run: () => void): void {
@@ -171,7 +171,7 @@ class Simulation implements BrokerWorld {
     this.events.push({ at, number: this.scheduled, broker, incarnation: broker?.incarnation ?? 0, run })
   }
 
-  private happen(event: Event): void {
+  private runEvent(event: Event): void {
     this.now = event.at
     const { broker } = event
     if (broker !== null && (!broker.isUp || broker.incarnation !== event.incarnation)) return
@@ -181,7 +181,7 @@ class Simulation implements BrokerWorld {
     }
     event.run()
     this.publish()
-    this.judge.check(this.now)
+    this.checker.check(this.now)
   }
 
   private broker(id: NodeId): SimulatedBroker {
@@ -202,7 +202,7 @@ class Simulation implements BrokerWorld {
 
   /** Node 0 is the controller. */
   private deliver(from: NodeId, to: NodeId, deliver: () => void): void {
-    if (!this.isHealed && (this.cut.has(`${from}>${to}`) || this.prng.chance(this.options.loss))) return
+    if (!this.isHealed && (this.blockedLinks.has(`${from}>${to}`) || this.prng.chance(this.options.loss))) return
     deliver()
   }
 
@@ -218,15 +218,15 @@ class Simulation implements BrokerWorld {
     if (index === this.published) return
     this.published = index
     const { image } = this.controller
-    this.judge.note('metadata', image.leader, image.leaderEpoch, image.isr.length * 10 + image.elr.length)
-    for (const broker of this.brokers) this.tell(broker)
+    this.checker.note('metadata', image.leader, image.leaderEpoch, image.isr.length * 10 + image.elr.length)
+    for (const broker of this.brokers) this.sendMetadata(broker)
   }
 
-  private tell(broker: SimulatedBroker): void {
+  private sendMetadata(broker: SimulatedBroker): void {
     const { image, history } = this.controller
     const index = history.length - 1
     const delay = this.isHealed ? this.delay() : this.prng.fraction() * this.options.metadataDelayMax
-    this.after(broker, delay, () => broker.learn(image, index))
+    this.after(broker, delay, () => broker.applyImage(image, index))
   }
 
   private produceSometimes(): void {
@@ -241,7 +241,7 @@ class Simulation implements BrokerWorld {
 
   private produce(broker: SimulatedBroker, acks: number, epoch: number): void {
     if (broker.machine.epochError(epoch) !== ErrorCode.NONE || broker.machine.appendError(acks) !== ErrorCode.NONE) return
-    if (acks === -1) this.judge.mayAppend(broker)
+    if (acks === -1) this.checker.mayAppend(broker)
     this.values += 1
     const value = this.values
     const offset = broker.produce(value)
@@ -251,8 +251,8 @@ class Simulation implements BrokerWorld {
   }
 
   /** Background tasks of the brokers and the controller: heartbeats, session expiry and flushes. */
-  private upkeepSometimes(): void {
-    this.at(this.now + 20 + this.prng.fraction() * 80, () => this.upkeepSometimes())
+  private runBackgroundTasks(): void {
+    this.at(this.now + 20 + this.prng.fraction() * 80, () => this.runBackgroundTasks())
     for (const broker of this.brokers) {
       if (!broker.isUp) this.controller.fence(broker.id)
       else if (broker.pausedUntil <= this.now && broker.isRegistered) this.controller.unfence(broker.id, broker.brokerEpoch)
@@ -269,14 +269,14 @@ class Simulation implements BrokerWorld {
     if (this.prng.chance(pauses)) this.pause(broker)
     if (this.prng.chance(fences)) this.controller.fence(broker.id)
     if (this.prng.chance(moves)) this.controller.move(broker.id)
-    if (this.prng.chance(cuts)) this.cutLink(broker.id, this.prng.between(0, this.options.brokers))
+    if (this.prng.chance(cuts)) this.blockLink(broker.id, this.prng.between(0, this.options.brokers))
   }
 
   private crash(broker: SimulatedBroker): void {
     if (!broker.isUp) return
     const { log } = broker
-    const keep = this.options.isLossy && this.judge.mayLose(broker) ? this.prng.between(log.syncedEnd, log.end) : log.end
-    this.judge.note('crash', broker.id, keep, log.end)
+    const keep = this.options.isLossy && this.checker.mayLose(broker) ? this.prng.between(log.syncedEnd, log.end) : log.end
+    this.checker.note('crash', broker.id, keep, log.end)
     broker.crash(keep)
     this.at(this.now + this.prng.fraction() * 1000, () => this.restart(broker))
   }
@@ -287,31 +287,31 @@ class Simulation implements BrokerWorld {
     broker.pausedUntil = 0
     broker.brokerEpoch = this.controller.register(broker.id, broker.isDamaged)
     broker.isDamaged = false
-    this.judge.note('restart', broker.id, broker.brokerEpoch, broker.log.end)
-    this.tell(broker)
+    this.checker.note('restart', broker.id, broker.brokerEpoch, broker.log.end)
+    this.sendMetadata(broker)
   }
 
   private pause(broker: SimulatedBroker): void {
     broker.pausedUntil = this.now + this.prng.fraction() * 800
-    this.judge.note('pause', broker.id, Math.round(broker.pausedUntil), 0)
+    this.checker.note('pause', broker.id, Math.round(broker.pausedUntil), 0)
   }
 
-  private cutLink(a: NodeId, b: NodeId): void {
+  private blockLink(a: NodeId, b: NodeId): void {
     const links = this.prng.chance(0.5) ? [`${a}>${b}`, `${b}>${a}`] : [`${a}>${b}`]
-    for (const link of links) this.cut.add(link)
-    this.judge.note('cut', a, b, links.length)
+    for (const link of links) this.blockedLinks.add(link)
+    this.checker.note('cut', a, b, links.length)
     this.at(this.now + this.prng.fraction() * 1000, () => {
-      for (const link of links) this.cut.delete(link)
+      for (const link of links) this.blockedLinks.delete(link)
     })
   }
 
   private heal(): void {
     this.isHealed = true
-    this.judge.note('heal', 0, 0, 0)
+    this.checker.note('heal', 0, 0, 0)
     for (const broker of this.brokers) {
       broker.pausedUntil = 0
       if (!broker.isUp) this.restart(broker)
-      else this.tell(broker)
+      else this.sendMetadata(broker)
     }
   }
 }
@@ -322,8 +322,8 @@ export function simulateReplication(seed: number, overrides: Partial<Replication
   try {
     simulation.run()
   } catch (error) {
-    const story = `seed ${seed} at ${simulation.now.toFixed(1)} ms: ${error instanceof Error ? error.message : String(error)}\n${JSON.stringify(simulation.options)}\n${simulation.judge.story()}`
-    throw new Error(story, { cause: error })
+    const trace = `seed ${seed} at ${simulation.now.toFixed(1)} ms: ${error instanceof Error ? error.message : String(error)}\n${JSON.stringify(simulation.options)}\n${simulation.checker.trace()}`
+    throw new Error(trace, { cause: error })
   }
-  return simulation.judge.digest
+  return simulation.checker.digest
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { viewBytes } from '../../base/borrowed.ts'
+import type { Prng } from '../../base/prng.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
@@ -13,19 +14,40 @@ import {
 } from '../../replication/fetch-sessions.ts'
 import { type BrokerView, type PartitionEffect, type PartitionInput, PartitionReplica } from '../../replication/partition-replica.ts'
 import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetcher.ts'
-import type { BrokerWorld } from './broker-world.ts'
 import { dataOf, toRequest, toResponse } from './fetch-forms.ts'
 import { entriesOf, SimulatedLog } from './simulated-log.ts'
-import type { Image } from './partition-controller.ts'
+import type { Image, Proposal } from './partition-controller.ts'
 import { divergence, truncationOffset } from '../../replication/truncation.ts'
+
+export interface BrokerOptions {
+  readonly replicaLagTimeMaxMs: Millis
+  readonly fetchWaitMs: Millis
+  readonly sessionSlots: number
+  readonly batch: number
+  readonly minIsr: number
+}
+
+/** The simulation as a broker sees it: timers, the network and hooks for the checker. */
+export interface BrokerWorld {
+  readonly now: Millis
+  readonly prng: Prng
+  readonly options: BrokerOptions
+  /** Calls `run` after the delay, unless the broker has crashed since. */
+  after(broker: SimulatedBroker, delay: Millis, run: () => void): void
+  sendFetch(from: SimulatedBroker, to: NodeId, request: FetchRequest, onResponse: (response: FetchResponse | null) => void): void
+  sendProposal(from: SimulatedBroker, proposal: Proposal): void
+  onEffect(broker: SimulatedBroker, effect: PartitionEffect): void
+  onAppend(broker: SimulatedBroker, asLeader: boolean): void
+  onTruncate(broker: SimulatedBroker, before: Offset, highWatermark: Offset): void
+}
 
 export const topicId = 'simulatedTopicAAAAAAAA'
 
-interface Parked {
+interface DelayedFetch {
   readonly context: FetchContext
   readonly replica: NodeId
   readonly brokerEpoch: number
-  readonly answer: (answer: FetchResponse) => void
+  readonly sendResponse: (response: FetchResponse) => void
 }
 
 /** A broker with one partition: the state machines of src/replication, an in-memory log and minimal glue code. */
@@ -84,7 +106,7 @@ export class SimulatedBroker {
   }
 
   /** Applies an image. A new incarnation ignores metadata from before its registration. */
-  learn(image: Image, index: number): void {
+  applyImage(image: Image, index: number): void {
     if (index <= this.imageIndex && this.imageIndex > 0) return
     this.image = image
     this.imageIndex = index
@@ -110,30 +132,30 @@ export class SimulatedBroker {
     return this.log.end - 1
   }
 
-  handleFetch(request: FetchRequest, answer: (answer: FetchResponse) => void): void {
+  handleFetch(request: FetchRequest, sendResponse: (response: FetchResponse) => void): void {
     const { replicaId, replicaEpoch } = request.replicaState
     const context = this.sessions.open(request, 17, true, this.world.now)
-    const parked: Parked = { context, replica: replicaId, brokerEpoch: replicaEpoch, answer }
-    if (this.maybeAnswer(parked, context.kind !== 'incremental')) return
+    const delayed: DelayedFetch = { context, replica: replicaId, brokerEpoch: replicaEpoch, sendResponse }
+    if (this.maybeRespond(delayed, context.kind !== 'incremental')) return
     let isDone = false
     let isQueued = false
     const finish = (): void => {
       isDone = true
-      this.answer(parked, this.read(parked))
+      this.respond(delayed, this.read(delayed))
     }
-    const lookAgain = (): void => {
+    const recheck = (): void => {
       isQueued = false
-      if (!isDone) isDone = this.maybeAnswer(parked, false)
+      if (!isDone) isDone = this.maybeRespond(delayed, false)
     }
     context.watch({
       onTouched: () => {
-        if (!isQueued) this.world.after(this, 0, lookAgain)
+        if (!isQueued) this.world.after(this, 0, recheck)
         isQueued = true
       },
       onSuperseded: () => {
         if (isDone) return
         isDone = true
-        answer(toResponse(context.respond([], this.world.now)))
+        sendResponse(toResponse(context.respond([], this.world.now)))
       },
     })
     this.world.after(this, request.maxWaitMs, () => {
@@ -161,53 +183,55 @@ export class SimulatedBroker {
   }
 
   /** Responds if there are records, an error or a diverging epoch, or if `atOnce` is set. */
-  private maybeAnswer(parked: Parked, atOnce: boolean): boolean {
-    const results = this.read(parked)
-    const isNews = results.some(({ data }) => data.errorCode !== 0 || (data.divergingEpoch?.epoch ?? -1) >= 0 || data.records?.length !== 0)
-    if (isNews || atOnce) this.answer(parked, results)
-    else parked.context.settle(results)
-    return isNews || atOnce
+  private maybeRespond(delayed: DelayedFetch, atOnce: boolean): boolean {
+    const results = this.read(delayed)
+    const hasData = results.some(
+      ({ data }) => data.errorCode !== 0 || (data.divergingEpoch?.epoch ?? -1) >= 0 || data.records?.length !== 0,
+    )
+    if (hasData || atOnce) this.respond(delayed, results)
+    else delayed.context.settle(results)
+    return hasData || atOnce
   }
 
-  private answer({ context, answer, replica, brokerEpoch }: Parked, results: readonly PartitionResult[]): void {
+  private respond({ context, sendResponse, replica, brokerEpoch }: DelayedFetch, results: readonly PartitionResult[]): void {
     const offsetsOf = ({ currentLeaderEpoch }: SessionPartition): PartitionData | null => {
       const isServed = this.machine.fetchError(replica, brokerEpoch, currentLeaderEpoch) === ErrorCode.NONE
       return isServed ? dataOf(ErrorCode.NONE, this.machine.highWatermark, Buffer.alloc(0)) : null
     }
-    answer(toResponse(context.respond(results, this.world.now, offsetsOf)))
+    sendResponse(toResponse(context.respond(results, this.world.now, offsetsOf)))
   }
 
-  private read(parked: Parked): PartitionResult[] {
-    return parked.context.candidates().map((partition) => ({ partition, data: this.readOne(parked, partition) }))
+  private read(delayed: DelayedFetch): PartitionResult[] {
+    return delayed.context.candidates().map((partition) => ({ partition, data: this.readOne(delayed, partition) }))
   }
 
-  private readOne({ replica, brokerEpoch }: Parked, asked: SessionPartition): PartitionData {
-    const error = this.machine.fetchError(replica, brokerEpoch, asked.currentLeaderEpoch)
+  private readOne({ replica, brokerEpoch }: DelayedFetch, requested: SessionPartition): PartitionData {
+    const error = this.machine.fetchError(replica, brokerEpoch, requested.currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return dataOf(error, -1, Buffer.alloc(0))
-    const parting = divergence(
-      asked.lastFetchedEpoch,
-      asked.fetchOffset,
-      this.log.endOffsetFor(asked.lastFetchedEpoch),
+    const diverging = divergence(
+      requested.lastFetchedEpoch,
+      requested.fetchOffset,
+      this.log.endOffsetFor(requested.lastFetchedEpoch),
       this.log.endOffsetFor(this.log.lastEpoch),
     )
-    if (parting === 'out of range' || (parting === null && asked.fetchOffset > this.log.end)) {
+    if (diverging === 'out of range' || (diverging === null && requested.fetchOffset > this.log.end)) {
       return dataOf(ErrorCode.OFFSET_OUT_OF_RANGE, -1, Buffer.alloc(0))
     }
-    if (parting !== null) return { ...dataOf(ErrorCode.NONE, this.machine.highWatermark, Buffer.alloc(0)), divergingEpoch: parting }
-    const { fetchOffset, logStartOffset } = asked
-    this.input({ type: 'followerFetched', replica, brokerEpoch, leaderEpoch: asked.currentLeaderEpoch, fetchOffset, logStartOffset })
+    if (diverging !== null) return { ...dataOf(ErrorCode.NONE, this.machine.highWatermark, Buffer.alloc(0)), divergingEpoch: diverging }
+    const { fetchOffset, logStartOffset } = requested
+    this.input({ type: 'followerFetched', replica, brokerEpoch, leaderEpoch: requested.currentLeaderEpoch, fetchOffset, logStartOffset })
     return dataOf(ErrorCode.NONE, this.machine.highWatermark, this.log.read(fetchOffset, this.world.options.batch))
   }
 
   private apply(effects: readonly PartitionEffect[]): void {
     for (const effect of effects) {
-      this.carryOut(effect)
+      this.applyEffect(effect)
       this.world.onEffect(this, effect)
     }
     this.arm()
   }
 
-  private carryOut(effect: PartitionEffect): void {
+  private applyEffect(effect: PartitionEffect): void {
     switch (effect.type) {
       case 'highWatermark':
         if (this.world.prng.chance(0.3) || effect.offset < this.storedHighWatermark) this.storedHighWatermark = effect.offset
@@ -283,14 +307,14 @@ export class SimulatedBroker {
     this.requests += 1
     const number = this.requests
     this.awaiting.push(number)
-    this.world.sendFetch(this, this.fetchesFrom, toRequest(draft), (answer) => {
+    this.world.sendFetch(this, this.fetchesFrom, toRequest(draft), (response) => {
       if (fetcher !== this.fetcher || !this.awaiting.includes(number)) return
-      if (answer === null || this.awaiting[0] !== number) {
+      if (response === null || this.awaiting[0] !== number) {
         this.awaiting = []
         fetcher.onFailure(this.world.now)
       } else {
         this.awaiting.shift()
-        for (const action of fetcher.onResponse(this.world.now, answer)) this.follow(fetcher, action)
+        for (const action of fetcher.onResponse(this.world.now, response)) this.follow(fetcher, action)
       }
       this.pump()
     })

@@ -78,7 +78,7 @@ export function runFuzz(options: FuzzOptions): FuzzReport {
     const prng = new Prng(seed * 1_000_003 + done)
     const started = performance.now()
     const target = prng.pick([fuzzRequest, fuzzRequest, fuzzResponse, fuzzBatch, fuzzBatch])
-    const bytes = Buffer.concat(target.make(prng))
+    const bytes = Buffer.concat(target.generate(prng))
     try {
       if (target.read(prng, bytes)) counts.read += 1
       else counts.malformed += 1
@@ -94,7 +94,7 @@ export function runFuzz(options: FuzzOptions): FuzzReport {
 interface Target {
   readonly name: string
   /** Generates a mutated input. */
-  make(prng: Prng): readonly Buffer[]
+  generate(prng: Prng): readonly Buffer[]
   /** Returns whether the input was accepted. */
   read(prng: Prng, bytes: Buffer): boolean
 }
@@ -123,7 +123,7 @@ function checkStable(schema: Schema, version: number, message: unknown): void {
 }
 
 /** A mutated frame without its size prefix. Most frames keep an intact header, so that the body gets decoded. */
-function bentFrame(prng: Prng, parts: readonly Buffer[], headerBytes: number): Buffer {
+function mutatedFrame(prng: Prng, parts: readonly Buffer[], headerBytes: number): Buffer {
   const whole = Buffer.concat(parts).subarray(frameSizeBytes)
   const donor = randomBatch(prng)
   const kept = prng.chance(0.8) ? headerBytes : 0
@@ -134,10 +134,10 @@ const clientHeaderBytes = 10
 
 const fuzzRequest: Target = {
   name: 'request',
-  make(prng) {
+  generate(prng) {
     const { api, version } = prng.pick(pairs)
     const body = randomMessage(prng, api.request, version) as Record<string, never>
-    return [bentFrame(prng, writeRequest(api, version, 1, null, body), clientHeaderBytes)]
+    return [mutatedFrame(prng, writeRequest(api, version, 1, null, body), clientHeaderBytes)]
   },
   read(_prng, bytes) {
     const outcomes = [0x00, 0xff].map((garbage) => orMalformed(() => readRequest(surrounded(bytes, garbage))))
@@ -158,13 +158,13 @@ function readRequest(frame: Buffer): void {
 
 const fuzzResponse: Target = {
   name: 'response',
-  make(prng) {
+  generate(prng) {
     const { api, version } = prng.pick(pairs)
     const body = randomMessage(prng, api.response, version) as Record<string, never>
     const which = Buffer.alloc(4)
     which.writeInt16BE(api.key, 0)
     which.writeInt16BE(version, 2)
-    return [which, bentFrame(prng, writeResponse(api, version, 1, body), 4)]
+    return [which, mutatedFrame(prng, writeResponse(api, version, 1, body), 4)]
   },
   read(_prng, bytes) {
     const api = apiByKey.get(bytes.readInt16BE(0))
@@ -176,11 +176,11 @@ const fuzzResponse: Target = {
 
 const fuzzBatch: Target = {
   name: 'batch',
-  make(prng) {
+  generate(prng) {
     const batch = randomBatch(prng)
     const kept = prng.chance(0.7) ? batchHeaderBytes : 0
-    const bent = Buffer.concat([batch.subarray(0, kept), mutate(prng, batch.subarray(kept), randomBatch(prng))])
-    return [prng.chance(0.8) ? madePlausible(prng, bent) : bent]
+    const mutated = Buffer.concat([batch.subarray(0, kept), mutate(prng, batch.subarray(kept), randomBatch(prng))])
+    return [prng.chance(0.8) ? withValidHeader(prng, mutated) : mutated]
   },
   read(prng, bytes) {
     orMalformed(() => [...batchHeaders(bytes)])
@@ -208,7 +208,7 @@ function orMalformedOrLarge(read: () => void): void {
 }
 
 /** Repairs the length and CRC, and sometimes changes the codec, so that the input gets past those checks. */
-function madePlausible(prng: Prng, bytes: Buffer): Buffer {
+function withValidHeader(prng: Prng, bytes: Buffer): Buffer {
   if (bytes.length < batchHeaderBytes) return bytes
   const batch = Buffer.from(bytes)
   batch.writeInt32BE(batch.length - recordsLogOverhead, lengthAtByte)

@@ -16,7 +16,7 @@ function overwrite(prng: Prng, bytes: Buffer, length: number, write: (copy: Buff
   return copy
 }
 
-function cut(prng: Prng, bytes: Buffer): readonly [number, number] {
+function randomRange(prng: Prng, bytes: Buffer): readonly [number, number] {
   const a = prng.below(bytes.length + 1)
   const b = Math.min(bytes.length, a + prng.below(20))
   return [a, b]
@@ -31,27 +31,27 @@ const CHANGES: readonly Change[] = [
   (prng, bytes) => bytes.subarray(0, prng.below(bytes.length + 1)),
   (prng, bytes) => Buffer.concat([bytes, randomBytes(prng, prng.between(1, 8))]),
   (prng, bytes) => {
-    const [from, to] = cut(prng, bytes)
+    const [from, to] = randomRange(prng, bytes)
     return Buffer.concat([bytes.subarray(0, from), bytes.subarray(to)])
   },
   (prng, bytes) => {
-    const [from, to] = cut(prng, bytes)
+    const [from, to] = randomRange(prng, bytes)
     return Buffer.concat([bytes.subarray(0, to), bytes.subarray(from)])
   },
   (prng, bytes) => {
-    const [at] = cut(prng, bytes)
+    const [at] = randomRange(prng, bytes)
     return Buffer.concat([bytes.subarray(0, at), Buffer.from(prng.pick(VARINT_EDGES), 'hex'), bytes.subarray(at)])
   },
   (prng, bytes, donor) => {
-    const [at] = cut(prng, bytes)
-    const [from, to] = cut(prng, donor)
+    const [at] = randomRange(prng, bytes)
+    const [from, to] = randomRange(prng, donor)
     return Buffer.concat([bytes.subarray(0, at), donor.subarray(from, to), bytes.subarray(at)])
   },
 ]
 
 /** Applies a few random mutations that model buggy or malicious peers. Some splice in bytes from `donor`. */
 export function mutate(prng: Prng, bytes: Buffer, donor: Buffer): Buffer {
-  let bent = bytes
-  for (let left = prng.pick([1, 1, 1, 2, 3, 8]); left > 0; left -= 1) bent = prng.pick(CHANGES)(prng, bent, donor)
-  return bent
+  let mutated = bytes
+  for (let left = prng.pick([1, 1, 1, 2, 3, 8]); left > 0; left -= 1) mutated = prng.pick(CHANGES)(prng, mutated, donor)
+  return mutated
 }

@@ -5,9 +5,9 @@ import { type Api, apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'
 import { drawAnyTopicSettings, drawLosslessTopicSettings } from '../boundary-settings.ts'
-import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 
-const patienceMs: Millis = 3_000
+const requestTimeoutMs: Millis = 3_000
 const pauseMsMax: Millis = 1_500
 const partitionsMax = 4
 const topicConfig = 2
@@ -17,17 +17,17 @@ const setOperation = 0
 export class Admin implements CampaignClient {
   readonly name = 'admin'
   readonly place = 'admin'
-  private readonly of: ClientWorld
+  private readonly context: ClientContext
   private readonly prng: Prng
   private readonly replicas: number
   private readonly hasBoundarySettings: boolean
   private readonly topics = new Map<string, number>()
   private isStopped = false
-  private made = 0
+  private created = 0
 
-  constructor(of: ClientWorld, replicas: number, hasBoundarySettings: boolean) {
-    this.of = of
-    this.prng = prngOf(of.seed, this.name)
+  constructor(context: ClientContext, replicas: number, hasBoundarySettings: boolean) {
+    this.context = context
+    this.prng = prngFor(context.seed, this.name)
     this.replicas = replicas
     this.hasBoundarySettings = hasBoundarySettings
   }
@@ -35,7 +35,7 @@ export class Admin implements CampaignClient {
   async run(): Promise<void> {
     while (!this.isStopped) {
       await this.act()
-      await pauseOf(this.of.world, this.prng.between(20, pauseMsMax))
+      await sleep(this.context.world, this.prng.between(20, pauseMsMax))
     }
   }
 
@@ -60,27 +60,27 @@ export class Admin implements CampaignClient {
   }
 
   private async createTopic(): Promise<void> {
-    this.made += 1
-    const name = `made-${this.made}`
+    this.created += 1
+    const name = `made-${this.created}`
     const numPartitions = this.prng.between(1, 2)
     this.topics.set(name, numPartitions)
     const settings = this.hasBoundarySettings ? drawAnyTopicSettings(this.prng) : {}
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value }))
     const topic = { name, numPartitions, replicationFactor: this.replicas, assignments: [], configs }
-    await this.ask(`create ${name}`, apis.createTopics, { topics: [topic], timeoutMs: patienceMs }, (it) => it.topics[0]?.errorCode)
+    await this.send(`create ${name}`, apis.createTopics, { topics: [topic], timeoutMs: requestTimeoutMs }, (it) => it.topics[0]?.errorCode)
   }
 
   private async deleteTopic(name: string): Promise<void> {
     this.topics.delete(name)
-    const body = { topics: [{ name }], timeoutMs: patienceMs }
-    await this.ask(`delete ${name}`, apis.deleteTopics, body, (it) => it.responses[0]?.errorCode)
+    const body = { topics: [{ name }], timeoutMs: requestTimeoutMs }
+    await this.send(`delete ${name}`, apis.deleteTopics, body, (it) => it.responses[0]?.errorCode)
   }
 
   private async addPartition(name: string): Promise<void> {
     const count = Math.min(partitionsMax, (this.topics.get(name) ?? 1) + 1)
     this.topics.set(name, count)
-    const body = { topics: [{ name, count, assignments: null }], timeoutMs: patienceMs, validateOnly: false }
-    await this.ask(`grow ${name} to ${count} partitions`, apis.createPartitions, body, (it) => it.results[0]?.errorCode)
+    const body = { topics: [{ name, count, assignments: null }], timeoutMs: requestTimeoutMs, validateOnly: false }
+    await this.send(`grow ${name} to ${count} partitions`, apis.createPartitions, body, (it) => it.results[0]?.errorCode)
   }
 
   private async changeConfig(): Promise<void> {
@@ -89,35 +89,35 @@ export class Admin implements CampaignClient {
       ...(this.hasBoundarySettings ? drawLosslessTopicSettings(this.prng) : {}),
     }
     const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: setOperation, value }))
-    const body = { resources: [{ resourceType: topicConfig, resourceName: this.of.topic, configs }], validateOnly: false }
-    await this.ask('alter the topic configuration', apis.incrementalAlterConfigs, body, (it) => it.responses[0]?.errorCode)
+    const body = { resources: [{ resourceType: topicConfig, resourceName: this.context.topic, configs }], validateOnly: false }
+    await this.send('alter the topic configuration', apis.incrementalAlterConfigs, body, (it) => it.responses[0]?.errorCode)
   }
 
   private async reassign(): Promise<void> {
-    const ids = [...this.of.world.nodes.keys()]
-    const partition = this.prng.below(this.of.partitions)
+    const ids = [...this.context.world.nodes.keys()]
+    const partition = this.prng.below(this.context.partitions)
     const first = this.prng.below(ids.length)
     const replicas = Array.from({ length: this.replicas }, (_unused, at) => ids[(first + at) % ids.length] ?? 1)
-    const topics = [{ name: this.of.topic, partitions: [{ partitionIndex: partition, replicas }] }]
-    const body = { timeoutMs: patienceMs, topics }
+    const topics = [{ name: this.context.topic, partitions: [{ partitionIndex: partition, replicas }] }]
+    const body = { timeoutMs: requestTimeoutMs, topics }
     const what = `reassign partition ${partition} to ${replicas.join(', ')}`
-    await this.ask(what, apis.alterPartitionReassignments, body, (it) => it.responses[0]?.partitions[0]?.errorCode ?? it.errorCode)
+    await this.send(what, apis.alterPartitionReassignments, body, (it) => it.responses[0]?.partitions[0]?.errorCode ?? it.errorCode)
   }
 
-  private async ask<Req extends Schema, Res extends Schema>(
+  private async send<Req extends Schema, Res extends Schema>(
     what: string,
     api: Api<Req, Res>,
     body: Draft<Req>,
-    errorOf: (answer: Message<Res>) => number | undefined,
+    errorOf: (response: Message<Res>) => number | undefined,
   ): Promise<void> {
-    const { world, story } = this.of
+    const { world, eventLog } = this.context
     const id = this.prng.pick([...world.nodes.keys()])
     const peer = new Peer(world.clientPorts(this.place), { ...world.endpoint(id), clientId: this.name })
     try {
-      const answer = await peer.request(api, api.versionMax, body, { timeoutMs: patienceMs })
-      story.tell('client', `admin, at node ${id}: ${what}: ${errorName(errorOf(answer) ?? 0)}`, true)
+      const response = await peer.request(api, api.versionMax, body, { timeoutMs: requestTimeoutMs })
+      eventLog.record('client', `admin, at node ${id}: ${what}: ${errorName(errorOf(response) ?? 0)}`, true)
     } catch (error) {
-      story.tell('client', `admin, at node ${id}: ${what}: ${reasonOf(error)}`, true)
+      eventLog.record('client', `admin, at node ${id}: ${what}: ${reasonOf(error)}`, true)
     } finally {
       peer.close()
     }

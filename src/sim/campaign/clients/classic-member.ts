@@ -4,13 +4,13 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { JoinGroupResponse } from '../../../protocol/messages/join-group.ts'
 import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
-import type { Membership, MembershipHost, Signature } from './group-member.ts'
+import type { Membership, MembershipHost, MemberIdentity } from './group-member.ts'
 
 const sessionTimeoutMs: Millis = 2_000
 const rebalanceTimeoutMs: Millis = 3_000
 const requestMs: Millis = 1_500
 /** Added to the rebalance timeout, because JoinGroup returns only when the rebalance ends. */
-const joinPatienceMs: Millis = 1_500
+const joinGraceMs: Millis = 1_500
 const protocolName = 'range'
 const joinVersion = 9
 const syncVersion = 5
@@ -26,7 +26,7 @@ export class ClassicMembership implements Membership {
     this.host = host
   }
 
-  get signature(): Signature {
+  get identity(): MemberIdentity {
     return { memberId: this.memberId, epoch: this.generation }
   }
 
@@ -36,20 +36,20 @@ export class ClassicMembership implements Membership {
 
   private async heartbeat(): Promise<void> {
     const { host, memberId, generation } = this
-    const answer = await host.link.call(
+    const response = await host.link.call(
       apis.heartbeat,
       { groupId: host.groupId, generationId: generation, memberId },
       { timeoutMs: requestMs },
     )
-    const errorCode = answer?.errorCode ?? ErrorCode.NONE
+    const errorCode = response?.errorCode ?? ErrorCode.NONE
     if (errorCode === ErrorCode.NONE) return
     if (isOfCoordinator(errorCode)) return host.link.forget()
     // Offsets can still be committed while the group prepares to rebalance.
-    await this.giveUp(errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
+    await this.revokeAll(errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
     this.forgetAfter(errorCode)
   }
 
-  private async giveUp(commitsFirst: boolean): Promise<void> {
+  private async revokeAll(commitsFirst: boolean): Promise<void> {
     await this.host.own(new Set(), commitsFirst)
     this.isStable = false
   }
@@ -71,13 +71,13 @@ export class ClassicMembership implements Membership {
       protocolType: 'consumer',
       protocols: [{ name: protocolName, metadata }],
     }
-    const timeoutMs = rebalanceTimeoutMs + joinPatienceMs
-    const answer = await host.link.call(apis.joinGroup, body, { timeoutMs, version: joinVersion })
-    if (answer === null) return host.retryPause()
-    if (answer.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = answer.memberId
-    else if (answer.errorCode === ErrorCode.NONE) await this.sync(answer)
+    const timeoutMs = rebalanceTimeoutMs + joinGraceMs
+    const response = await host.link.call(apis.joinGroup, body, { timeoutMs, version: joinVersion })
+    if (response === null) return host.retryPause()
+    if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.memberId = response.memberId
+    else if (response.errorCode === ErrorCode.NONE) await this.sync(response)
     else {
-      this.forgetAfter(answer.errorCode)
+      this.forgetAfter(response.errorCode)
       await host.retryPause()
     }
   }
@@ -97,14 +97,14 @@ export class ClassicMembership implements Membership {
       protocolName,
       assignments,
     }
-    const timeoutMs = rebalanceTimeoutMs + joinPatienceMs
-    const answer = await host.link.call(apis.syncGroup, body, { timeoutMs, version: syncVersion })
-    if (answer === null) return host.retryPause()
-    if (answer.errorCode !== ErrorCode.NONE) {
-      this.forgetAfter(answer.errorCode)
+    const timeoutMs = rebalanceTimeoutMs + joinGraceMs
+    const response = await host.link.call(apis.syncGroup, body, { timeoutMs, version: syncVersion })
+    if (response === null) return host.retryPause()
+    if (response.errorCode !== ErrorCode.NONE) {
+      this.forgetAfter(response.errorCode)
       return host.retryPause()
     }
-    const assigned = parseAssignment(answer.assignment)?.assignedPartitions.find((it) => it.topic === host.topic)?.partitions ?? []
+    const assigned = parseAssignment(response.assignment)?.assignedPartitions.find((it) => it.topic === host.topic)?.partitions ?? []
     await host.own(new Set(assigned), false)
     this.isStable = true
   }
@@ -124,7 +124,7 @@ export class ClassicMembership implements Membership {
 
   async leave(): Promise<void> {
     const { host, memberId } = this
-    await this.giveUp(false)
+    await this.revokeAll(false)
     if (memberId === '') return
     await host.link.call(apis.leaveGroup, { groupId: host.groupId, members: [{ memberId }] }, { timeoutMs: requestMs, version: 4 })
   }

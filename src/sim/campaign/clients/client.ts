@@ -3,13 +3,13 @@ import type { Millis, Uuid } from '../../../base/units.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
 import type { HistoryRecorder } from '../../history/recorder.ts'
 import type { Place } from '../../network-links.ts'
-import type { Story } from '../story.ts'
+import type { EventLog } from '../event-log.ts'
 
 /** The context that all clients share. */
-export interface ClientWorld {
+export interface ClientContext {
   readonly world: ClusterWorld
   readonly recorder: HistoryRecorder
-  readonly story: Story
+  readonly eventLog: EventLog
   readonly seed: number
   /** The topic that all clients produce to and consume from. `partitions` is its initial partition count. */
   readonly topic: string
@@ -27,12 +27,12 @@ export interface CampaignClient {
   stop(): void
 }
 
-export function pauseOf(world: ClusterWorld, ms: Millis): Promise<void> {
+export function sleep(world: ClusterWorld, ms: Millis): Promise<void> {
   return new Promise((resolve) => void world.clock.after(ms, resolve))
 }
 
 /** A generator for one client, so that the other clients do not affect its random choices. */
-export function prngOf(seed: number, name: string): Prng {
+export function prngFor(seed: number, name: string): Prng {
   let hash = seed
   for (const char of name) hash = (Math.imul(hash, 31) + char.charCodeAt(0)) >>> 0
   return new Prng(hash)

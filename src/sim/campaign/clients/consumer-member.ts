@@ -3,7 +3,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ConsumerGroupHeartbeatResponse } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
-import type { Membership, MembershipHost, Signature } from './group-member.ts'
+import type { Membership, MembershipHost, MemberIdentity } from './group-member.ts'
 
 const heartbeatTimeoutMs: Millis = 1_500
 const rebalanceTimeoutMs: Millis = 5_000
@@ -18,30 +18,30 @@ export class ConsumerMembership implements Membership {
   /** The last assignment from the coordinator. */
   private target: ReadonlySet<number> | null = null
   /** The next heartbeat must report the owned partitions. */
-  private mustTell = true
+  private mustReportOwned = true
 
   constructor(host: MembershipHost) {
     this.host = host
     this.memberId = host.prng.uuid()
   }
 
-  get signature(): Signature {
+  get identity(): MemberIdentity {
     return { memberId: this.memberId, epoch: this.epoch === 0 ? -1 : this.epoch }
   }
 
   async step(): Promise<void> {
     const { host } = this
     const isJoining = this.epoch === 0
-    const answer = await host.link.call(apis.consumerGroupHeartbeat, this.request(isJoining), { timeoutMs: heartbeatTimeoutMs })
-    if (answer === null) {
+    const response = await host.link.call(apis.consumerGroupHeartbeat, this.request(isJoining), { timeoutMs: heartbeatTimeoutMs })
+    if (response === null) {
       this.isStable = false
       // The coordinator may not have received the owned partitions.
-      this.mustTell = true
+      this.mustReportOwned = true
       return host.retryPause()
     }
-    if (answer.errorCode !== ErrorCode.NONE) return this.onError(answer.errorCode)
-    this.mustTell = false
-    await this.onAnswer(answer)
+    if (response.errorCode !== ErrorCode.NONE) return this.onError(response.errorCode)
+    this.mustReportOwned = false
+    await this.onResponse(response)
   }
 
   private request(isJoining: boolean) {
@@ -51,12 +51,12 @@ export class ConsumerMembership implements Membership {
     const topicPartitions = owned.length === 0 || topicId === null ? [] : [{ topicId, partitions: owned }]
     const full = { rebalanceTimeoutMs, subscribedTopicNames: [host.topic], topicPartitions }
     if (isJoining) return { groupId: host.groupId, memberId, memberEpoch: epoch, ...full, topicPartitions: [] }
-    return this.mustTell
+    return this.mustReportOwned
       ? { groupId: host.groupId, memberId, memberEpoch: epoch, ...full }
       : { groupId: host.groupId, memberId, memberEpoch: epoch }
   }
 
-  private async onAnswer({ memberEpoch, assignment }: ConsumerGroupHeartbeatResponse): Promise<void> {
+  private async onResponse({ memberEpoch, assignment }: ConsumerGroupHeartbeatResponse): Promise<void> {
     const { host } = this
     if (assignment !== null) {
       const topicId = host.topicId()
@@ -67,14 +67,14 @@ export class ConsumerMembership implements Membership {
     if (kept.size < host.owned.size) {
       // Commit before taking the new epoch, because the records were read in the old one.
       await host.own(kept, true)
-      this.mustTell = true
+      this.mustReportOwned = true
     }
     this.epoch = memberEpoch
     if (this.target.size > host.owned.size) {
       await host.own(this.target, false)
-      this.mustTell = true
+      this.mustReportOwned = true
     }
-    this.isStable = !this.mustTell
+    this.isStable = !this.mustReportOwned
   }
 
   private async onError(errorCode: number): Promise<void> {
@@ -82,12 +82,12 @@ export class ConsumerMembership implements Membership {
     this.isStable = false
     if (isOfCoordinator(errorCode)) {
       host.link.forget()
-      this.mustTell = true
+      this.mustReportOwned = true
     } else if (errorCode === ErrorCode.FENCED_MEMBER_EPOCH || errorCode === ErrorCode.UNKNOWN_MEMBER_ID) {
       await host.own(new Set(), false)
       this.epoch = 0
       this.target = null
-      this.mustTell = true
+      this.mustReportOwned = true
     }
     await host.retryPause()
   }

@@ -18,14 +18,14 @@ export class GroupLink {
   private readonly place: Place
   private readonly peers = new Map<NodeId, Peer>()
   private coordinator: NodeId | null = null
-  private nextAsked: number
+  private nextNodeIndex: number
 
-  constructor(world: ClusterWorld, groupId: string, clientId: string, place: Place, firstAsked: number) {
+  constructor(world: ClusterWorld, groupId: string, clientId: string, place: Place, firstNodeIndex: number) {
     this.world = world
     this.groupId = groupId
     this.clientId = clientId
     this.place = place
-    this.nextAsked = firstAsked
+    this.nextNodeIndex = firstNodeIndex
   }
 
   forget(): void {
@@ -50,13 +50,13 @@ export class GroupLink {
 
   private async find(): Promise<NodeId | null> {
     const ids = [...this.world.nodes.keys()]
-    const asked = ids[this.nextAsked % ids.length] ?? 1
-    this.nextAsked += 1
+    const target = ids[this.nextNodeIndex % ids.length] ?? 1
+    this.nextNodeIndex += 1
     try {
       const body = { keyType: 0, coordinatorKeys: [this.groupId] }
       const { versionMax } = apis.findCoordinator
-      const answer = await this.peer(asked).request(apis.findCoordinator, versionMax, body, { timeoutMs: findTimeoutMs })
-      const found = answer.coordinators[0]
+      const response = await this.peer(target).request(apis.findCoordinator, versionMax, body, { timeoutMs: findTimeoutMs })
+      const found = response.coordinators[0]
       this.coordinator = found?.errorCode === ErrorCode.NONE ? found.nodeId : null
     } catch {
       this.coordinator = null

@@ -4,15 +4,15 @@ import type { ClusterClient } from '../../../client/cluster-client.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
-import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 import { GroupLink } from './group-link.ts'
 
-const fetchPatienceMs: Millis = 700
+const fetchTimeoutMs: Millis = 700
 const fetchWaitMs: Millis = 30
 const requestMs: Millis = 1_500
 const retryMsMax: Millis = 120
 /** On average, a member's process exits once in this many polls. */
-const pollsOfALife = 400
+const meanPollsPerProcess = 400
 
 /** Errors that guarantee that a commit was not applied. */
 const certainFailures: ReadonlySet<number> = new Set([
@@ -25,7 +25,7 @@ const certainFailures: ReadonlySet<number> = new Set([
 ])
 
 /** The member identity in an OffsetCommit or OffsetFetch request. */
-export interface Signature {
+export interface MemberIdentity {
   readonly memberId: string
   /** The generation or the member epoch. */
   readonly epoch: number
@@ -33,7 +33,7 @@ export interface Signature {
 
 /** The client side of the classic or the consumer group protocol. */
 export interface Membership {
-  readonly signature: Signature
+  readonly identity: MemberIdentity
   /** Sends one join or heartbeat and waits for the response. Reports assignment changes through `MembershipHost.own`. */
   step(): Promise<void>
   /** Leaves the group, on a best-effort basis. */
@@ -58,10 +58,10 @@ export interface MembershipHost {
   retryPause(): Promise<void>
 }
 
-export type MembershipMaker = (host: MembershipHost) => Membership
+export type MembershipFactory = (host: MembershipHost) => Membership
 
 /** One incarnation of a member's process. It consumes its assigned partitions, commits its positions and may crash at any time. */
-class Life implements MembershipHost {
+class MemberProcess implements MembershipHost {
   readonly link: GroupLink
   readonly groupId: string
   readonly topic: string
@@ -69,22 +69,22 @@ class Life implements MembershipHost {
   readonly process: string
   readonly membership: Membership
   owned: ReadonlySet<number> = new Set()
-  private readonly of: ClientWorld
+  private readonly context: ClientContext
   private readonly client: ClusterClient
   private readonly positions = new Map<number, Offset>()
   private readonly committed = new Map<number, Offset>()
 
-  constructor(process: string, place: string, groupId: string, of: ClientWorld, make: MembershipMaker) {
+  constructor(process: string, place: string, groupId: string, context: ClientContext, createMembership: MembershipFactory) {
     this.process = process
     this.groupId = groupId
-    this.topic = of.topic
-    this.of = of
-    this.prng = prngOf(of.seed, process)
-    this.link = new GroupLink(of.world, groupId, process, place, this.prng.below(100))
-    this.client = of.world.client(process, place)
-    this.membership = make(this)
-    of.recorder.client(process, { group: groupId, reportsRebalances: true })
-    const keys = Array.from({ length: of.partitions }, (_unused, partition) => this.key(partition))
+    this.topic = context.topic
+    this.context = context
+    this.prng = prngFor(context.seed, process)
+    this.link = new GroupLink(context.world, groupId, process, place, this.prng.below(100))
+    this.client = context.world.client(process, place)
+    this.membership = createMembership(this)
+    context.recorder.client(process, { group: groupId, reportsRebalances: true })
+    const keys = Array.from({ length: context.partitions }, (_unused, partition) => this.key(partition))
     this.end(this.begin({ f: 'subscribe', keys }))
   }
 
@@ -92,29 +92,29 @@ class Life implements MembershipHost {
     return partitionName(this.topic, partition)
   }
 
-  private begin(request: Parameters<ClientWorld['recorder']['invoke']>[1]): number {
-    return this.of.recorder.invoke(this.process, request, this.of.world.clock.mono())
+  private begin(request: Parameters<ClientContext['recorder']['invoke']>[1]): number {
+    return this.context.recorder.invoke(this.process, request, this.context.world.clock.mono())
   }
 
   private end(id: number): void {
-    this.of.recorder.ok(id, this.of.world.clock.mono())
+    this.context.recorder.ok(id, this.context.world.clock.mono())
   }
 
   retryPause(): Promise<void> {
-    return pauseOf(this.of.world, this.prng.between(10, retryMsMax))
+    return sleep(this.context.world, this.prng.between(10, retryMsMax))
   }
 
   async partitionCount(): Promise<number | null> {
     try {
-      const answer = await this.client.metadata([this.topic], { timeoutMs: requestMs })
-      return answer.topics[0]?.partitions.length ?? null
+      const response = await this.client.metadata([this.topic], { timeoutMs: requestMs })
+      return response.topics[0]?.partitions.length ?? null
     } catch {
       return null
     }
   }
 
   topicId(): string | null {
-    return this.of.topicId
+    return this.context.topicId
   }
 
   async own(partitions: ReadonlySet<number>, commitsFirst: boolean): Promise<void> {
@@ -139,11 +139,11 @@ class Life implements MembershipHost {
     const partition = this.prng.pick(all)
     const position = this.positions.get(partition)
     if (position === undefined) return this.fetchCommitted(partition)
-    const { recorder, world } = this.of
+    const { recorder, world } = this.context
     const id = this.begin({ f: 'poll' })
     try {
       const at = { topic: this.topic, partition }
-      const { records } = await this.client.fetch(at, position, { timeoutMs: fetchPatienceMs, maxWaitMs: fetchWaitMs })
+      const { records } = await this.client.fetch(at, position, { timeoutMs: fetchTimeoutMs, maxWaitMs: fetchWaitMs })
       // Like a real consumer, discard records of a partition that was revoked during the fetch.
       const isHeld = this.owned.has(partition) && this.positions.get(partition) === position
       const key = this.key(partition)
@@ -157,26 +157,26 @@ class Life implements MembershipHost {
   }
 
   private async fetchCommitted(partition: number): Promise<void> {
-    const { recorder, world } = this.of
-    const { memberId, epoch } = this.membership.signature
+    const { recorder, world } = this.context
+    const { memberId, epoch } = this.membership.identity
     const key = this.key(partition)
     const id = this.begin({ f: 'committed', group: this.groupId, keys: [key] })
     const topics = [{ name: this.topic, partitionIndexes: [partition] }]
     const group = { groupId: this.groupId, memberId: memberId === '' ? null : memberId, memberEpoch: epoch, topics }
     const body = { groups: [group], requireStable: true }
-    const answer = await this.link.call(apis.offsetFetch, body, { timeoutMs: requestMs, version: 9 })
-    const found = answer?.groups[0]
-    const of = found?.topics[0]?.partitions[0]
-    const error = found === undefined ? 'no response' : String(found.errorCode === ErrorCode.NONE ? of?.errorCode : found.errorCode)
-    if (of === undefined || found?.errorCode !== ErrorCode.NONE || of.errorCode !== ErrorCode.NONE) {
+    const response = await this.link.call(apis.offsetFetch, body, { timeoutMs: requestMs, version: 9 })
+    const found = response?.groups[0]
+    const context = found?.topics[0]?.partitions[0]
+    const error = found === undefined ? 'no response' : String(found.errorCode === ErrorCode.NONE ? context?.errorCode : found.errorCode)
+    if (context === undefined || found?.errorCode !== ErrorCode.NONE || context.errorCode !== ErrorCode.NONE) {
       recorder.info(id, world.clock.mono(), error)
       this.link.forget()
       return this.retryPause()
     }
-    recorder.ok(id, world.clock.mono(), { positions: [{ key, offset: of.committedOffset }] })
+    recorder.ok(id, world.clock.mono(), { positions: [{ key, offset: context.committedOffset }] })
     if (!this.owned.has(partition) || this.positions.has(partition)) return
-    this.positions.set(partition, Math.max(0, of.committedOffset))
-    this.committed.set(partition, Math.max(0, of.committedOffset))
+    this.positions.set(partition, Math.max(0, context.committedOffset))
+    this.committed.set(partition, Math.max(0, context.committedOffset))
   }
 
   commitSome(): Promise<void> {
@@ -185,23 +185,23 @@ class Life implements MembershipHost {
 
   private async commit(partitions: readonly number[]): Promise<void> {
     const due = partitions.filter((it) => (this.positions.get(it) ?? -1) > (this.committed.get(it) ?? -1))
-    const { memberId, epoch } = this.membership.signature
+    const { memberId, epoch } = this.membership.identity
     if (due.length === 0 || epoch < 0) return
     const positions = due.map((it) => ({ key: this.key(it), offset: this.positions.get(it) ?? 0 }))
-    const { recorder, world } = this.of
+    const { recorder, world } = this.context
     const id = this.begin({ f: 'commit', group: this.groupId, generation: epoch, positions })
-    const told = due.map((partitionIndex) => ({
+    const commits = due.map((partitionIndex) => ({
       partitionIndex,
       committedOffset: this.positions.get(partitionIndex) ?? 0,
       committedMetadata: '',
     }))
-    const body = { groupId: this.groupId, generationIdOrMemberEpoch: epoch, memberId, topics: [{ name: this.topic, partitions: told }] }
-    const answer = await this.link.call(apis.offsetCommit, body, { timeoutMs: requestMs, version: 9 })
-    const codes = answer?.topics.flatMap((topic) => topic.partitions.map((it) => it.errorCode)) ?? null
+    const body = { groupId: this.groupId, generationIdOrMemberEpoch: epoch, memberId, topics: [{ name: this.topic, partitions: commits }] }
+    const response = await this.link.call(apis.offsetCommit, body, { timeoutMs: requestMs, version: 9 })
+    const codes = response?.topics.flatMap((topic) => topic.partitions.map((it) => it.errorCode)) ?? null
     const now = world.clock.mono()
     if (codes?.every((it) => it === ErrorCode.NONE) === true) {
       recorder.ok(id, now)
-      for (const { partitionIndex, committedOffset } of told)
+      for (const { partitionIndex, committedOffset } of commits)
         if (this.owned.has(partitionIndex)) this.committed.set(partitionIndex, committedOffset)
     } else if (codes?.every((it) => certainFailures.has(it)) === true) recorder.fail(id, now, codes.join(' '))
     else recorder.info(id, now, codes?.join(' ') ?? 'no response')
@@ -219,67 +219,69 @@ export class GroupMember implements CampaignClient {
   readonly name: string
   readonly place: string
   readonly groupId: string
-  private readonly of: ClientWorld
-  private readonly make: MembershipMaker
+  private readonly context: ClientContext
+  private readonly createMembership: MembershipFactory
   private readonly heartbeatMs: Millis
   private isStopped = false
-  private life: Life | null = null
+  private current: MemberProcess | null = null
 
-  constructor(name: string, groupId: string, heartbeatMs: Millis, of: ClientWorld, make: MembershipMaker) {
+  constructor(name: string, groupId: string, heartbeatMs: Millis, context: ClientContext, createMembership: MembershipFactory) {
     this.name = name
     this.place = name
     this.groupId = groupId
     this.heartbeatMs = heartbeatMs
-    this.of = of
-    this.make = make
+    this.context = context
+    this.createMembership = createMembership
   }
 
   /** The owned partitions; null while the member is outside the group or rebalancing. */
   get stable(): ReadonlySet<number> | null {
-    return this.life?.membership.isStable === true ? this.life.owned : null
+    return this.current?.membership.isStable === true ? this.current.owned : null
   }
 
   describe(): string {
-    const { life } = this
-    return life === null ? `${this.name} is down` : `${this.name} ${life.membership.describe()}, owns [${[...life.owned].join(' ')}]`
+    const { current } = this
+    return current === null
+      ? `${this.name} is down`
+      : `${this.name} ${current.membership.describe()}, owns [${[...current.owned].join(' ')}]`
   }
 
   async run(): Promise<void> {
-    const prng = prngOf(this.of.seed, `${this.name}'s lives`)
+    const prng = prngFor(this.context.seed, `${this.name}'s lives`)
     for (let number = 1; !this.isStopped; number += 1) {
-      const life = new Life(`${this.name}/${number}`, this.place, this.groupId, this.of, this.make)
-      this.life = life
-      await this.live(life, prng)
-      if (this.isStopped || prng.chance(0.5)) await this.depart(life)
-      else this.of.story.tell('client', `${life.process} crashes`, true)
-      this.life = null
-      life.close()
-      await pauseOf(this.of.world, prng.between(1, 300))
+      const current = new MemberProcess(`${this.name}/${number}`, this.place, this.groupId, this.context, this.createMembership)
+      this.current = current
+      await this.consume(current, prng)
+      if (this.isStopped || prng.chance(0.5)) await this.depart(current)
+      else this.context.eventLog.record('client', `${current.process} crashes`, true)
+      this.current = null
+      current.close()
+      await sleep(this.context.world, prng.between(1, 300))
     }
   }
 
-  private async live(life: Life, prng: Prng): Promise<void> {
-    const { world } = this.of
+  private async consume(current: MemberProcess, prng: Prng): Promise<void> {
+    const { world } = this.context
     let heartbeatAt = -Infinity
     while (!this.isStopped) {
-      if (world.clock.mono() >= heartbeatAt || !life.membership.isStable) {
+      if (world.clock.mono() >= heartbeatAt || !current.membership.isStable) {
         heartbeatAt = world.clock.mono() + this.heartbeatMs
-        await life.membership.step()
+        await current.membership.step()
       }
-      await life.poll()
-      if (prng.chance(0.15)) await life.commitSome()
-      await pauseOf(world, prng.between(1, 60))
-      if (!this.isSettled && prng.chance(1 / pollsOfALife)) return
+      await current.poll()
+      if (prng.chance(0.15)) await current.commitSome()
+      await sleep(world, prng.between(1, 60))
+      if (!this.staysUp && prng.chance(1 / meanPollsPerProcess)) return
     }
   }
 
-  private async depart(life: Life): Promise<void> {
-    await life.commitSome()
-    await life.membership.leave()
+  private async depart(current: MemberProcess): Promise<void> {
+    await current.commitSome()
+    await current.membership.leave()
   }
 
   /** When set, the member's process stops exiting at random. */
-  isSettled = false
+  staysUp = false
 
   stop(): void {
     this.isStopped = true

@@ -1,29 +1,29 @@
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, partitionName } from '../../../base/units.ts'
-import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 
 const batchMax = 3
-const patienceMs: Millis = 8_000
+const requestTimeoutMs: Millis = 8_000
 const pauseMsMax: Millis = 40
 /** A send that takes this long is written to the event log. */
-const silenceMs: Millis = 500
+const slowSendMs: Millis = 500
 
 /** Produces unique values to all partitions, with idempotence and acks=all. Each partition has one batch in flight. */
 export class Producer implements CampaignClient {
   readonly name: string
   readonly place: string
   acknowledged = 0
-  private readonly of: ClientWorld
+  private readonly context: ClientContext
   private isStopped = false
 
-  constructor(name: string, of: ClientWorld) {
+  constructor(name: string, context: ClientContext) {
     this.name = name
     this.place = name
-    this.of = of
+    this.context = context
   }
 
   async run(): Promise<void> {
-    const all = Array.from({ length: this.of.partitions }, (_unused, partition) => this.produceTo(partition))
+    const all = Array.from({ length: this.context.partitions }, (_unused, partition) => this.produceTo(partition))
     await Promise.all(all)
   }
 
@@ -33,13 +33,13 @@ export class Producer implements CampaignClient {
 
   private async produceTo(partition: number): Promise<void> {
     const process = `${this.name}/${partition}`
-    const { world, seed } = this.of
-    const prng = prngOf(seed, process)
+    const { world, seed } = this.context
+    const prng = prngFor(seed, process)
     const client = world.client(process, this.place)
     for (let n = 0; !this.isStopped;) {
       const values = Array.from({ length: prng.between(1, batchMax) }, () => `${process}-${n++}`)
       await this.send(process, partition, values, (records) =>
-        client.produce({ topic: this.of.topic, partition }, records, { timeoutMs: patienceMs }),
+        client.produce({ topic: this.context.topic, partition }, records, { timeoutMs: requestTimeoutMs }),
       )
       await this.pause(prng)
     }
@@ -52,28 +52,28 @@ export class Producer implements CampaignClient {
     values: readonly string[],
     produce: (records: readonly { readonly value: Buffer }[]) => Promise<number>,
   ): Promise<void> {
-    const { recorder, world, topic, story } = this.of
+    const { recorder, world, topic, eventLog } = this.context
     const key = partitionName(topic, partition)
     const begin = world.clock.mono()
     const id = recorder.invoke(process, { f: 'send', sends: values.map((value) => ({ key, value })) }, begin)
-    const tell = (what: string): void => {
+    const logIfSlow = (what: string): void => {
       const took = world.clock.mono() - begin
-      if (took >= silenceMs) story.tell('client', `${this.name}: ${key} ${what} after ${took.toFixed(0)} ms`)
+      if (took >= slowSendMs) eventLog.record('client', `${this.name}: ${key} ${what} after ${took.toFixed(0)} ms`)
     }
     try {
       const offset = await produce(values.map((value) => ({ value: Buffer.from(value) })))
       this.acknowledged += values.length
-      tell('is acknowledged')
+      logIfSlow('is acknowledged')
       // The response to a duplicate batch may not include the offset.
       const offsets = values.map((_unused, at) => (offset < 0 ? null : offset + at))
       recorder.ok(id, world.clock.mono(), { offsets })
     } catch (error) {
-      tell('has no response')
+      logIfSlow('has no response')
       recorder.info(id, world.clock.mono(), reasonOf(error))
     }
   }
 
   private pause(prng: Prng): Promise<void> {
-    return pauseOf(this.of.world, prng.between(1, pauseMsMax))
+    return sleep(this.context.world, prng.between(1, pauseMsMax))
   }
 }

@@ -1,11 +1,11 @@
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import type { ClusterClient } from '../../../client/cluster-client.ts'
-import { type CampaignClient, type ClientWorld, pauseOf, prngOf, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 
-const patienceMs: Millis = 3_000
+const requestTimeoutMs: Millis = 3_000
 const waitMs: Millis = 60
 const pauseMsMax: Millis = 120
-const beginsAnewChance = 0.02
+const rewindProbability = 0.02
 
 /**
  * A consumer that assigns itself all partitions. It sometimes seeks to the beginning, so that the current leader serves old records from
@@ -14,27 +14,27 @@ const beginsAnewChance = 0.02
 export class Reader implements CampaignClient {
   readonly name: string
   readonly place: string
-  private readonly of: ClientWorld
+  private readonly context: ClientContext
   private isStopped = false
 
-  constructor(name: string, of: ClientWorld) {
+  constructor(name: string, context: ClientContext) {
     this.name = name
     this.place = name
-    this.of = of
+    this.context = context
   }
 
   async run(): Promise<void> {
-    const { world, recorder, partitions, topic, seed } = this.of
-    const prng = prngOf(seed, this.name)
+    const { world, recorder, partitions, topic, seed } = this.context
+    const prng = prngFor(seed, this.name)
     const client = world.client(this.name, this.place)
     const positions = new Map<number, Offset>(Array.from({ length: partitions }, (_unused, partition) => [partition, 0]))
     const keys = [...positions.keys()].map((partition) => partitionName(topic, partition))
     recorder.ok(recorder.invoke(this.name, { f: 'assign', keys }, world.clock.mono()), world.clock.mono())
     while (!this.isStopped) {
       const partition = prng.below(partitions)
-      if (prng.chance(beginsAnewChance)) this.beginAnew(partition, positions)
+      if (prng.chance(rewindProbability)) this.seekToBeginning(partition, positions)
       await this.poll(client, partition, positions)
-      await pauseOf(world, prng.between(1, pauseMsMax))
+      await sleep(world, prng.between(1, pauseMsMax))
     }
     client.close()
   }
@@ -43,20 +43,20 @@ export class Reader implements CampaignClient {
     this.isStopped = true
   }
 
-  private beginAnew(partition: number, positions: Map<number, Offset>): void {
-    const { recorder, world, topic } = this.of
+  private seekToBeginning(partition: number, positions: Map<number, Offset>): void {
+    const { recorder, world, topic } = this.context
     const at = [{ key: partitionName(topic, partition), offset: 0 }]
     recorder.ok(recorder.invoke(this.name, { f: 'seek', positions: at }, world.clock.mono()), world.clock.mono())
     positions.set(partition, 0)
   }
 
   private async poll(client: ClusterClient, partition: number, positions: Map<number, Offset>): Promise<void> {
-    const { recorder, world, topic } = this.of
+    const { recorder, world, topic } = this.context
     const key = partitionName(topic, partition)
     const id = recorder.invoke(this.name, { f: 'poll' }, world.clock.mono())
     try {
       const from = positions.get(partition) ?? 0
-      const { records } = await client.fetch({ topic, partition }, from, { timeoutMs: patienceMs, maxWaitMs: waitMs })
+      const { records } = await client.fetch({ topic, partition }, from, { timeoutMs: requestTimeoutMs, maxWaitMs: waitMs })
       const polls = records.map((it) => ({ key, value: it.value?.toString() ?? '', offset: it.offset }))
       const last = polls.at(-1)
       if (last !== undefined) positions.set(partition, last.offset + 1)
@@ -68,8 +68,8 @@ export class Reader implements CampaignClient {
 }
 
 /** Reads the whole topic with a new client, after all other clients have stopped. @throws ApiError or PeerError if a read fails */
-export async function drain(of: ClientWorld, name: string): Promise<number> {
-  const { world, recorder, topic, partitions } = of
+export async function drain(context: ClientContext, name: string): Promise<number> {
+  const { world, recorder, topic, partitions } = context
   const client = world.client(name, name)
   const all = Array.from({ length: partitions }, (_unused, partition) => partition)
   const keys = all.map((partition) => partitionName(topic, partition))

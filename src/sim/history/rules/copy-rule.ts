@@ -2,31 +2,31 @@ import { addTo } from '../../../base/grouped.ts'
 import type { LastDrain } from './drain-rules.ts'
 import type { Findings } from '../findings.ts'
 import { none } from '../history.ts'
-import type { Copy } from '../judge-options.ts'
+import type { Copy } from '../checker-options.ts'
 import type { HistoryRecord, Value } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /**
  * H-14: the outputs of an exactly-once copy hold each value as often as the inputs do, and nothing else. A copy from one partition to
  * another keeps the order. Missing values are reported only if the inputs and outputs were drained.
  */
-export function judgeCopy(reading: Reading, last: LastDrain, copy: Copy, findings: Findings): void {
-  const inputs = findPlaces(reading, copy.inputs)
-  const outputs = findPlaces(reading, copy.outputs)
+export function checkCopy(analysis: Analysis, last: LastDrain, copy: Copy, findings: Findings): void {
+  const inputs = findPlaces(analysis, copy.inputs)
+  const outputs = findPlaces(analysis, copy.outputs)
   for (const [value, placed] of outputs) {
     const places = inputs.get(value) ?? []
-    if (placed.length > places.length) tell(copy, value, places, placed, findings)
+    if (placed.length > places.length) reportMismatch(copy, value, places, placed, findings)
   }
   const isDrained = [...copy.inputs, ...copy.outputs].every(
-    (key) => last.drainOf(reading.history.keyNumber(key)) !== none || !hasLog(reading, key),
+    (key) => last.drainOf(analysis.history.keyNumber(key)) !== none || !hasLog(analysis, key),
   )
   if ((copy.isComplete ?? true) && isDrained && !last.isEmpty) {
     for (const [value, places] of inputs) {
       const placed = outputs.get(value) ?? []
-      if (placed.length < places.length) tell(copy, value, places, placed, findings)
+      if (placed.length < places.length) reportMismatch(copy, value, places, placed, findings)
     }
   }
-  if (copy.inputs.length === 1 && copy.outputs.length === 1) judgeSameOrder(copy, inputs, outputs, findings)
+  if (copy.inputs.length === 1 && copy.outputs.length === 1) checkSameOrder(copy, inputs, outputs, findings)
 }
 
 interface Place {
@@ -34,21 +34,21 @@ interface Place {
   readonly record: HistoryRecord
 }
 
-function hasLog(reading: Reading, key: string): boolean {
-  return reading.history.keyNumber(key) !== none
+function hasLog(analysis: Analysis, key: string): boolean {
+  return analysis.history.keyNumber(key) !== none
 }
 
 /** The committed occurrences of each value in these keys, in log order. */
-function findPlaces(reading: Reading, keys: readonly string[]): Map<Value, Place[]> {
-  const { history } = reading
+function findPlaces(analysis: Analysis, keys: readonly string[]): Map<Value, Place[]> {
+  const { history } = analysis
   const found = new Map<Value, Place[]>()
   for (const key of keys) {
     const number = history.keyNumber(key)
     if (number === none) continue
-    const log = reading.log(number)
+    const log = analysis.log(number)
     for (let position = 0; position < log.length; position += 1) {
       for (const value of log.valuesAt(position)) {
-        if (!reading.isSure(value)) continue
+        if (!analysis.isCommitted(value)) continue
         const name = history.valueName(value)
         const place = { position, record: history.placed(value, log.offsetAt(position)) }
         addTo(found, name, place)
@@ -58,7 +58,7 @@ function findPlaces(reading: Reading, keys: readonly string[]): Map<Value, Place
   return found
 }
 
-function tell(copy: Copy, value: Value, inputs: readonly Place[], outputs: readonly Place[], findings: Findings): void {
+function reportMismatch(copy: Copy, value: Value, inputs: readonly Place[], outputs: readonly Place[], findings: Findings): void {
   findings.error('consume-once', () => ({
     kind: 'consume-once',
     copy: copy.name,
@@ -68,7 +68,7 @@ function tell(copy: Copy, value: Value, inputs: readonly Place[], outputs: reado
   }))
 }
 
-function judgeSameOrder(
+function checkSameOrder(
   copy: Copy,
   inputs: ReadonlyMap<Value, readonly Place[]>,
   outputs: ReadonlyMap<Value, readonly Place[]>,

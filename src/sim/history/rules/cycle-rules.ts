@@ -2,7 +2,7 @@ import type { CycleStep } from '../anomaly.ts'
 import type { Findings } from '../findings.ts'
 import { none } from '../history.ts'
 import type { OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /** A write-read dependency: transaction `to` read `value`, which the source of the edge sent. */
 interface Edge {
@@ -14,30 +14,30 @@ interface Edge {
  * H-11: write-read dependencies between transactions form no cycle, because each transaction would have had to commit before the other.
  * Only read_committed reads create edges. Write order does not, because transactional writes may interleave freely.
  */
-export function judgeCycles(reading: Reading, findings: Findings): void {
-  const graph = new Graph(reading)
+export function checkCycles(analysis: Analysis, findings: Findings): void {
+  const graph = new Graph(analysis)
   for (const component of graph.components()) {
     findings.error('G1c', () => ({ kind: 'G1c', steps: graph.shortestCycle(component) }))
   }
 }
 
 class Graph {
-  private readonly reading: Reading
+  private readonly analysis: Analysis
   private readonly operations: OperationId[] = []
   private readonly nodes = new Map<OperationId, number>()
   private readonly edges: Edge[][] = []
 
-  constructor(reading: Reading) {
-    this.reading = reading
+  constructor(analysis: Analysis) {
+    this.analysis = analysis
     this.addNodes()
     for (const op of this.operations) this.addEdges(op)
   }
 
   /** A transaction that only reads or only writes cannot be in a cycle. */
   private addNodes(): void {
-    const { history } = this.reading
+    const { history } = this.analysis
     for (let op = 0; op < history.size; op += 1) {
-      if (history.kindOf(op) !== 'txn' || history.outcomeOf(op) === 'fail' || !this.reading.readsCommitted(op)) continue
+      if (history.kindOf(op) !== 'txn' || history.outcomeOf(op) === 'fail' || !this.analysis.readsCommitted(op)) continue
       let sends = false
       let polls = false
       for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
@@ -52,12 +52,12 @@ class Graph {
   }
 
   private addEdges(reader: OperationId): void {
-    const { history } = this.reading
+    const { history } = this.analysis
     const to = this.nodes.get(reader)
     for (let record = history.firstRecord(reader); record !== none; record = history.nextRecord(record)) {
       if (!history.isPolled(record)) continue
       const value = history.valueOf(record)
-      const writer = this.reading.onlyWriterOf(value)
+      const writer = this.analysis.onlyWriterOf(value)
       const from = this.nodes.get(writer)
       if (from !== undefined && to !== undefined && from !== to) this.edges[from]?.push({ to, value })
     }
@@ -136,7 +136,7 @@ class Graph {
   }
 
   private step(from: number, { to, value }: Edge): CycleStep {
-    const { history } = this.reading
+    const { history } = this.analysis
     return {
       key: history.keyName(history.keyOf(value)),
       value: history.valueName(value),

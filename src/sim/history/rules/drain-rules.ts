@@ -1,7 +1,7 @@
 import type { Findings } from '../findings.ts'
 import { type History, none } from '../history.ts'
 import type { HistoryRecord, OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /** The final state: the last completed drain of each key, and the values that it polled. */
 export class LastDrain {
@@ -10,11 +10,11 @@ export class LastDrain {
   private readonly ends = new Map<number, number>()
   private readonly seenValues: Uint8Array
 
-  constructor(reading: Reading) {
-    this.history = reading.history
-    this.seenValues = new Uint8Array(reading.history.valueCount)
+  constructor(analysis: Analysis) {
+    this.history = analysis.history
+    this.seenValues = new Uint8Array(analysis.history.valueCount)
     this.findDrains()
-    for (const drain of new Set(this.drains.values())) this.findSeen(reading, drain)
+    for (const drain of new Set(this.drains.values())) this.findSeen(analysis, drain)
   }
 
   get isEmpty(): boolean {
@@ -51,9 +51,9 @@ export class LastDrain {
     }
   }
 
-  private findSeen(reading: Reading, drain: OperationId): void {
+  private findSeen(analysis: Analysis, drain: OperationId): void {
     const { history } = this
-    for (const op of reading.operationsOf(history.processOf(drain))) {
+    for (const op of analysis.operationsOf(history.processOf(drain))) {
       if (op < drain || history.invokedAt(op) > history.completedAt(drain)) continue
       for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
         const value = history.valueOf(record)
@@ -64,38 +64,38 @@ export class LastDrain {
 }
 
 /** H-12: the final drain reads all records of a transaction or none. Only values with a single writer count. Returns the missing values. */
-export function judgeTornTransactions(reading: Reading, drain: LastDrain, findings: Findings): ReadonlySet<number> {
-  const { history } = reading
+export function checkTornTransactions(analysis: Analysis, drain: LastDrain, findings: Findings): ReadonlySet<number> {
+  const { history } = analysis
   const torn = new Set<number>()
   for (let op = 0; op < history.size; op += 1) {
     if (history.kindOf(op) !== 'txn' || history.outcomeOf(op) === 'fail' || history.firstRecord(op) === none) continue
-    const { seen, missing } = partsOf(reading, drain, op)
+    const { seen, missing } = partsOf(analysis, drain, op)
     if (seen.length === 0 || missing.length === 0) continue
     for (const record of missing) torn.add(history.valueOf(record))
     findings.error('torn-transaction', () => ({
       kind: 'torn-transaction',
       operation: history.operation(op),
-      seen: seen.map((record) => placedRecord(reading, record)),
-      missing: missing.map((record) => placedRecord(reading, record)),
+      seen: seen.map((record) => placedRecord(analysis, record)),
+      missing: missing.map((record) => placedRecord(analysis, record)),
     }))
   }
   return torn
 }
 
-function placedRecord(reading: Reading, record: number): HistoryRecord {
-  return reading.history.placed(reading.history.valueOf(record), reading.sentOffset(record))
+function placedRecord(analysis: Analysis, record: number): HistoryRecord {
+  return analysis.history.placed(analysis.history.valueOf(record), analysis.sentOffset(record))
 }
 
-function partsOf(reading: Reading, last: LastDrain, op: OperationId): { seen: number[]; missing: number[] } {
-  const { history } = reading
+function partsOf(analysis: Analysis, last: LastDrain, op: OperationId): { seen: number[]; missing: number[] } {
+  const { history } = analysis
   const seen: number[] = []
   const missing: number[] = []
   for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
     const value = history.valueOf(record)
     const key = history.keyOf(value)
     const drain = last.drainOf(key)
-    if (history.isPolled(record) || drain === none || reading.onlyWriterOf(value) !== op || reading.isExpiring(key)) continue
-    if (!reading.readsCommitted(drain) || !isBefore(reading, last, op, drain, record)) continue
+    if (history.isPolled(record) || drain === none || analysis.onlyWriterOf(value) !== op || analysis.isExpiring(key)) continue
+    if (!analysis.readsCommitted(drain) || !isBefore(analysis, last, op, drain, record)) continue
     ;(last.hasSeen(value) ? seen : missing).push(record)
   }
   return { seen, missing }
@@ -105,8 +105,8 @@ function partsOf(reading: Reading, last: LastDrain, op: OperationId): { seen: nu
  * Whether the drain must include the record: its operation completed before the drain began, or began before it and never completed, or the
  * record lies below the drain's end offset.
  */
-function isBefore(reading: Reading, last: LastDrain, op: OperationId, drain: OperationId, record: number): boolean {
-  const { history } = reading
+function isBefore(analysis: Analysis, last: LastDrain, op: OperationId, drain: OperationId, record: number): boolean {
+  const { history } = analysis
   const completedAt = history.completedAt(op)
   if (completedAt < history.invokedAt(drain) || (completedAt === Infinity && history.invokedAt(op) <= history.invokedAt(drain))) return true
   const offset = history.offsetOf(record)
@@ -118,23 +118,28 @@ function isBefore(reading: Reading, last: LastDrain, op: OperationId, drain: Ope
 }
 
 /** H-4: the final drain reads every acknowledged record. Skips values that were already reported as lost or torn. */
-export function judgeUnseen(reading: Reading, last: LastDrain, toldAlready: readonly ReadonlySet<number>[], findings: Findings): void {
-  const { history } = reading
+export function checkUnseen(
+  analysis: Analysis,
+  last: LastDrain,
+  alreadyReported: readonly ReadonlySet<number>[],
+  findings: Findings,
+): void {
+  const { history } = analysis
   for (let op = 0; op < history.size; op += 1) {
-    if (reading.outcomeOf(op) !== 'ok') continue
+    if (analysis.outcomeOf(op) !== 'ok') continue
     for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
       const value = history.valueOf(record)
       if (history.isPolled(record) || last.hasSeen(value)) continue
       const key = history.keyOf(value)
       const drain = last.drainOf(key)
-      if (drain === none || reading.isExpiring(key) || !isBefore(reading, last, op, drain, record)) continue
-      if (toldAlready.some((told) => told.has(value))) continue
+      if (drain === none || analysis.isExpiring(key) || !isBefore(analysis, last, op, drain, record)) continue
+      if (alreadyReported.some((reported) => reported.has(value))) continue
       findings.error('unseen', () => ({
         kind: 'unseen',
-        ...placedRecord(reading, record),
+        ...placedRecord(analysis, record),
         writer: history.operation(op),
         drain: history.operation(drain),
-        wasReadBefore: reading.readerOf(value) !== none,
+        wasReadBefore: analysis.readerOf(value) !== none,
       }))
     }
   }

@@ -3,7 +3,7 @@ import { type RegisterOp, whyNotLinearizable } from '../../groups/register.ts'
 import type { Findings } from '../findings.ts'
 import { type History, none } from '../history.ts'
 import type { Key, OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /** A register with more operations is not checked, because the search takes quadratic time. */
 const registerOpsMax = 10_000
@@ -19,11 +19,11 @@ interface Committed {
   highestBy: OperationId
 }
 
-export function judgeGroups(reading: Reading, findings: Findings): void {
-  const committed = findCommitted(reading.history)
-  judgeOwners(reading.history, findings)
-  for (const one of committed) judgeRegister(reading.history, one, findings)
-  judgeGroupSkips(reading, committed, findings)
+export function checkGroups(analysis: Analysis, findings: Findings): void {
+  const committed = findCommitted(analysis.history)
+  checkOwners(analysis.history, findings)
+  for (const one of committed) checkRegister(analysis.history, one, findings)
+  checkGroupSkips(analysis, committed, findings)
 }
 
 function isCommit(history: History, op: OperationId): boolean {
@@ -59,11 +59,11 @@ function findCommitted(history: History): readonly Committed[] {
 }
 
 /** G-2, G-3: a group's committed offset is a linearizable register, even across coordinator changes. */
-function judgeRegister(history: History, { group, key, register, operations }: Committed, findings: Findings): void {
+function checkRegister(history: History, { group, key, register, operations }: Committed, findings: Findings): void {
   const name = `commits of group ${group} for ${key}`
   if (!register.some(({ kind }) => kind === 'read')) return
   if (register.length > registerOpsMax) {
-    findings.unjudged.push(`${name}: ${register.length} operations exceed the limit of ${registerOpsMax}`)
+    findings.unchecked.push(`${name}: ${register.length} operations exceed the limit of ${registerOpsMax}`)
     return
   }
   try {
@@ -73,12 +73,12 @@ function judgeRegister(history: History, { group, key, register, operations }: C
     findings.error('commit-register', () => ({ kind: 'commit-register', group, key, operation: history.operation(op) }))
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
-    findings.unjudged.push(`${name}: ${error.message}`)
+    findings.unchecked.push(`${name}: ${error.message}`)
   }
 }
 
 /** G-1: within one generation or member epoch, only one process commits offsets for a partition. */
-function judgeOwners(history: History, findings: Findings): void {
+function checkOwners(history: History, findings: Findings): void {
   const owners = new Map<string, OperationId>()
   for (let op = 0; op < history.size; op += 1) {
     if (!isCommit(history, op) || history.outcomeOf(op) !== 'ok') continue
@@ -101,13 +101,13 @@ function judgeOwners(history: History, findings: Findings): void {
 }
 
 /** Some member received every record below the group's committed offset. Skipped if a member starts at the latest offset. */
-function judgeGroupSkips(reading: Reading, committed: readonly Committed[], findings: Findings): void {
-  const { history } = reading
+function checkGroupSkips(analysis: Analysis, committed: readonly Committed[], findings: Findings): void {
+  const { history } = analysis
   for (const group of new Set(committed.map((one) => one.group))) {
     const members = membersOf(history, group)
     if (members.length === 0 || members.some((process) => history.declarationOf(process).startsAt === 'latest')) continue
-    const given = givenTo(reading, members)
-    for (const one of committed) if (one.group === group && one.highestBy !== none) judgeGroupSkip(reading, one, given, findings)
+    const given = givenTo(analysis, members)
+    for (const one of committed) if (one.group === group && one.highestBy !== none) checkGroupSkip(analysis, one, given, findings)
   }
 }
 
@@ -117,11 +117,11 @@ function membersOf(history: History, group: string): number[] {
   )
 }
 
-function givenTo(reading: Reading, members: readonly number[]): Uint8Array {
-  const { history } = reading
+function givenTo(analysis: Analysis, members: readonly number[]): Uint8Array {
+  const { history } = analysis
   const given = new Uint8Array(history.valueCount)
   for (const process of members) {
-    for (const op of reading.operationsOf(process)) {
+    for (const op of analysis.operationsOf(process)) {
       for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record))
         if (history.isPolled(record)) given[history.valueOf(record)] = 1
     }
@@ -129,14 +129,14 @@ function givenTo(reading: Reading, members: readonly number[]): Uint8Array {
   return given
 }
 
-function judgeGroupSkip(reading: Reading, { group, key, highest, highestBy }: Committed, given: Uint8Array, findings: Findings): void {
-  const { history } = reading
+function checkGroupSkip(analysis: Analysis, { group, key, highest, highestBy }: Committed, given: Uint8Array, findings: Findings): void {
+  const { history } = analysis
   const number = history.keyNumber(key)
-  if (number === none || reading.isExpiring(number)) return
-  const log = reading.log(number)
+  if (number === none || analysis.isExpiring(number)) return
+  const log = analysis.log(number)
   for (let position = 0; position < log.length && log.offsetAt(position) < highest; position += 1) {
     const values = log.valuesAt(position)
-    const missing = values.find((value) => reading.isSure(value))
+    const missing = values.find((value) => analysis.isCommitted(value))
     if (missing === undefined || values.some((value) => given[value] === 1)) continue
     findings.error('group-skip', () => ({
       kind: 'group-skip',

@@ -2,9 +2,9 @@ import type { Millis, Offset } from '../../../base/units.ts'
 import { NumberColumn } from '../columns.ts'
 import type { Findings } from '../findings.ts'
 import { type History, none } from '../history.ts'
-import type { RealtimeLag } from '../judge-options.ts'
+import type { RealtimeLag } from '../checker-options.ts'
 import type { OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /** The highest known offset of one key over time: increasing offsets, each with the time at which it became known. */
 class Frontier {
@@ -18,7 +18,7 @@ class Frontier {
   }
 
   /** The time at which a record after `offset` became known; Infinity if none is known. */
-  knownBehind(offset: Offset): Millis {
+  knownAfter(offset: Offset): Millis {
     let low = 0
     let high = this.offsets.length
     while (low < high) {
@@ -42,31 +42,31 @@ interface Following {
  * only the keys that the poll returned count. Drains are not measured.
  */
 export class LagRule {
-  private readonly reading: Reading
+  private readonly analysis: Analysis
   private readonly history: History
   private readonly from: Millis
   private readonly lagMsMax: Millis
   private readonly frontiers: readonly Frontier[]
   worst: RealtimeLag | null = null
 
-  constructor(reading: Reading, from: Millis, lagMsMax: Millis) {
-    this.reading = reading
-    this.history = reading.history
+  constructor(analysis: Analysis, from: Millis, lagMsMax: Millis) {
+    this.analysis = analysis
+    this.history = analysis.history
     this.from = from
     this.lagMsMax = lagMsMax
-    this.frontiers = reading.logs.map(() => new Frontier())
+    this.frontiers = analysis.logs.map(() => new Frontier())
     this.findFrontiers()
   }
 
-  judge(findings: Findings): void {
-    for (let process = 0; process < this.history.processCount; process += 1) this.judgeProcess(process, findings)
+  check(findings: Findings): void {
+    for (let process = 0; process < this.history.processCount; process += 1) this.checkProcess(process, findings)
   }
 
   private findFrontiers(): void {
     const { history } = this
-    const over = Array.from({ length: history.size }, (_, op) => op).filter((op) => history.outcomeOf(op) === 'ok')
-    over.sort((a, b) => history.completedAt(a) - history.completedAt(b))
-    for (const op of over) {
+    const completed = Array.from({ length: history.size }, (_, op) => op).filter((op) => history.outcomeOf(op) === 'ok')
+    completed.sort((a, b) => history.completedAt(a) - history.completedAt(b))
+    for (const op of completed) {
       for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
         const offset = history.offsetOf(record)
         if (offset >= 0) this.frontiers[history.keyOf(history.valueOf(record))]?.add(history.completedAt(op), offset)
@@ -74,13 +74,13 @@ export class LagRule {
     }
   }
 
-  private judgeProcess(process: number, findings: Findings): void {
+  private checkProcess(process: number, findings: Findings): void {
     const { history } = this
     const { reportsRebalances } = history.declarationOf(process)
     const follows = new Map<number, Following>()
     let measuresAll = true
     let drainEnd = -Infinity
-    for (const op of this.reading.operationsOf(process)) {
+    for (const op of this.analysis.operationsOf(process)) {
       const kind = history.kindOf(op)
       const { keys = [] } = history.detailsOf(op)
       if (kind === 'drain') drainEnd = Math.max(drainEnd, history.completedAt(op))
@@ -120,7 +120,7 @@ export class LagRule {
   private measure(op: OperationId, key: number, { offset, since }: Following, findings: Findings): void {
     const at = this.history.invokedAt(op)
     if (at < this.from) return
-    const known = this.frontiers[key]?.knownBehind(offset) ?? Infinity
+    const known = this.frontiers[key]?.knownAfter(offset) ?? Infinity
     const lagMs = Math.max(0, at - Math.max(known, since, this.from))
     const process = this.history.processName(this.history.processOf(op))
     if (lagMs > (this.worst?.lagMs ?? 0)) this.worst = { lagMs, process, key: this.history.keyName(key), at }

@@ -2,10 +2,10 @@ import type { Millis, Offset } from '../../../base/units.ts'
 import type { Findings } from '../findings.ts'
 import { none } from '../history.ts'
 import type { OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /** H-15: at every point between transactions, the balances add up to the same total. */
-export function judgeMoney({ history }: Reading, findings: Findings): void {
+export function checkBalances({ history }: Analysis, findings: Findings): void {
   for (let op = 0; op < history.size; op += 1) {
     if (history.kindOf(op) !== 'audit' || history.outcomeOf(op) !== 'ok') continue
     const { total = 0, balances = [] } = history.detailsOf(op)
@@ -19,12 +19,12 @@ export function judgeMoney({ history }: Reading, findings: Findings): void {
  * H-16: the latest offset is beyond every record that the process knew before the request, from its polls and earlier ListOffsets results.
  * Its acknowledged sends count only under read_uncommitted, because another producer's open transaction holds back the last stable offset.
  */
-export function judgeListedOffsets(reading: Reading, findings: Findings): void {
-  const { history } = reading
+export function checkListedOffsets(analysis: Analysis, findings: Findings): void {
+  const { history } = analysis
   for (let process = 0; process < history.processCount; process += 1) {
-    const ops = [...reading.operationsOf(process)]
+    const ops = [...analysis.operationsOf(process)]
     const lists = ops.filter((op) => history.kindOf(op) === 'list' && history.outcomeOf(op) === 'ok')
-    if (lists.length > 0) judgeLists(reading, ops, lists, findings)
+    if (lists.length > 0) checkLists(analysis, ops, lists, findings)
   }
 }
 
@@ -34,8 +34,8 @@ interface Known {
   readonly op: OperationId
 }
 
-function judgeLists(reading: Reading, ops: OperationId[], lists: readonly OperationId[], findings: Findings): void {
-  const { history } = reading
+function checkLists(analysis: Analysis, ops: OperationId[], lists: readonly OperationId[], findings: Findings): void {
+  const { history } = analysis
   const known = new Map<string, Known>()
   const ended = ops.sort((a, b) => history.completedAt(a) - history.completedAt(b))
   let at = 0
@@ -43,7 +43,7 @@ function judgeLists(reading: Reading, ops: OperationId[], lists: readonly Operat
     for (; at < ended.length; at += 1) {
       const op = ended[at] ?? none
       if (history.completedAt(op) >= time) return
-      learn(reading, op, known)
+      learn(analysis, op, known)
     }
   }
   for (const list of lists) {
@@ -63,14 +63,14 @@ function judgeLists(reading: Reading, ops: OperationId[], lists: readonly Operat
   }
 }
 
-function learn(reading: Reading, op: OperationId, known: Map<string, Known>): void {
-  const { history } = reading
+function learn(analysis: Analysis, op: OperationId, known: Map<string, Known>): void {
+  const { history } = analysis
   const raise = (key: string, end: Offset): void => {
     if (end > (known.get(key)?.end ?? none)) known.set(key, { end, op })
   }
   if (history.kindOf(op) === 'list' && history.outcomeOf(op) === 'ok')
     for (const { key, offset } of history.detailsOf(op).positions ?? []) raise(key, offset)
-  const countsSends = !reading.readsCommitted(op) && reading.outcomeOf(op) === 'ok'
+  const countsSends = !analysis.readsCommitted(op) && analysis.outcomeOf(op) === 'ok'
   for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
     if (!history.isPolled(record) && !countsSends) continue
     const offset = history.offsetOf(record)

@@ -3,22 +3,22 @@ import type { AnomalyKind } from '../anomaly.ts'
 import type { Findings } from '../findings.ts'
 import { type History, none } from '../history.ts'
 import type { HistoryRecord, OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 const skippedMax = 8
 
 /** A process's position in a key: its last record and operation. After a seek, both are `none` and `offset` precedes the target. */
-interface Place {
+interface PollPosition {
   offset: Offset
   record: number
   op: OperationId
 }
 
 /** Checks the order of each process's polls and sends. */
-export function judgeOrder(reading: Reading, findings: Findings): void {
-  for (let process = 0; process < reading.history.processCount; process += 1) {
-    new PollOrder(reading, findings, process).judge()
-    new SendOrder(reading, findings, process).judge()
+export function checkOrder(analysis: Analysis, findings: Findings): void {
+  for (let process = 0; process < analysis.history.processCount; process += 1) {
+    new PollOrder(analysis, findings, process).check()
+    new SendOrder(analysis, findings, process).check()
   }
 }
 
@@ -27,32 +27,32 @@ export function judgeOrder(reading: Reading, findings: Findings): void {
  * applies to a subscribed process only if it reports rebalances, because a new owner starts at the last committed offset.
  */
 class PollOrder {
-  private readonly reading: Reading
+  private readonly analysis: Analysis
   private readonly history: History
   private readonly findings: Findings
   private readonly process: number
-  private readonly places = new Map<number, Place>()
+  private readonly positionsByKey = new Map<number, PollPosition>()
   /** Positions within the current operation. */
-  private readonly within = new Map<number, Place>()
+  private readonly within = new Map<number, PollPosition>()
   private readonly reportsRebalances: boolean
   private isSubscribed = false
 
-  constructor(reading: Reading, findings: Findings, process: number) {
-    this.reading = reading
-    this.history = reading.history
+  constructor(analysis: Analysis, findings: Findings, process: number) {
+    this.analysis = analysis
+    this.history = analysis.history
     this.findings = findings
     this.process = process
-    this.reportsRebalances = reading.history.declarationOf(process).reportsRebalances
+    this.reportsRebalances = analysis.history.declarationOf(process).reportsRebalances
   }
 
-  judge(): void {
-    for (const op of this.reading.operationsOf(this.process)) this.take(op)
+  check(): void {
+    for (const op of this.analysis.operationsOf(this.process)) this.take(op)
   }
 
   private take(op: OperationId): void {
     const kind = this.history.kindOf(op)
     if (kind === 'poll' || kind === 'txn') this.takePolls(op)
-    else if (kind === 'crash' || kind === 'drain') this.places.clear()
+    else if (kind === 'crash' || kind === 'drain') this.positionsByKey.clear()
     else if (this.history.outcomeOf(op) !== 'fail') this.takeMove(op)
     if (kind === 'drain') this.isSubscribed = false
   }
@@ -63,14 +63,14 @@ class PollOrder {
     const numbers = keys.map((key) => this.history.keyNumber(key))
     if (kind === 'assign' || kind === 'subscribe') {
       this.isSubscribed = kind === 'subscribe'
-      for (const key of [...this.places.keys()]) if (!numbers.includes(key)) this.places.delete(key)
-    } else if (kind === 'rebalance') for (const key of numbers) this.places.delete(key)
+      for (const key of [...this.positionsByKey.keys()]) if (!numbers.includes(key)) this.positionsByKey.delete(key)
+    } else if (kind === 'rebalance') for (const key of numbers) this.positionsByKey.delete(key)
     else if (kind === 'seek') for (const { key, offset } of positions) this.seek(this.history.keyNumber(key), offset)
   }
 
   private seek(key: number, offset: Offset): void {
-    if (offset < 0) this.places.delete(key)
-    else this.places.set(key, { offset: offset - 1, record: none, op: none })
+    if (offset < 0) this.positionsByKey.delete(key)
+    else this.positionsByKey.set(key, { offset: offset - 1, record: none, op: none })
   }
 
   private takePolls(op: OperationId): void {
@@ -83,18 +83,18 @@ class PollOrder {
       if (rebalanced?.includes(key) !== true) this.takePoll(key, place)
       this.within.set(key, place)
     }
-    if (this.history.outcomeOf(op) === 'ok') for (const [key, place] of this.within) this.places.set(key, place)
-    for (const key of rebalanced ?? []) if (!this.within.has(key)) this.places.delete(key)
+    if (this.history.outcomeOf(op) === 'ok') for (const [key, place] of this.within) this.positionsByKey.set(key, place)
+    for (const key of rebalanced ?? []) if (!this.within.has(key)) this.positionsByKey.delete(key)
   }
 
-  private takePoll(key: number, to: Place): void {
+  private takePoll(key: number, to: PollPosition): void {
     const inside = this.within.get(key)
-    const from = inside ?? this.places.get(key)
+    const from = inside ?? this.positionsByKey.get(key)
     if (from === undefined) return
-    if (to.offset <= from.offset) this.tellBack(inside === undefined, from, to)
-    else if (to.offset > from.offset + 1 && !this.reading.isExpiring(key)) {
-      const count = this.reading.log(key).sureBetween(from.offset, to.offset)
-      if (count > 0) this.tellSkip(inside === undefined, key, from, to, count)
+    if (to.offset <= from.offset) this.reportNonmonotonic(inside === undefined, from, to)
+    else if (to.offset > from.offset + 1 && !this.analysis.isExpiring(key)) {
+      const count = this.analysis.log(key).committedBetween(from.offset, to.offset)
+      if (count > 0) this.reportSkip(inside === undefined, key, from, to, count)
     }
   }
 
@@ -102,12 +102,12 @@ class PollOrder {
     return !isBetween || !this.isSubscribed || this.reportsRebalances
   }
 
-  private tellBack(isBetween: boolean, from: Place, to: Place): void {
+  private reportNonmonotonic(isBetween: boolean, from: PollPosition, to: PollPosition): void {
     const kind: AnomalyKind = isBetween ? 'nonmonotonic-poll' : 'int-nonmonotonic-poll'
     this.findings.found(kind, this.isError(isBetween), () => ({ kind, ...stepsOf(this.history, from, to) }))
   }
 
-  private tellSkip(isBetween: boolean, key: number, from: Place, to: Place, skippedCount: number): void {
+  private reportSkip(isBetween: boolean, key: number, from: PollPosition, to: PollPosition, skippedCount: number): void {
     const kind: AnomalyKind = isBetween ? 'poll-skip' : 'int-poll-skip'
     this.findings.found(kind, this.isError(isBetween), () => ({
       kind,
@@ -117,11 +117,11 @@ class PollOrder {
     }))
   }
 
-  private skipped(key: number, from: Place, to: Place): HistoryRecord[] {
-    const log = this.reading.log(key)
+  private skipped(key: number, from: PollPosition, to: PollPosition): HistoryRecord[] {
+    const log = this.analysis.log(key)
     const found: HistoryRecord[] = []
     for (let at = log.lowerBound(from.offset + 1); log.offsetAt(at) < to.offset && at < log.length && found.length < skippedMax; at += 1) {
-      if (log.isSure(at)) found.push(this.history.placed(log.valueAt(at), log.offsetAt(at)))
+      if (log.isCommitted(at)) found.push(this.history.placed(log.valueAt(at), log.offsetAt(at)))
     }
     return found
   }
@@ -133,44 +133,44 @@ class PollOrder {
  * ones.
  */
 class SendOrder {
-  private readonly reading: Reading
+  private readonly analysis: Analysis
   private readonly history: History
   private readonly findings: Findings
   private readonly process: number
   private readonly keepsOrder: boolean
-  private readonly places = new Map<number, Place>()
-  private readonly within = new Map<number, Place>()
+  private readonly positionsByKey = new Map<number, PollPosition>()
+  private readonly within = new Map<number, PollPosition>()
 
-  constructor(reading: Reading, findings: Findings, process: number) {
-    this.reading = reading
-    this.history = reading.history
+  constructor(analysis: Analysis, findings: Findings, process: number) {
+    this.analysis = analysis
+    this.history = analysis.history
     this.findings = findings
     this.process = process
-    const { isIdempotent, inFlightMax } = reading.history.declarationOf(process)
+    const { isIdempotent, inFlightMax } = analysis.history.declarationOf(process)
     this.keepsOrder = isIdempotent || inFlightMax === 1
   }
 
-  judge(): void {
-    for (const op of this.reading.operationsOf(this.process)) if (this.reading.hasHappened(op)) this.take(op)
+  check(): void {
+    for (const op of this.analysis.operationsOf(this.process)) if (this.analysis.tookEffect(op)) this.take(op)
   }
 
   private take(op: OperationId): void {
     this.within.clear()
-    const isOk = this.reading.outcomeOf(op) === 'ok'
+    const isOk = this.analysis.outcomeOf(op) === 'ok'
     const isTransaction = this.history.kindOf(op) === 'txn'
     for (let record = this.history.firstRecord(op); record !== none; record = this.history.nextRecord(record)) {
       if (this.history.isPolled(record)) continue
       const value = this.history.valueOf(record)
-      const offset = this.reading.sentOffset(record)
-      if (offset < 0 || !this.reading.isSure(value)) continue
+      const offset = this.analysis.sentOffset(record)
+      if (offset < 0 || !this.analysis.isCommitted(value)) continue
       this.takeSend(this.history.keyOf(value), { offset, record, op }, isOk || isTransaction, isTransaction)
     }
-    if (isOk) for (const [key, place] of this.within) this.places.set(key, place)
+    if (isOk) for (const [key, place] of this.within) this.positionsByKey.set(key, place)
   }
 
-  private takeSend(key: number, to: Place, hasOrder: boolean, isTransaction: boolean): void {
+  private takeSend(key: number, to: PollPosition, hasOrder: boolean, isTransaction: boolean): void {
     const inside = this.within.get(key)
-    const from = inside ?? this.places.get(key)
+    const from = inside ?? this.positionsByKey.get(key)
     this.within.set(key, to)
     if (from === undefined || to.offset > from.offset || (inside !== undefined && !hasOrder)) return
     const kind: AnomalyKind = inside === undefined ? 'nonmonotonic-send' : 'int-nonmonotonic-send'
@@ -178,7 +178,7 @@ class SendOrder {
   }
 }
 
-function stepsOf(history: History, from: Place, to: Place) {
+function stepsOf(history: History, from: PollPosition, to: PollPosition) {
   const operations = [...new Set([from.op, to.op])].filter((op) => op !== none)
   return {
     key: history.keyName(history.keyOf(history.valueOf(to.record))),

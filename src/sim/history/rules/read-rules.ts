@@ -1,46 +1,46 @@
 import type { Findings } from '../findings.ts'
 import { none } from '../history.ts'
 import type { OperationId } from '../operation.ts'
-import type { Reading } from '../reading.ts'
+import type { Analysis } from '../analysis.ts'
 
 /**
  * H-5: no consumer receives a value that was never sent or whose sends all failed, except that read_uncommitted consumers receive aborted
  * records. H-6: no transaction reads its own writes. Each value is reported once.
  */
-export function judgeReads(reading: Reading, findings: Findings): void {
-  const { history } = reading
-  const told = new Set<number>()
+export function checkReads(analysis: Analysis, findings: Findings): void {
+  const { history } = analysis
+  const reported = new Set<number>()
   for (let op = 0; op < history.size; op += 1) {
     for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
       if (!history.isPolled(record)) continue
       const value = history.valueOf(record)
-      if (reading.isAborted(value) || reading.isUnwritten(value)) {
-        if (!told.has(value)) judgeRead(reading, findings, op, record)
-        told.add(value)
+      if (analysis.isAborted(value) || analysis.isUnwritten(value)) {
+        if (!reported.has(value)) checkRead(analysis, findings, op, record)
+        reported.add(value)
       }
     }
-    if (history.kindOf(op) === 'txn' && reading.readsCommitted(op)) judgeOwnReads(reading, findings, op)
+    if (history.kindOf(op) === 'txn' && analysis.readsCommitted(op)) checkOwnReads(analysis, findings, op)
   }
 }
 
-function judgeRead(reading: Reading, findings: Findings, op: OperationId, record: number): void {
-  const { history } = reading
+function checkRead(analysis: Analysis, findings: Findings, op: OperationId, record: number): void {
+  const { history } = analysis
   const value = history.valueOf(record)
-  const told = { key: history.keyName(history.keyOf(value)), value: history.valueName(value), offset: history.offsetOf(record) }
-  if (reading.isUnwritten(value)) {
-    findings.error('unwritten-read', () => ({ kind: 'unwritten-read', ...told, reader: history.operation(op) }))
+  const reported = { key: history.keyName(history.keyOf(value)), value: history.valueName(value), offset: history.offsetOf(record) }
+  if (analysis.isUnwritten(value)) {
+    findings.error('unwritten-read', () => ({ kind: 'unwritten-read', ...reported, reader: history.operation(op) }))
     return
   }
-  const writer = reading.writerOf(value)
-  findings.found('aborted-read', reading.readsCommitted(op) || history.kindOf(writer) !== 'txn', () => ({
+  const writer = analysis.writerOf(value)
+  findings.found('aborted-read', analysis.readsCommitted(op) || history.kindOf(writer) !== 'txn', () => ({
     kind: 'aborted-read',
-    ...told,
+    ...reported,
     writer: history.operation(writer),
     reader: history.operation(op),
   }))
 }
 
-function judgeOwnReads({ history }: Reading, findings: Findings, op: OperationId): void {
+function checkOwnReads({ history }: Analysis, findings: Findings, op: OperationId): void {
   const sent = new Set<number>()
   for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
     if (!history.isPolled(record)) sent.add(history.valueOf(record))

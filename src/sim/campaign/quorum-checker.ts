@@ -1,7 +1,7 @@
 import type { Epoch, NodeId, Offset } from '../../base/units.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import type { ClusterWorld, NodeLife } from '../cluster-world.ts'
-import { hold } from './violation.ts'
+import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
+import { checkInvariant } from './violation.ts'
 
 interface Committed {
   readonly epoch: Epoch
@@ -15,7 +15,7 @@ interface Committed {
  * - RAFT-5, RAFT-9: all voters have the same batch at a committed offset.
  * - RAFT-6, RAFT-7: the active controller of a later epoch has every committed record.
  */
-export class QuorumJudge {
+export class QuorumChecker {
   private readonly world: ClusterWorld
   private readonly leaders = new Map<Epoch, NodeId>()
   private readonly epochs = new Map<NodeId, Epoch>()
@@ -27,25 +27,25 @@ export class QuorumJudge {
   }
 
   /** The latest epoch of a stopping voter need not be durable, because the voter has sent no message in it. @throws Violation */
-  look(isStopping: (id: NodeId) => boolean): void {
+  check(isStopping: (id: NodeId) => boolean): void {
     for (const { id, life } of this.world.nodes.values()) {
       if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
-      this.lookAt(id, life, !isStopping(id))
+      this.checkNode(id, life, !isStopping(id))
     }
   }
 
-  private lookAt(id: NodeId, life: NodeLife, isDurable: boolean): void {
+  private checkNode(id: NodeId, life: NodeIncarnation, isDurable: boolean): void {
     const { epoch: current, highWatermark, logEndOffset } = life.controller.standing
     const before = this.epochs.get(id) ?? -1
-    hold(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
+    checkInvariant(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
     if (isDurable) this.epochs.set(id, current)
     this.checkCommitted(id, highWatermark)
     if (life.controller.isActive) {
       const known = this.leaders.get(current) ?? id
-      hold(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${current}`)
+      checkInvariant(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${current}`)
       this.leaders.set(current, id)
       const { offset, epoch } = this.highest
-      hold(
+      checkInvariant(
         current <= epoch || logEndOffset >= offset,
         'RAFT-6',
         () =>
@@ -61,7 +61,7 @@ export class QuorumJudge {
       const known = this.committed.get(header.baseOffset)
       if (known === undefined) this.committed.set(header.baseOffset, { epoch: header.leaderEpoch, crc: header.crc })
       else
-        hold(
+        checkInvariant(
           known.crc === header.crc && known.epoch === header.leaderEpoch,
           'RAFT-5',
           () =>
@@ -72,9 +72,9 @@ export class QuorumJudge {
 
   private logOf(id: NodeId): Buffer {
     const { disk, config } = this.world.node(id)
-    const folder = `${config.metadataLogDir}/__cluster_metadata-0`
-    if (!disk.exists(folder)) return Buffer.alloc(0)
-    const segments = disk.list(folder).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${folder}/${name}`)))
+    const directory = `${config.metadataLogDir}/__cluster_metadata-0`
+    if (!disk.exists(directory)) return Buffer.alloc(0)
+    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
+    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
   }
 }

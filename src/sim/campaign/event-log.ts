@@ -3,7 +3,7 @@ import type { LogLine } from '../cluster-world.ts'
 
 export type Actor = 'campaign' | 'fault' | 'cluster' | 'client' | 'node'
 
-export interface StoryEntry {
+export interface LoggedEvent {
   readonly at: Millis
   readonly actor: Actor
   readonly text: string
@@ -14,7 +14,7 @@ export interface StoryEntry {
 }
 
 /** Log events that mark a change in the cluster's state. The others are details. */
-const turningPoints: ReadonlySet<string> = new Set([
+const majorEvents: ReadonlySet<string> = new Set([
   'controller-elected',
   'became-leader',
   'log-directory-failed',
@@ -24,27 +24,27 @@ const turningPoints: ReadonlySet<string> = new Set([
 ])
 const entriesMax = 100_000
 /** Identical lines from several nodes within this interval are merged. */
-const togetherMs: Millis = 250
+const mergeWindowMs: Millis = 250
 
 /** The readable event log of one run. */
-export class Story {
-  private readonly entries: StoryEntry[] = []
+export class EventLog {
+  private readonly entries: LoggedEvent[] = []
   private readonly now: () => Millis
 
   constructor(now: () => Millis) {
     this.now = now
   }
 
-  tell(actor: Actor, text: string, isDetail = false): void {
+  record(actor: Actor, text: string, isDetail = false): void {
     this.add({ at: this.now(), actor, text, nodes: [], isDetail })
   }
 
   onLine({ at, node, level, event, message }: LogLine): void {
-    const isDetail = (level !== 'error' || event === 'append-failed') && !turningPoints.has(event)
+    const isDetail = (level !== 'error' || event === 'append-failed') && !majorEvents.has(event)
     this.add({ at, actor: 'node', text: message, nodes: [node], isDetail })
   }
 
-  private add(entry: StoryEntry): void {
+  private add(entry: LoggedEvent): void {
     if (this.entries.length < entriesMax) this.entries.push(entry)
   }
 
@@ -61,24 +61,24 @@ export class Story {
   }
 }
 
-function merged(entries: readonly StoryEntry[]): readonly StoryEntry[] {
-  const told: StoryEntry[] = []
+function merged(entries: readonly LoggedEvent[]): readonly LoggedEvent[] {
+  const result: LoggedEvent[] = []
   const lastOf = new Map<string, number>()
   for (const entry of entries) {
     const index = lastOf.get(entry.text)
-    const before = index === undefined ? undefined : told[index]
-    if (index !== undefined && before !== undefined && entry.actor === 'node' && entry.at - before.at <= togetherMs) {
+    const before = index === undefined ? undefined : result[index]
+    if (index !== undefined && before !== undefined && entry.actor === 'node' && entry.at - before.at <= mergeWindowMs) {
       const nodes = [...new Set([...before.nodes, ...entry.nodes])].sort((a, b) => a - b)
-      told[index] = { ...before, nodes, isDetail: before.isDetail && entry.isDetail }
+      result[index] = { ...before, nodes, isDetail: before.isDetail && entry.isDetail }
       continue
     }
-    if (entry.actor === 'node') lastOf.set(entry.text, told.length)
-    told.push(entry)
+    if (entry.actor === 'node') lastOf.set(entry.text, result.length)
+    result.push(entry)
   }
-  return told
+  return result
 }
 
-function lineOf({ at, actor, text, nodes }: StoryEntry): string {
+function lineOf({ at, actor, text, nodes }: LoggedEvent): string {
   const who = nodes.length === 0 ? '' : `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}: `
   return `${(at / 1000).toFixed(3).padStart(9)} s  ${actor.padEnd(8)}  ${who}${text}`
 }

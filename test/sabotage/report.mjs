@@ -15,8 +15,8 @@ const cell = (text) => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
 const budgetOf = ({ hunters }) => hunters.reduce((sum, { seeds = 0 }) => sum + seeds, 0)
 
 function rowOf(mutant, { found, wallMs }) {
-  const hunter = mutant.hunters.find(({ simulation, overrides }) => simulation === found.simulation && isSame(overrides, found.overrides))
-  const directed = Object.keys(hunter?.overrides ?? {}).length === 0 ? '' : ', directed'
+  const detector = mutant.hunters.find(({ simulation, overrides }) => simulation === found.simulation && isSame(overrides, found.overrides))
+  const directed = Object.keys(detector?.overrides ?? {}).length === 0 ? '' : ', directed'
   const by = `${found.simulation}${directed}: ${found.rule}`
   const seeds = found.tried === 0 ? 'test' : `${found.tried} of ${budgetOf(mutant)}`
   return `| ${cell(mutant.name)} | ${cell(mutant.history)} | ${cell(by)} | ${seeds} | ${(wallMs / 1000).toFixed(1)} |\n`
@@ -26,7 +26,7 @@ function isSame(one, other) {
   return JSON.stringify(one ?? {}) === JSON.stringify(other ?? {})
 }
 
-function notFound(mutants, results) {
+function survivorTable(mutants, results) {
   if (mutants.length === 0) return 'All mutants were killed.\n'
   const rows = mutants.map((mutant) => {
     const { outcome, why } = results.get(mutant.name)
@@ -36,16 +36,16 @@ function notFound(mutants, results) {
 }
 
 /** @returns the report, with the survivors first */
-export function pageOf(mutants, results, notApplicable) {
-  const isFound = ({ name }) => results.get(name).outcome === 'killed'
-  const lost = mutants.filter((mutant) => !isFound(mutant))
+export function formatReport(mutants, results, notApplicable) {
+  const isKilled = ({ name }) => results.get(name).outcome === 'killed'
+  const survivors = mutants.filter((mutant) => !isKilled(mutant))
   const sections = [...new Set(mutants.map(({ subject }) => subject))].map((subject) => {
     const rows = mutants
-      .filter((mutant) => mutant.subject === subject && isFound(mutant))
+      .filter((mutant) => mutant.subject === subject && isKilled(mutant))
       .map((mutant) => rowOf(mutant, results.get(mutant.name)))
     return `\n## ${subject}\n\n| mutant | origin | killed by | seeds | s |\n|---|---|---|--:|--:|\n${rows.join('')}`
   })
   const missing = notApplicable.map(({ name, why }) => `| ${cell(name)} | ${cell(why)} |\n`)
-  const count = `\n${mutants.length - lost.length} of ${mutants.length} mutants were killed.\n\n`
-  return `${head}${count}## Not killed\n\n${notFound(lost, results)}${sections.join('')}\n## Not applicable\n\n| bug | reason |\n|---|---|\n${missing.join('')}`
+  const count = `\n${mutants.length - survivors.length} of ${mutants.length} mutants were killed.\n\n`
+  return `${head}${count}## Not killed\n\n${survivorTable(survivors, results)}${sections.join('')}\n## Not applicable\n\n| bug | reason |\n|---|---|\n${missing.join('')}`
 }

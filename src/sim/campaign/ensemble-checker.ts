@@ -5,17 +5,17 @@ import { recordsIn } from '../../znodes/image-in-znodes.ts'
 import { imageRoots, paths, persistentPaths } from '../../znodes/paths.ts'
 import { journalledIn, journalPath, type StoredLog, storedLogIn } from '../../znodes/stored-log.ts'
 import { ZnodeTree } from '../../znodes/znode-tree.ts'
-import type { ClusterWorld, NodeLife } from '../cluster-world.ts'
+import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
 import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import type { Transaction } from '../zookeeper/transaction.ts'
-import { hold } from './violation.ts'
+import { checkInvariant } from './violation.ts'
 
 /** The chroot in `zookeeper.connect` of simulated clusters. */
 const chroot = '/kafka'
-const made: ReadonlySet<string> = new Set(persistentPaths)
+const createdAtSetup: ReadonlySet<string> = new Set(persistentPaths)
 
-interface Told {
-  readonly life: NodeLife
+interface ObservedNode {
+  readonly life: NodeIncarnation
   readonly epoch: Epoch
   readonly offset: Offset
 }
@@ -31,7 +31,7 @@ interface Told {
  * `ReplicaChecker` covers ZK-4 (a broker without a session commits nothing alone), because it applies REP-2 and REP-6 to deposed leaders
  * too.
  */
-export class EnsembleJudge {
+export class EnsembleChecker {
   private readonly world: ClusterWorld
   private readonly ensemble: ModelEnsemble
   private seen = 0
@@ -39,7 +39,7 @@ export class EnsembleJudge {
   private owner = 0n
   private stored: StoredLog = { endOffset: 0, epoch: 0, timestamp: -1, journal: 0 }
   private readonly leaders = new Map<Epoch, NodeId>()
-  private readonly told = new Map<NodeId, Told>()
+  private readonly observed = new Map<NodeId, ObservedNode>()
   private readonly states = new Map<Offset, string>()
 
   constructor(world: ClusterWorld, ensemble: ModelEnsemble) {
@@ -48,15 +48,15 @@ export class EnsembleJudge {
   }
 
   /** @throws Violation */
-  look(): void {
+  check(): void {
     const { order } = this.ensemble
     for (let next = order[this.seen]; next !== undefined; next = order[this.seen]) {
       this.seen += 1
-      this.judge(next)
+      this.checkTransaction(next)
     }
     for (const { id, life } of this.world.nodes.values()) {
       if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
-      this.lookAt(id, life)
+      this.checkNode(id, life)
     }
   }
 
@@ -64,46 +64,46 @@ export class EnsembleJudge {
    * Reports metadata that ZooKeeper has committed but no broker has received. The controller itself learns of a commit slightly later.
    * @throws Violation
    */
-  untold(): readonly string[] {
-    this.look()
+  undelivered(): readonly string[] {
+    this.check()
     const { endOffset } = this.stored
     return this.states.has(endOffset - 1) ? [] : [`no broker has the metadata up to offset ${endOffset}, the end offset in ZooKeeper`]
   }
 
   /** Call when the cluster is idle and `undelivered` is empty. @throws Violation */
-  lookAtEnd(): void {
-    this.look()
+  checkAtEnd(): void {
+    this.check()
     const state = this.states.get(this.stored.endOffset - 1)
     const image = new ClusterImage()
     for (const record of recordsIn(this.znodes())) image.apply(record)
-    hold(stateOf(image) === state, 'RAFT-9', () => "the znodes differ from the brokers' metadata")
+    checkInvariant(stateOf(image) === state, 'RAFT-9', () => "the znodes differ from the brokers' metadata")
   }
 
   // --- ZooKeeper transactions ---
 
-  private judge({ effects, session }: Transaction): void {
+  private checkTransaction({ effects, session }: Transaction): void {
     const texts = new Map(effects.map((it) => [it.path.slice(chroot.length), it.type === 'delete' ? null : it.data.toString()]))
     const epoch = texts.get(paths.controllerEpoch)
     if (epoch !== undefined && epoch !== '0') {
-      hold(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch changed from ${this.epoch} to ${epoch}`)
-      hold(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} was written without a controller`)
+      checkInvariant(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch changed from ${this.epoch} to ${epoch}`)
+      checkInvariant(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} was written without a controller`)
       this.epoch = Number(epoch)
       this.owner = session
     }
     const log = texts.get(paths.log)
     const changed = [...texts.keys()].find(isMetadata)
-    if (changed !== undefined) hold(typeof log === 'string', 'ZK-3', () => `${changed} was written without advancing the log`)
-    if (typeof log === 'string' && this.epoch > 0) this.judgeAppend(session, storedLogIn(log))
+    if (changed !== undefined) checkInvariant(typeof log === 'string', 'ZK-3', () => `${changed} was written without advancing the log`)
+    if (typeof log === 'string' && this.epoch > 0) this.checkAppend(session, storedLogIn(log))
   }
 
-  private judgeAppend(session: bigint, stored: StoredLog): void {
-    hold(
+  private checkAppend(session: bigint, stored: StoredLog): void {
+    checkInvariant(
       session === this.owner,
       'ZK-3',
       () => `epoch ${stored.epoch} was written by a session other than the one elected in controller epoch ${this.epoch}`,
     )
     const before = this.stored
-    hold(
+    checkInvariant(
       stored.endOffset >= before.endOffset && stored.epoch >= before.epoch,
       'ZK-3',
       () => `the log end moved back from ${before.endOffset} in epoch ${before.epoch} to ${stored.endOffset} in epoch ${stored.epoch}`,
@@ -122,24 +122,24 @@ export class EnsembleJudge {
 
   // --- Node state ---
 
-  private lookAt(id: NodeId, life: NodeLife): void {
+  private checkNode(id: NodeId, life: NodeIncarnation): void {
     const { epoch, logEndOffset } = life.controller.standing
     const { offset, image } = life.broker.metadata
-    const before = this.told.get(id)
+    const before = this.observed.get(id)
     if (before?.life === life) {
-      hold(epoch >= before.epoch, 'ZK-2', () => `the controller epoch of node ${id} fell from ${before.epoch} to ${epoch}`)
-      hold(offset >= before.offset, 'ZK-2', () => `the metadata offset of node ${id} fell from ${before.offset} to ${offset}`)
+      checkInvariant(epoch >= before.epoch, 'ZK-2', () => `the controller epoch of node ${id} fell from ${before.epoch} to ${epoch}`)
+      checkInvariant(offset >= before.offset, 'ZK-2', () => `the metadata offset of node ${id} fell from ${before.offset} to ${offset}`)
     }
-    if (life.controller.isActive) this.lookAtActive(id, epoch, logEndOffset)
+    if (life.controller.isActive) this.checkActive(id, epoch, logEndOffset)
     if (before?.life !== life || before.offset !== offset) this.checkState(id, offset, image)
-    this.told.set(id, { life, epoch, offset })
+    this.observed.set(id, { life, epoch, offset })
   }
 
-  private lookAtActive(id: NodeId, epoch: Epoch, logEndOffset: Offset): void {
+  private checkActive(id: NodeId, epoch: Epoch, logEndOffset: Offset): void {
     const known = this.leaders.get(epoch) ?? id
-    hold(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${epoch}`)
+    checkInvariant(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${epoch}`)
     this.leaders.set(epoch, id)
-    hold(
+    checkInvariant(
       epoch < this.epoch || logEndOffset >= this.stored.endOffset,
       'RAFT-6',
       () => `controller ${id}, active in epoch ${epoch}, has end offset ${logEndOffset}, but ZooKeeper has ${this.stored.endOffset}`,
@@ -151,7 +151,7 @@ export class EnsembleJudge {
     const state = stateOf(image)
     const known = this.states.get(offset)
     if (known === undefined) this.states.set(offset, state)
-    else hold(known === state, 'RAFT-9', () => `the metadata of node ${id} at offset ${offset} differs from another node's`)
+    else checkInvariant(known === state, 'RAFT-9', () => `the metadata of node ${id} at offset ${offset} differs from another node's`)
   }
 }
 
@@ -160,7 +160,7 @@ function isBelowRoots(path: string): boolean {
 }
 
 function isMetadata(path: string): boolean {
-  return isBelowRoots(path) && !made.has(path)
+  return isBelowRoots(path) && !createdAtSetup.has(path)
 }
 
 /** A canonical form of the image, independent of the order of its records. */

@@ -11,7 +11,7 @@ import type { Key, OperationId, Outcome } from './operation.ts'
  *   read. For a transaction, the reader must use read_committed.
  * - The log of each key, built from sends that took effect and from all polls. A delivered record counts even if its operation failed.
  */
-export class Reading {
+export class Analysis {
   readonly history: History
   readonly logs: readonly KeyLog[]
   /** By value: the number of operations that sent it and did not fail. `writes` also counts those that failed. */
@@ -22,8 +22,8 @@ export class Reading {
   private readonly readers: Int32Array
   /** By value: the first read_committed reader other than its writer. Such a read proves that the value is committed. */
   private readonly committedReaders: Int32Array
-  private readonly sureValues: Uint8Array
-  private readonly happened: Uint8Array
+  private readonly committedValues: Uint8Array
+  private readonly effective: Uint8Array
   private readonly firstPositions: Int32Array
   private readonly lastPositions: Int32Array
   private readonly appearances: Int32Array
@@ -43,8 +43,8 @@ export class Reading {
     this.writers = new Int32Array(values).fill(none)
     this.readers = new Int32Array(values).fill(none)
     this.committedReaders = new Int32Array(values).fill(none)
-    this.sureValues = new Uint8Array(values)
-    this.happened = new Uint8Array(history.size)
+    this.committedValues = new Uint8Array(values)
+    this.effective = new Uint8Array(history.size)
     this.firstPositions = new Int32Array(values).fill(none)
     this.lastPositions = new Int32Array(values).fill(none)
     this.appearances = new Int32Array(values)
@@ -52,9 +52,9 @@ export class Reading {
     this.byProcess = this.sortByProcess()
     this.findWriters()
     this.findReaders()
-    this.findHappened()
+    this.findEffective()
     this.logs = this.placeRecords()
-    for (const log of this.logs) log.settle((value) => this.isSure(value))
+    for (const log of this.logs) log.indexCommitted((value) => this.isCommitted(value))
   }
 
   // --- Operations ---
@@ -67,8 +67,8 @@ export class Reading {
   }
 
   /** The operation was acknowledged, or one of its records was read. */
-  hasHappened(op: OperationId): boolean {
-    return this.happened[op] === 1
+  tookEffect(op: OperationId): boolean {
+    return this.effective[op] === 1
   }
 
   readsCommitted(op: OperationId): boolean {
@@ -115,8 +115,8 @@ export class Reading {
   }
 
   /** The value is definitely in the log and must stay there. */
-  isSure(value: number): boolean {
-    return this.sureValues[value] === 1
+  isCommitted(value: number): boolean {
+    return this.committedValues[value] === 1
   }
 
   /** The value's first position in its key's log; -1 if unknown. */
@@ -145,9 +145,9 @@ export class Reading {
 
   /** The offset of a sent record: from its acknowledgement, or else from a poll if the value is unique; -1 if unknown. */
   sentOffset(record: number): Offset {
-    const told = this.history.offsetOf(record)
+    const reported = this.history.offsetOf(record)
     const value = this.history.valueOf(record)
-    if (told >= 0 || this.writes[value] !== 1 || this.appearancesOf(value) !== 1) return told
+    if (reported >= 0 || this.writes[value] !== 1 || this.appearancesOf(value) !== 1) return reported
     return this.logOf(value).offsetAt(this.firstPosition(value))
   }
 
@@ -198,18 +198,18 @@ export class Reading {
         if (this.readers[value] === none) this.readers[value] = op
         if (!readsCommitted || this.writers[value] === op || this.mayWrite[value] === 0) continue
         if (this.committedReaders[value] === none) this.committedReaders[value] = op
-        this.sureValues[value] = 1
+        this.committedValues[value] = 1
       }
     }
   }
 
-  private findHappened(): void {
+  private findEffective(): void {
     for (let op = 0; op < this.history.size; op += 1) {
       const outcome = this.outcomeOf(op)
       if (outcome === 'fail') continue
       if (outcome === 'info' && !this.hasBeenRead(op)) continue
-      this.happened[op] = 1
-      this.makeSure(op)
+      this.effective[op] = 1
+      this.markCommitted(op)
     }
   }
 
@@ -224,12 +224,12 @@ export class Reading {
   }
 
   /** Marks the values of an operation that took effect as committed. A non-transactional send of unknown outcome may be applied in part. */
-  private makeSure(op: OperationId): void {
+  private markCommitted(op: OperationId): void {
     const { history } = this
     const isWhole = this.outcomeOf(op) === 'ok' || history.kindOf(op) === 'txn'
     for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
       const value = history.valueOf(record)
-      if (!history.isPolled(record) && (isWhole || this.readers[value] !== none)) this.sureValues[value] = 1
+      if (!history.isPolled(record) && (isWhole || this.readers[value] !== none)) this.committedValues[value] = 1
     }
   }
 
@@ -259,11 +259,11 @@ export class Reading {
   private eachPlaced(visit: (key: number, offset: Offset, value: number) => void): void {
     const { history } = this
     for (let op = 0; op < history.size; op += 1) {
-      const happened = this.hasHappened(op)
+      const effective = this.tookEffect(op)
       for (let record = history.firstRecord(op); record !== none; record = history.nextRecord(record)) {
         const offset = history.offsetOf(record)
         const value = history.valueOf(record)
-        if (offset >= 0 && (history.isPolled(record) || (happened && this.isSure(value)))) visit(history.keyOf(value), offset, value)
+        if (offset >= 0 && (history.isPolled(record) || (effective && this.isCommitted(value)))) visit(history.keyOf(value), offset, value)
       }
     }
   }

@@ -4,17 +4,17 @@ import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type PartitionImage, RECOVERED } from '../../metadata/partition-image.ts'
 import { batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
-import { type Damages, folderOf } from './damages.ts'
-import { before, difference, wasCleaned } from './same-batches.ts'
-import { hold } from './violation.ts'
+import { type CorruptionTracker, directoryOf } from './corruption-tracker.ts'
+import { before, difference, wasCleaned } from './compare-logs.ts'
+import { checkInvariant } from './violation.ts'
 
 /** The current state of one replica on a live node. */
-interface Seen {
+interface ReplicaState {
   readonly node: NodeId
   readonly hosted: HostedPartition
   readonly bytes: Buffer
   /** The replica has injected corruption. Its stored bytes are not checked, but the records that it serves are. */
-  readonly isDamaged: boolean
+  readonly isCorrupt: boolean
 }
 
 interface Exposed {
@@ -23,7 +23,7 @@ interface Exposed {
 }
 
 /** The replicas that the controller assumes to have all committed records. */
-interface Trusted {
+interface Electable {
   /** The ISR and the ELR. */
   readonly members: readonly NodeId[]
   readonly partitionEpoch: Epoch
@@ -38,7 +38,7 @@ interface Trusted {
  * - REP-11: the ISR and the ELR are disjoint, and no election is unclean. The simulated operator never requests one.
  * - S-4: every batch has a valid CRC, except where corruption was injected. Corruption is never replicated.
  */
-export class ReplicaJudge {
+export class ReplicaChecker {
   private readonly world: ClusterWorld
   private readonly exposed = new Map<string, Exposed>()
   /** The CRC of each batch, by partition, epoch and offset. */
@@ -46,50 +46,50 @@ export class ReplicaJudge {
   /** By replica: the bytes already checked, their last epoch and the next offset. */
   private readonly checked = new Map<string, { readonly bytes: Buffer; readonly epoch: Epoch; readonly next: Offset }>()
 
-  private readonly damages: Damages
+  private readonly corruption: CorruptionTracker
 
-  constructor(world: ClusterWorld, damages: Damages) {
+  constructor(world: ClusterWorld, corruption: CorruptionTracker) {
     this.world = world
-    this.damages = damages
+    this.corruption = corruption
   }
 
   /** @throws Violation */
-  look(): void {
+  check(): void {
     for (const [key, replicas] of this.replicas()) {
       for (const seen of replicas) this.checkLog(key, seen)
-      const trusted = this.trusted(replicas)
+      const electable = this.electable(replicas)
       const newest = Math.max(...replicas.map((it) => it.hosted.replica.leaderEpoch))
       for (const seen of replicas) {
         if (!seen.hosted.isLeader) continue
-        if (!seen.isDamaged) this.checkTrusted(key, seen, replicas, trusted)
+        if (!seen.isCorrupt) this.checkElectable(key, seen, replicas, electable)
         if (seen.hosted.replica.leaderEpoch === newest) this.checkLeader(key, seen)
       }
     }
   }
 
   /** Call when the cluster is idle. All replicas must be identical, apart from differences in compaction. @throws Violation */
-  lookAtEnd(): void {
-    this.look()
+  checkAtEnd(): void {
+    this.check()
     for (const [key, replicas] of this.replicas()) {
       const [first, ...others] = replicas
       if (first === undefined) continue
       const sizes = replicas.map(({ node, bytes }) => `node ${node} has ${bytes.length} bytes`).join(', ')
       for (const { bytes } of others) {
         const found = difference(first.bytes, bytes, first.hosted.log.config.cleanupCompact)
-        hold(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
+        checkInvariant(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
       }
     }
   }
 
   /** By topic id and partition. */
-  private replicas(): ReadonlyMap<string, readonly Seen[]> {
-    const found = new Map<string, Seen[]>()
+  private replicas(): ReadonlyMap<string, readonly ReplicaState[]> {
+    const found = new Map<string, ReplicaState[]>()
     for (const { id, life } of this.world.nodes.values()) {
       if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
       for (const hosted of life.broker.partitions) {
         if (hosted.replica.role === 'none' || hosted.log.failure !== null) continue
         const key = `${hosted.name} (${hosted.topicId})`
-        const seen = { node: id, hosted, bytes: this.bytesOf(id, hosted), isDamaged: this.damages.has(id, folderOf(hosted)) }
+        const seen = { node: id, hosted, bytes: this.bytesOf(id, hosted), isCorrupt: this.corruption.has(id, directoryOf(hosted)) }
         addTo(found, key, seen)
       }
     }
@@ -99,25 +99,25 @@ export class ReplicaJudge {
   /** Excludes the bytes that an unfinished long append has written, because they are not part of the log yet. */
   private bytesOf(id: NodeId, hosted: HostedPartition): Buffer {
     const { disk } = this.world.node(id)
-    const folder = folderOf(hosted)
-    if (!disk.exists(folder)) return Buffer.alloc(0)
-    const segments = disk.list(folder).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${folder}/${name}`))).subarray(0, hosted.log.sizeBytes)
+    const directory = directoryOf(hosted)
+    if (!disk.exists(directory)) return Buffer.alloc(0)
+    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
+    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`))).subarray(0, hosted.log.sizeBytes)
   }
 
   /** Checks only the bytes appended since the last check, unless the earlier bytes have changed. */
-  private checkLog(key: string, { node, bytes, isDamaged }: Seen): void {
+  private checkLog(key: string, { node, bytes, isCorrupt }: ReplicaState): void {
     const place = `${key} on node ${node}`
-    if (isDamaged) return void this.checked.delete(place)
+    if (isCorrupt) return void this.checked.delete(place)
     const known = this.checked.get(place)
     const isGrown = known !== undefined && bytes.subarray(0, known.bytes.length).equals(known.bytes)
     const from = isGrown ? known.bytes.length : 0
     let { epoch, next } = isGrown ? known : { epoch: -1, next: -1 }
     for (const { header, at: position } of batchHeaders(bytes, from)) {
       const at = `${place} at ${header.baseOffset}`
-      hold(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch has an invalid CRC`)
-      hold(header.baseOffset >= next, 'REP-5', () => `${at} follows offset ${next - 1}`)
-      hold(header.leaderEpoch >= epoch, 'REP-5', () => `${at} has epoch ${header.leaderEpoch}, after epoch ${epoch}`)
+      checkInvariant(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch has an invalid CRC`)
+      checkInvariant(header.baseOffset >= next, 'REP-5', () => `${at} follows offset ${next - 1}`)
+      checkInvariant(header.leaderEpoch >= epoch, 'REP-5', () => `${at} has epoch ${header.leaderEpoch}, after epoch ${epoch}`)
       epoch = header.leaderEpoch
       next = header.lastOffset + 1
       if (!wasCleaned(header)) this.checkBatch(`${key}/${epoch}/${header.baseOffset}`, header.crc, at)
@@ -128,12 +128,12 @@ export class ReplicaJudge {
   private checkBatch(name: string, crc: number, at: string): void {
     const known = this.written.get(name)
     if (known === undefined) this.written.set(name, crc)
-    else hold(known === crc, 'REP-4', () => `${at}: two different batches have this offset and epoch`)
+    else checkInvariant(known === crc, 'REP-4', () => `${at}: two different batches have this offset and epoch`)
   }
 
   /** The newest ISR and ELR that any live node knows. A leader learns of its own ISR changes before they appear in its metadata. */
-  private trusted(replicas: readonly Seen[]): Trusted {
-    let newest: Trusted = { members: [], partitionEpoch: -1 }
+  private electable(replicas: readonly ReplicaState[]): Electable {
+    let newest: Electable = { members: [], partitionEpoch: -1 }
     for (const { hosted } of replicas) {
       const { isr, partitionEpoch } = hosted.replica
       if (partitionEpoch > newest.partitionEpoch) newest = { members: isr, partitionEpoch }
@@ -153,36 +153,36 @@ export class ReplicaJudge {
     name: string,
     { isr, eligibleLeaderReplicas: elr, leader, leaderEpoch, leaderRecoveryState }: PartitionImage,
   ): void {
-    hold(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
-    hold(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
+    checkInvariant(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
+    checkInvariant(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
   }
 
-  private checkTrusted(key: string, leader: Seen, replicas: readonly Seen[], trusted: Trusted): void {
+  private checkElectable(key: string, leader: ReplicaState, replicas: readonly ReplicaState[], electable: Electable): void {
     const end = leader.hosted.replica.highWatermark
     const whole = before(leader.bytes, end)
     for (const member of replicas) {
-      if (member.isDamaged || member === leader || !trusted.members.includes(member.node)) continue
+      if (member.isCorrupt || member === leader || !electable.members.includes(member.node)) continue
       // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
       const found =
         member.hosted.log.logEndOffset < end
           ? 'its end'
           : difference(whole, before(member.bytes, end), leader.hosted.log.config.cleanupCompact)
-      hold(
+      checkInvariant(
         found === null,
         'REP-2',
         () =>
           `${key}: node ${leader.node} leads in epoch ${leader.hosted.replica.leaderEpoch} with high watermark ${end}; node ${member.node}, in the ISR or ELR ` +
-          `(${trusted.members.join(', ')} in partition epoch ${trusted.partitionEpoch}), ends at ${member.hosted.log.logEndOffset}, and differs at ${found}`,
+          `(${electable.members.join(', ')} in partition epoch ${electable.partitionEpoch}), ends at ${member.hosted.log.logEndOffset}, and differs at ${found}`,
       )
     }
   }
 
-  private checkLeader(key: string, { node, hosted }: Seen): void {
+  private checkLeader(key: string, { node, hosted }: ReplicaState): void {
     const { leaderEpoch, highWatermark } = hosted.replica
     const known = this.exposed.get(key)
     if (known !== undefined) {
-      hold(
+      checkInvariant(
         leaderEpoch < known.epoch || hosted.log.logEndOffset >= known.highWatermark,
         'REP-6',
         () =>

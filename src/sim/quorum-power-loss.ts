@@ -2,11 +2,11 @@ import { assert } from '../base/assert.ts'
 import type { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Epoch, Millis, NodeId } from '../base/units.ts'
-import { type Member, QuorumWorld } from './quorum-world.ts'
+import { type QuorumMember, QuorumWorld } from './quorum-world.ts'
 
 const voters = 3
 const steps = 220
-const settleMs: Millis = 10_000
+const recoveryMs: Millis = 10_000
 const listMax = 10
 
 /**
@@ -15,14 +15,14 @@ const listMax = 10
  * RAFT-9, S-7, S-8).
  * @throws if an invariant is violated
  */
-export async function simulateQuorumLife(seed: number): Promise<void> {
-  const life = new QuorumLife(seed)
-  await life.begin()
-  for (let step = 0; step < steps; step += 1) await life.step()
-  await life.end()
+export async function simulateQuorumPowerLoss(seed: number): Promise<void> {
+  const simulation = new QuorumPowerLoss(seed)
+  await simulation.begin()
+  for (let step = 0; step < steps; step += 1) await simulation.step()
+  await simulation.end()
 }
 
-class QuorumLife {
+class QuorumPowerLoss {
   private readonly world: QuorumWorld
   private readonly prng: Prng
   /** The values delivered to any listener, in log order. */
@@ -51,8 +51,8 @@ class QuorumLife {
   async step(): Promise<void> {
     this.now += 1
     await this.world.clock.advance(this.prng.pick([1, 3, 10, 30, 120]))
-    for (const id of this.failed) this.cut(id)
-    this.look()
+    for (const id of this.failed) this.powerOff(id)
+    this.check()
     this.act()
     for (const [id, until] of this.dead) if (until <= this.now) await this.start(id)
   }
@@ -62,11 +62,11 @@ class QuorumLife {
     const id = prng.between(1, voters)
     switch (prng.below(16)) {
       case 0:
-        return this.cut(id)
+        return this.powerOff(id)
       case 1:
-        return this.dieWithin(id)
+        return this.failDiskSoon(id)
       case 2:
-        if (prng.chance(0.3)) for (let each = 1; each <= voters; each += 1) this.cut(each)
+        if (prng.chance(0.3)) for (let each = 1; each <= voters; each += 1) this.powerOff(each)
         return
       case 3:
         return this.snapshot(id)
@@ -100,12 +100,12 @@ class QuorumLife {
   }
 
   /** Fails the node's disk at one of its next changes. The node then loses power. */
-  private dieWithin(id: NodeId): void {
+  private failDiskSoon(id: NodeId): void {
     const { disk } = this.world.member(id)
     if (!this.dead.has(id)) disk.crashAfter(disk.changes + this.prng.between(1, 12))
   }
 
-  private cut(id: NodeId): void {
+  private powerOff(id: NodeId): void {
     this.failed.delete(id)
     if (this.dead.has(id)) return
     this.world.kill(id, true)
@@ -121,16 +121,16 @@ class QuorumLife {
     if (slowestMs > 0) this.world.slowDown(id, () => this.prng.between(1, slowestMs))
   }
 
-  private look(): void {
+  private check(): void {
     for (const [id, member] of this.world.members) {
       if (this.dead.has(id) || this.failed.has(id)) continue
       this.epochs.set(id, member.node.epoch)
-      this.lookAtLeader(id, member)
-      this.lookAtValues(id, member)
+      this.checkLeader(id, member)
+      this.checkValues(id, member)
     }
   }
 
-  private lookAtLeader(id: NodeId, { witness }: Member): void {
+  private checkLeader(id: NodeId, { witness }: QuorumMember): void {
     if (witness.leading < 0) return
     const known = this.leaders.get(witness.leading)
     assert(known === undefined || known === id, `RAFT-1: epoch ${witness.leading} has two leaders, ${known} and ${id}`)
@@ -138,7 +138,7 @@ class QuorumLife {
     assert(witness.values.length >= 0, 'a leader has applied all records before it leads')
   }
 
-  private lookAtValues(id: NodeId, { witness }: Member): void {
+  private checkValues(id: NodeId, { witness }: QuorumMember): void {
     for (const [at, value] of witness.values.entries()) {
       const known = this.committed[at]
       if (known === undefined) this.committed.push(value)
@@ -148,22 +148,22 @@ class QuorumLife {
 
   async end(): Promise<void> {
     for (const member of this.world.members.values()) member.disk.crashAfter(Infinity)
-    for (let id = 1; id <= voters; id += 1) if (this.failed.has(id)) this.cut(id)
+    for (let id = 1; id <= voters; id += 1) if (this.failed.has(id)) this.powerOff(id)
     for (const id of this.dead.keys()) await this.start(id)
     // Wait, because the restarted nodes may depose the current leader, whose appends would then legitimately be lost.
-    await this.world.clock.advance(settleMs / 2)
-    await this.world.until(() => this.world.leader() !== null, settleMs).catch(() => assert(false, 'RAFT-15: no leader was elected'))
+    await this.world.clock.advance(recoveryMs / 2)
+    await this.world.until(() => this.world.leader() !== null, recoveryMs).catch(() => assert(false, 'RAFT-15: no leader was elected'))
     this.append()
     const count = this.committed.length + 1
-    const isSettled = (): boolean => [...this.world.members.values()].every(({ witness }) => witness.values.length >= count)
-    await this.world.until(isSettled, settleMs).catch(() => this.lost())
-    this.look()
-    const rot = this.world.lines.find((line) => line.includes('metadata-log-rotten'))
-    assert(rot === undefined, `S-5: a power loss was mistaken for corruption: ${rot}`)
+    const isReplicated = (): boolean => [...this.world.members.values()].every(({ witness }) => witness.values.length >= count)
+    await this.world.until(isReplicated, recoveryMs).catch(() => this.lost())
+    this.check()
+    const corruptionLine = this.world.lines.find((line) => line.includes('metadata-log-rotten'))
+    assert(corruptionLine === undefined, `S-5: a power loss was mistaken for corruption: ${corruptionLine}`)
   }
 
   private lost(): void {
-    this.look()
+    this.check()
     const counts = [...this.world.members].map(([id, { witness }]) => `node ${id} has ${witness.values.length}`).join(', ')
     assert(false, `RAFT-6: expected ${this.committed.length} committed values and one more, but ${counts}`)
   }

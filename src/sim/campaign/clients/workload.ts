@@ -1,7 +1,7 @@
 import type { Millis } from '../../../base/units.ts'
 import { Admin } from './admin.ts'
 import { ClassicMembership } from './classic-member.ts'
-import type { CampaignClient, ClientWorld } from './client.ts'
+import type { CampaignClient, ClientContext } from './client.ts'
 import { ConsumerMembership } from './consumer-member.ts'
 import { GroupMember } from './group-member.ts'
 import type { CampaignOptions } from '../options.ts'
@@ -12,27 +12,27 @@ const classicHeartbeatMs: Millis = 300
 const consumerHeartbeatMs: Millis = 400
 
 /** All clients of one run. */
-export class Population {
+export class Workload {
   readonly all: readonly CampaignClient[]
   private readonly producers: readonly Producer[]
   private readonly members: readonly GroupMember[]
-  private readonly of: ClientWorld
+  private readonly context: ClientContext
   private running: Promise<unknown> = Promise.resolve()
 
-  constructor(options: CampaignOptions, of: ClientWorld) {
-    this.of = of
-    this.producers = several(options.producers, (name) => new Producer(`producer ${name}`, of))
-    const readers = several(options.readers, (name) => new Reader(`reader ${name}`, of))
+  constructor(options: CampaignOptions, context: ClientContext) {
+    this.context = context
+    this.producers = several(options.producers, (name) => new Producer(`producer ${name}`, context))
+    const readers = several(options.readers, (name) => new Reader(`reader ${name}`, context))
     const classic = several(
       options.classicMembers,
-      (name) => new GroupMember(`classic ${name}`, 'classics', classicHeartbeatMs, of, (host) => new ClassicMembership(host)),
+      (name) => new GroupMember(`classic ${name}`, 'classics', classicHeartbeatMs, context, (host) => new ClassicMembership(host)),
     )
     const consumers = several(
       options.consumerMembers,
-      (name) => new GroupMember(`consumer ${name}`, 'consumers', consumerHeartbeatMs, of, (host) => new ConsumerMembership(host)),
+      (name) => new GroupMember(`consumer ${name}`, 'consumers', consumerHeartbeatMs, context, (host) => new ConsumerMembership(host)),
     )
     this.members = [...classic, ...consumers]
-    const admins = options.hasAdmin ? [new Admin(of, options.replicationFactor, options.hasBoundarySettings)] : []
+    const admins = options.hasAdmin ? [new Admin(context, options.replicationFactor, options.hasBoundarySettings)] : []
     this.all = [...this.producers, ...readers, ...this.members, ...admins]
   }
 
@@ -41,9 +41,9 @@ export class Population {
   }
 
   /** Stops admin changes and member crashes. */
-  settle(): void {
+  stopDisruptions(): void {
     for (const client of this.all) if (client instanceof Admin) client.stop()
-    for (const member of this.members) member.isSettled = true
+    for (const member of this.members) member.staysUp = true
   }
 
   /** Resolves when all clients have finished their operations. */
@@ -64,19 +64,19 @@ export class Population {
 
   private obstaclesOf(groupId: string): readonly string[] {
     const members = this.members.filter((it) => it.groupId === groupId)
-    const unsettled = members.filter((it) => it.stable === null)
-    if (unsettled.length > 0) return unsettled.map((it) => `group ${groupId}: ${it.describe()}`)
+    const unstable = members.filter((it) => it.stable === null)
+    if (unstable.length > 0) return unstable.map((it) => `group ${groupId}: ${it.describe()}`)
     const owned = members.flatMap((it) => [...(it.stable ?? [])])
-    const all = Array.from({ length: this.of.partitions }, (_unused, partition) => partition)
+    const all = Array.from({ length: this.context.partitions }, (_unused, partition) => partition)
     const wrong = all.filter((partition) => owned.filter((it) => it === partition).length !== 1)
     if (wrong.length === 0) return []
-    const told = members.map((it) => it.describe()).join('; ')
-    return [`group ${groupId}: partition ${wrong.join(', ')} has no owner or more than one: ${told}`]
+    const states = members.map((it) => it.describe()).join('; ')
+    return [`group ${groupId}: partition ${wrong.join(', ')} has no owner or more than one: ${states}`]
   }
 }
 
-function several<T>(count: number, make: (name: string) => T): readonly T[] {
-  return Array.from({ length: count }, (_unused, at) => make(String(at + 1)))
+function several<T>(count: number, create: (name: string) => T): readonly T[] {
+  return Array.from({ length: count }, (_unused, at) => create(String(at + 1)))
 }
 
 /** The network locations of the clients. */

@@ -4,16 +4,16 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 const [mutated, clean, hunters] = process.argv.slice(2)
-const load = async (path) => (await import(pathToFileURL(resolve(path)).href)).hunt
+const load = async (path) => (await import(pathToFileURL(resolve(path)).href)).detect
 
 /** The first seed that kills the mutant; null if none does. */
-async function first(hunt) {
+async function first(detect) {
   let tried = 0
   for (const { simulation, overrides = {}, seeds, from = 1 } of JSON.parse(hunters)) {
     for (let seed = from; seed < from + seeds; seed += 1) {
       tried += 1
       process.send({ type: 'trying', simulation, seed })
-      const finding = await hunt(simulation, seed, overrides)
+      const finding = await detect(simulation, seed, overrides)
       if (finding !== null) return { simulation, overrides, seed, tried, ...finding }
     }
   }

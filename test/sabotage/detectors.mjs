@@ -4,7 +4,7 @@ import { finderOf, simulateGroups } from '../../src/sim/groups/simulate-groups.t
 import { drawOptions as drawGroups } from '../../src/sim/groups/options.ts'
 import { runSeed } from '../../src/sim/campaign/run-seed.ts'
 import { simulateLogCrash } from '../../src/sim/log-crash.ts'
-import { simulateQuorumLife } from '../../src/sim/quorum-life.ts'
+import { simulateQuorumPowerLoss } from '../../src/sim/quorum-power-loss.ts'
 import { oneFollowerAway } from '../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../src/sim/raft-simulation.ts'
 import { simulateReplication } from '../../src/sim/replication/simulate-replication.ts'
@@ -18,8 +18,11 @@ function findingOf(error, rule = null) {
   const text = error instanceof Error ? error.message : String(error)
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   const name = cause instanceof Error ? cause.name : 'error'
-  const said = text.split('\n').find((line) => line.trim() !== '') ?? ''
-  return { rule: rule ?? ruleNames.exec(said)?.[0] ?? (name === 'Error' || name === 'SimulationFailure' ? 'assertion' : name), line: said }
+  const output = text.split('\n').find((line) => line.trim() !== '') ?? ''
+  return {
+    rule: rule ?? ruleNames.exec(output)?.[0] ?? (name === 'Error' || name === 'SimulationFailure' ? 'assertion' : name),
+    line: output,
+  }
 }
 
 /** The seed's options, restricted to groups of the given kinds; null if the seed has no such group. */
@@ -38,7 +41,7 @@ const simulations = {
     return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was connected` }
   },
   /** Quorum nodes with their files, under power loss. */
-  'quorum nodes': (seed) => simulateQuorumLife(seed),
+  'quorum nodes': (seed) => simulateQuorumPowerLoss(seed),
   replication: (seed, overrides) => void simulateReplication(seed, overrides),
   log: (seed) => simulateLogCrash(seed),
   groups: (seed, overrides) => {
@@ -55,7 +58,7 @@ const simulations = {
 }
 
 /** @returns {Promise<Finding | null>} */
-export async function hunt(name, seed, overrides) {
+export async function detect(name, seed, overrides) {
   try {
     return (await simulations[name](seed, overrides)) ?? null
   } catch (error) {

@@ -6,7 +6,7 @@ import type { ClusterWorld } from '../cluster-world.ts'
 import type { MarkedBytes, MemoryFile } from '../memory-file.ts'
 
 /** A range of a segment that differs from the data that was written there. */
-interface Damage {
+interface Corruption {
   readonly node: NodeId
   readonly path: string
   readonly file: MemoryFile
@@ -20,9 +20,9 @@ interface Damage {
  * Tracks injected segment corruption until it is repaired. A corrupt file that was renamed can reappear under its old name, because a power
  * loss undoes a rename that was not fsynced.
  */
-export class Damages {
+export class CorruptionTracker {
   private readonly world: ClusterWorld
-  private found: Damage[] = []
+  private found: Corruption[] = []
   private readonly expected = new Set<NodeId>()
 
   constructor(world: ClusterWorld) {
@@ -47,13 +47,13 @@ export class Damages {
   }
 
   /** The node has corrupt data, or is about to. */
-  isDamaged(node: NodeId): boolean {
+  isCorrupt(node: NodeId): boolean {
     return this.expected.has(node) || this.present().some((it) => it.node === node)
   }
 
   /** Whether the replica in this partition directory has corrupt bytes. */
-  has(node: NodeId, folder: string): boolean {
-    return this.present().some((it) => it.node === node && it.path.startsWith(`${folder}/`))
+  has(node: NodeId, directory: string): boolean {
+    return this.present().some((it) => it.node === node && it.path.startsWith(`${directory}/`))
   }
 
   /** Describes the corruption that remains. */
@@ -62,23 +62,23 @@ export class Damages {
   }
 
   /** Corruption in files that still have their names. An entry is dropped once its node is running and the whole replica verifies. */
-  private present(): readonly Damage[] {
-    const isInPlace = (it: Damage): boolean => this.world.node(it.node).disk.fileAt(it.path) === it.file
+  private present(): readonly Corruption[] {
+    const isInPlace = (it: Corruption): boolean => this.world.node(it.node).disk.fileAt(it.path) === it.file
     this.found = this.found.filter((it) => {
       const hosted = isInPlace(it) ? this.hostedAt(it) : undefined
-      return hosted === undefined || isThere(it) || !isSound(this.world, it.node, hosted)
+      return hosted === undefined || isStillPresent(it) || !isValidReplica(this.world, it.node, hosted)
     })
     return this.found.filter(isInPlace)
   }
 
-  private hostedAt({ node, path }: Damage): HostedPartition | undefined {
+  private hostedAt({ node, path }: Corruption): HostedPartition | undefined {
     const { life } = this.world.node(node)
     if (life === null || !life.started || life.failure !== null) return undefined
-    return [...life.broker.partitions].find((it) => path.startsWith(`${folderOf(it)}/`) && it.log.failure === null)
+    return [...life.broker.partitions].find((it) => path.startsWith(`${directoryOf(it)}/`) && it.log.failure === null)
   }
 }
 
-export function folderOf(hosted: HostedPartition): string {
+export function directoryOf(hosted: HostedPartition): string {
   return `${hosted.directory.path}/${hosted.name}`
 }
 
@@ -86,20 +86,20 @@ export function folderOf(hosted: HostedPartition): string {
  * The CRC does not cover the offset or the leader epoch, so a valid batch can still hold the corruption. Overwritten bytes count as
  * repaired even if they are equal.
  */
-function isThere({ file, position, bad, marked }: Damage): boolean {
+function isStillPresent({ file, position, bad, marked }: Corruption): boolean {
   if (bad.length === 0 || marked.isReplaced) return false
   const now = Buffer.alloc(bad.length)
   return file.read(position, now) === bad.length && now.equals(bad)
 }
 
 /** Every CRC is valid, no batch is missing, and the last batch ends at the log end offset. */
-function isSound(world: ClusterWorld, node: NodeId, hosted: HostedPartition): boolean {
+function isValidReplica(world: ClusterWorld, node: NodeId, hosted: HostedPartition): boolean {
   const { disk } = world.node(node)
-  const folder = folderOf(hosted)
+  const directory = directoryOf(hosted)
   const mayHaveGaps = hosted.log.config.cleanupCompact
   let next = -1
-  for (const name of disk.list(folder).filter((it) => it.endsWith('.log'))) {
-    const bytes = disk.readSmall(`${folder}/${name}`)
+  for (const name of disk.list(directory).filter((it) => it.endsWith('.log'))) {
+    const bytes = disk.readSmall(`${directory}/${name}`)
     const base = Number(name.slice(0, -'.log'.length))
     if (next >= 0 && (mayHaveGaps ? base < next : base !== next)) return false
     try {

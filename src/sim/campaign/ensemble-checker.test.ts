@@ -6,7 +6,7 @@ import { ZooKeeperClient } from '../../zookeeper/client.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld } from '../cluster-world.ts'
-import { EnsembleJudge } from './ensemble-judge.ts'
+import { EnsembleChecker } from './ensemble-checker.ts'
 import { Violation } from './violation.ts'
 
 /** External changes to a cluster's znodes, and the rule that each violates. */
@@ -40,23 +40,23 @@ async function worldOverEnsemble() {
   const world = new ClusterWorld(3, 1, {}, { quorum: 'zookeeper' })
   const { ensemble } = world
   assert.ok(ensemble !== null)
-  const judge = new EnsembleJudge(world, ensemble)
+  const checker = new EnsembleChecker(world, ensemble)
   await world.startAll()
   await createTopic(world, 'orders', 3)
   await world.until(() => world.leaderOf('orders', 0) > 0, 5_000)
   await world.clock.advance(500)
   const zk = new ZooKeeperClient(world.clientPorts(), { connect: `${ensemble.connect}/kafka`, sessionTimeoutMs: 1_500 })
   zk.start({ onSession: () => {}, onWatch: () => {} })
-  return { world, judge, zk }
+  return { world, checker, zk }
 }
 
 for (const { rule, what, run } of intrusions) {
   test(`the ensemble checker detects ${what} (${rule})`, async () => {
-    const { world, judge, zk } = await worldOverEnsemble()
-    judge.lookAtEnd()
+    const { world, checker, zk } = await worldOverEnsemble()
+    checker.checkAtEnd()
     await world.run(run(zk))
     assert.throws(
-      () => judge.look(),
+      () => checker.check(),
       (error) => error instanceof Violation && error.rule === rule,
     )
   })

@@ -14,7 +14,7 @@ const testMsMax = 180_000
  */
 
 /** @returns {Promise<Result>} */
-export async function hunted(mutant, clean) {
+export async function runMutant(mutant, clean) {
   let program = ''
   try {
     program = await bundle(mutant)
@@ -23,11 +23,11 @@ export async function hunted(mutant, clean) {
     return { outcome: isStale ? 'stale' : 'broken', found: null, why: String(error).split('\n')[0], wallMs: 0 }
   }
   const simulations = mutant.hunters.filter(({ test }) => test === undefined)
-  const result = simulations.length === 0 ? nobodyYet : verdict(await run(program, clean, simulations))
+  const result = simulations.length === 0 ? survivedSoFar : verdict(await run(program, clean, simulations))
   return result.outcome === 'survived' ? byTests(mutant, result) : result
 }
 
-const nobodyYet = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
+const survivedSoFar = { outcome: 'survived', found: null, why: 'its tests pass', wallMs: 0 }
 
 /** Runs the mutant's test files, after no simulation has killed it. */
 async function byTests(mutant, result) {
@@ -60,7 +60,7 @@ function failureOf(program) {
 function run(program, clean, hunters) {
   return new Promise((resolve) => {
     const started = performance.now()
-    const child = fork(join(root, 'test', 'sabotage', 'hunt.mjs'), [program, clean, JSON.stringify(hunters)], {
+    const child = fork(join(root, 'test', 'sabotage', 'worker.mjs'), [program, clean, JSON.stringify(hunters)], {
       cwd: root,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: ['--disable-proto=throw'],
@@ -68,9 +68,9 @@ function run(program, clean, hunters) {
     let last = null
     let tried = 0
     let done = null
-    let said = ''
+    let output = ''
     let watch = setTimeout(() => child.kill('SIGKILL'), seedMsMax)
-    child.stderr.setEncoding('utf8').on('data', (text) => (said = (said + text).slice(-4000)))
+    child.stderr.setEncoding('utf8').on('data', (text) => (output = (output + text).slice(-4000)))
     child.on('message', (message) => {
       clearTimeout(watch)
       watch = setTimeout(() => child.kill('SIGKILL'), seedMsMax)
@@ -86,7 +86,7 @@ function run(program, clean, hunters) {
       if (done !== null) resolve(done)
       else
         resolve({
-          died: signal === 'SIGKILL' ? `a seed takes longer than ${seedMsMax / 1000} s` : `${signal ?? code}: ${said}`,
+          died: signal === 'SIGKILL' ? `a seed takes longer than ${seedMsMax / 1000} s` : `${signal ?? code}: ${output}`,
           last,
           tried,
           wallMs,

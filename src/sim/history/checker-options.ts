@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/units.ts'
 import type { Key, Process } from './operation.ts'
 
-export interface JudgeOptions {
+export interface CheckerOptions {
   /** Keys whose old records may be removed by retention, deletion or compaction. They are exempt from the skip, loss and unseen checks. */
   readonly expiring?: readonly Key[]
   /** H-13: a longer lag is an error. By default the lag is only measured. */
@@ -11,7 +11,7 @@ export interface JudgeOptions {
   /** Exactly-once copies, for H-14. */
   readonly copies?: readonly Copy[]
   /** The number of anomalies of each kind to report in full. Default: 8. */
-  readonly toldMax?: number
+  readonly reportedMax?: number
 }
 
 /** Reads the inputs and sends the same values to the outputs, committing the input offsets in the same transaction. */

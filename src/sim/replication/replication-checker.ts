@@ -7,10 +7,10 @@ import { mix } from './simulated-log.ts'
 
 type Line = readonly [at: Millis, what: string, broker: NodeId, a: number, b: number]
 
-const storyLines = 80
+const traceLines = 80
 
 /** Checks the replication invariants (REP-1 and so on) with a global view of all brokers and logs. */
-export class Judge {
+export class ReplicationChecker {
   digest = 0
   private readonly brokers: readonly SimulatedBroker[]
   private readonly controller: PartitionController
@@ -38,12 +38,12 @@ export class Judge {
   note(what: string, broker: NodeId, a: number, b: number): void {
     this.digest = [what.length, Math.round(this.now * 1000), broker, a, b].reduce(mix, this.digest)
     this.lines.push([this.now, what, broker, a, b])
-    if (this.lines.length > 2 * storyLines) this.lines.splice(0, storyLines)
+    if (this.lines.length > 2 * traceLines) this.lines.splice(0, traceLines)
   }
 
-  story(): string {
+  trace(): string {
     const lines = this.lines
-      .slice(-storyLines)
+      .slice(-traceLines)
       .map(([at, what, broker, a, b]) => `${at.toFixed(1).padStart(8)} ${what} broker ${broker}: ${a} ${b}`)
     const { image } = this.controller
     const state = this.brokers.map((broker) => {
@@ -134,7 +134,7 @@ export class Judge {
   }
 
   /** Runs at the end, after a period without faults. */
-  verdict(values: number): void {
+  checkAtEnd(values: number): void {
     const { image } = this.controller
     const leader = this.brokers[image.leader - 1]
     assert(leader !== undefined && leader.isLeader, 'REP-15: the partition has no leader')

@@ -5,19 +5,19 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { ClusterWorld, WorldNode } from '../cluster-world.ts'
 import type { Misdirection } from '../memory-disk.ts'
 import { sectorBytes } from '../memory-file.ts'
-import type { Damages } from './damages.ts'
+import type { CorruptionTracker } from './corruption-tracker.ts'
 import type { PlannedFault } from './fault-kinds.ts'
-import type { Begun } from './faults.ts'
+import type { StartedFault } from './faults.ts'
 import type { Nodes } from './nodes.ts'
-import type { PowerPermission } from './permission.ts'
-import type { Story } from './story.ts'
+import type { DataLossPolicy } from './data-loss-policy.ts'
+import type { EventLog } from './event-log.ts'
 
-export interface RotSurroundings {
+export interface CorruptionFaultDeps {
   readonly world: ClusterWorld
   readonly nodes: Nodes
-  readonly permission: PowerPermission
-  readonly damages: Damages
-  readonly story: Story
+  readonly lossPolicy: DataLossPolicy
+  readonly corruption: CorruptionTracker
+  readonly eventLog: EventLog
   readonly prng: Prng
 }
 
@@ -25,7 +25,7 @@ const damageKinds = ['bit', 'run', 'zeros', 'truncation', 'misplaced'] as const
 type DamageKind = (typeof damageKinds)[number]
 
 const segmentName = /\/[^/]+-\d+\/\d{20}\.log$/
-const metadataFolder = '/__cluster_metadata-'
+const metadataDirectory = '/__cluster_metadata-'
 /** A replica's files other than segments. `directoryNames` lists the checkpoints of a log directory. */
 const otherNames = /\.(index|timeindex|snapshot)$|^leader-epoch-checkpoint$/
 const directoryNames = ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint']
@@ -44,34 +44,34 @@ const runBytesMax = 64
  * machine did not reboot treats bytes above its recovery point as either intact or torn, and assumes that it lost nothing. These runs have
  * no durable topics, because there a power loss alone does not count as data loss.
  */
-export class RotFaults {
-  private readonly around: RotSurroundings
+export class CorruptionFaults {
+  private readonly deps: CorruptionFaultDeps
 
-  constructor(around: RotSurroundings) {
-    this.around = around
+  constructor(deps: CorruptionFaultDeps) {
+    this.deps = deps
   }
 
   /** Returns null if the node has no data to corrupt, or if corruption is not allowed now. */
-  begin(planned: PlannedFault, id: NodeId): Begun | null {
-    const { nodes, permission } = this.around
-    const life = nodes.lifeOf(id)
-    if (life === null || !life.started || !nodes.isRunning(id) || nodes.mayEnd(id) || nodes.isFull(id)) return null
-    if (!permission.mayLose(id)) return null
+  begin(planned: PlannedFault, id: NodeId): StartedFault | null {
+    const { nodes, lossPolicy } = this.deps
+    const life = nodes.incarnationOf(id)
+    if (life === null || !life.started || !nodes.isRunning(id) || nodes.mayExit(id) || nodes.isFull(id)) return null
+    if (!lossPolicy.mayLoseData(id)) return null
     if (planned.kind === 'misdirected') return this.misdirect(planned, id)
-    if (planned.amount < 0.5) return this.spoilRunning(id)
-    return planned.amount < 0.75 ? this.spoilStopped(id) : this.spoilPowerless(id)
+    if (planned.amount < 0.5) return this.corruptRunning(id)
+    return planned.amount < 0.75 ? this.corruptStopped(id) : this.corruptPoweredOff(id)
   }
 
-  private spoilRunning(id: NodeId): Begun | null {
-    const text = this.spoil(id, segmentsOf(this.around.world.node(id)))
+  private corruptRunning(id: NodeId): StartedFault | null {
+    const text = this.corruptOne(id, segmentsOf(this.deps.world.node(id)))
     return text === null ? null : { text: `the disk of node ${id} corrupts ${text}`, end: () => {} }
   }
 
-  private spoilStopped(id: NodeId): Begun {
-    const { nodes, damages, story } = this.around
-    const done = damages.expect(id)
+  private corruptStopped(id: NodeId): StartedFault {
+    const { nodes, corruption, eventLog } = this.deps
+    const done = corruption.expect(id)
     nodes.stop(id, () => {
-      if (damages.isExpected(id)) story.tell('fault', `the disk of stopped node ${id} corrupts ${this.spoilSome(id)}`)
+      if (corruption.isExpected(id)) eventLog.record('fault', `the disk of stopped node ${id} corrupts ${this.corruptSome(id)}`)
     })
     const end = (): void => {
       done()
@@ -80,26 +80,26 @@ export class RotFaults {
     return { text: `node ${id} begins a controlled shutdown, after which its disk corrupts data`, end }
   }
 
-  private spoilPowerless(id: NodeId): Begun {
-    const { nodes } = this.around
+  private corruptPoweredOff(id: NodeId): StartedFault {
+    const { nodes } = this.deps
     nodes.cutPower(id)
-    return { text: `node ${id} loses power, and its disk corrupts ${this.spoilSome(id)}`, end: () => nodes.start(id) }
+    return { text: `node ${id} loses power, and its disk corrupts ${this.corruptSome(id)}`, end: () => nodes.start(id) }
   }
 
-  private spoilSome(id: NodeId): string {
-    const { world, prng } = this.around
+  private corruptSome(id: NodeId): string {
+    const { world, prng } = this.deps
     const node = world.node(id)
-    const told: string[] = []
+    const descriptions: string[] = []
     for (let left = prng.between(1, 3); left > 0; left -= 1) {
-      const text = this.spoil(id, prng.chance(0.6) ? segmentsOf(node) : othersOf(node))
-      if (text !== null) told.push(text)
+      const text = this.corruptOne(id, prng.chance(0.6) ? segmentsOf(node) : othersOf(node))
+      if (text !== null) descriptions.push(text)
     }
-    return told.length === 0 ? 'nothing' : told.join(', ')
+    return descriptions.length === 0 ? 'nothing' : descriptions.join(', ')
   }
 
   /** Corrupts one of these files and returns a description. */
-  private spoil(id: NodeId, paths: readonly string[]): string | null {
-    const { world, prng, damages } = this.around
+  private corruptOne(id: NodeId, paths: readonly string[]): string | null {
+    const { world, prng, corruption } = this.deps
     const { disk } = world.node(id)
     const full = paths.filter((it) => (disk.fileAt(it)?.size ?? 0) > 0)
     if (full.length === 0) return null
@@ -109,24 +109,24 @@ export class RotFaults {
     const before = Buffer.alloc(file.size)
     file.read(0, before)
     const kind = prng.pick(damageKinds)
-    const after = spoilt(before, kind, prng)
+    const after = corrupted(before, kind, prng)
     const first = firstDifference(before, after)
     if (first === null) return null
     const bad = after.subarray(first)
-    file.rot(first, bad)
-    if (after.length < before.length) file.lose(after.length)
-    if (path.endsWith('.log')) damages.add(id, path, first, bad.subarray(0, lastDifference(before, after) - first))
+    file.corrupt(first, bad)
+    if (after.length < before.length) file.dropTail(after.length)
+    if (path.endsWith('.log')) corruption.add(id, path, first, bad.subarray(0, lastDifference(before, after) - first))
     return `${path} at byte ${first} of ${before.length} (${kind})`
   }
 
-  private misdirect({ amount }: PlannedFault, id: NodeId): Begun {
-    const { world, damages } = this.around
+  private misdirect({ amount }: PlannedFault, id: NodeId): StartedFault {
+    const { world, corruption } = this.deps
     const { disk } = world.node(id)
-    const done = damages.expect(id)
+    const done = corruption.expect(id)
     disk.misdirect = (path, position, content) => {
-      if (!segmentName.test(path) || path.includes(metadataFolder)) return null
+      if (!segmentName.test(path) || path.includes(metadataDirectory)) return null
       disk.misdirect = () => null
-      return this.land(id, { path, position, content }, amount)
+      return this.redirectWrite(id, { path, position, content }, amount)
     }
     const end = (): void => {
       disk.misdirect = () => null
@@ -135,56 +135,56 @@ export class RotFaults {
     return { text: `the next segment write of node ${id} will be misdirected`, end }
   }
 
-  private land(
+  private redirectWrite(
     id: NodeId,
     { path, position, content }: { readonly path: string; readonly position: number; readonly content: Buffer },
     amount: number,
   ): Misdirection {
-    const { world, damages, prng, story } = this.around
+    const { world, corruption, prng, eventLog } = this.deps
     const node = world.node(id)
     const size = `${content.length} bytes for byte ${position} of ${path}`
-    damages.add(id, path, position, Buffer.alloc(0))
+    corruption.add(id, path, position, Buffer.alloc(0))
     const elsewhere = amount < 0.6 ? [path] : prng.chance(0.8) ? segmentsOf(node) : othersOf(node)
     const places = elsewhere.filter((it) => (node.disk.fileAt(it)?.size ?? 0) > 0)
     if (amount < 0.3 || places.length === 0) {
-      story.tell('fault', `the disk of node ${id} acknowledges but drops ${size}`)
+      eventLog.record('fault', `the disk of node ${id} acknowledges but drops ${size}`)
       return 'nowhere'
     }
     const to = prng.pick(places)
     const at = prng.below(node.disk.fileAt(to)?.size ?? 1)
-    if (to.endsWith('.log')) damages.add(id, to, at, content, true)
-    story.tell('fault', `the disk of node ${id} writes ${size} to byte ${at} of ${to}`)
+    if (to.endsWith('.log')) corruption.add(id, to, at, content, true)
+    eventLog.record('fault', `the disk of node ${id} writes ${size} to byte ${at} of ${to}`)
     return { path: to, position: at }
   }
 }
 
-function foldersOf({ disk, config }: WorldNode): readonly string[] {
+function partitionDirectories({ disk, config }: WorldNode): readonly string[] {
   return config.logDirs
     .filter((it) => disk.exists(it))
     .flatMap((it) => disk.list(it).map((name) => `${it}/${name}`))
-    .filter((it) => /-\d+$/.test(it) && !it.includes(metadataFolder) && disk.isDirectory(it))
+    .filter((it) => /-\d+$/.test(it) && !it.includes(metadataDirectory) && disk.isDirectory(it))
 }
 
 function segmentsOf(node: WorldNode): readonly string[] {
-  return foldersOf(node).flatMap((folder) =>
+  return partitionDirectories(node).flatMap((directory) =>
     node.disk
-      .list(folder)
+      .list(directory)
       .filter((name) => name.endsWith('.log'))
-      .map((name) => `${folder}/${name}`),
+      .map((name) => `${directory}/${name}`),
   )
 }
 
 function othersOf(node: WorldNode): readonly string[] {
-  const inFolders = foldersOf(node).flatMap((folder) =>
+  const inPartitions = partitionDirectories(node).flatMap((directory) =>
     node.disk
-      .list(folder)
+      .list(directory)
       .filter((name) => otherNames.test(name))
-      .map((name) => `${folder}/${name}`),
+      .map((name) => `${directory}/${name}`),
   )
-  return [...inFolders, ...node.config.logDirs.flatMap((it) => directoryNames.map((name) => `${it}/${name}`))]
+  return [...inPartitions, ...node.config.logDirs.flatMap((it) => directoryNames.map((name) => `${it}/${name}`))]
 }
 
-function spoilt(content: Buffer, kind: DamageKind, prng: Prng): Buffer {
+function corrupted(content: Buffer, kind: DamageKind, prng: Prng): Buffer {
   const after = Buffer.from(content)
   const at = prng.below(content.length)
   switch (kind) {

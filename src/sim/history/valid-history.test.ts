@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeAnomaly } from './describe.ts'
-import { goodOptions, recordGoodHistory } from './good-history.ts'
-import { judge } from './judge.ts'
+import { modelOptions, recordValidHistory } from './valid-history.ts'
+import { findAnomalies } from './checker.ts'
 import { HistoryRecorder } from './recorder.ts'
 
 test('the checker accepts 10,000 short valid histories', () => {
   for (let seed = 1; seed <= 10_000; seed += 1) {
-    const found = judge(recordGoodHistory(seed, 15, new HistoryRecorder()), goodOptions)
+    const found = findAnomalies(recordValidHistory(seed, 15, new HistoryRecorder()), modelOptions)
     assert.deepEqual(found.map(describeAnomaly), [], `seed ${seed}`)
   }
 })
 
 test('the checker accepts long valid histories', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
-    const found = judge(recordGoodHistory(seed, 1_500, new HistoryRecorder()), goodOptions)
+    const found = findAnomalies(recordValidHistory(seed, 1_500, new HistoryRecorder()), modelOptions)
     assert.deepEqual(found.map(describeAnomaly), [], `seed ${seed}`)
   }
 })
@@ -22,7 +22,7 @@ test('the checker accepts long valid histories', () => {
 test('the same seed generates the same history', () => {
   const record = (): string => {
     let text = ''
-    recordGoodHistory(7, 300, new HistoryRecorder((line) => (text += line)))
+    recordValidHistory(7, 300, new HistoryRecorder((line) => (text += line)))
     return text
   }
   assert.equal(record(), record())

@@ -1,11 +1,11 @@
 import type { NodeId } from '../../base/units.ts'
 import { committedImage, isCovered, partitionsOf } from './progress.ts'
-import type { ClusterWorld, NodeLife } from '../cluster-world.ts'
-import type { Damages } from './damages.ts'
+import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
+import type { CorruptionTracker } from './corruption-tracker.ts'
 import type { Nodes } from './nodes.ts'
 
 /** The `min.insync.replicas` of the simulated topics. */
-const copies = 2
+const minInsyncReplicas = 2
 
 /**
  * Limits data-loss faults to those that the product guarantees to survive (decision 0013). A node may lose data when it loses power, when
@@ -18,53 +18,55 @@ const copies = 2
  * two replicas in the ISR or ELR again. That must hold in both the committed metadata and the active controller's uncommitted state. A node
  * with an offline log directory still counts as lossy, because it cannot vouch for that directory after its next start.
  */
-export class PowerPermission {
+export class DataLossPolicy {
   private readonly world: ClusterWorld
   private readonly nodes: Nodes
-  private readonly damages: Damages
+  private readonly corruption: CorruptionTracker
   /** Any machines may lose power at any time, because all acknowledged records are fsynced (`flush.messages=1`). */
   readonly isUnlimited: boolean
-  private wounded: { readonly id: NodeId; readonly life: NodeLife | null } | null = null
+  private lastLoss: { readonly id: NodeId; readonly life: NodeIncarnation | null } | null = null
   /** Nodes whose data was corrupted. They can recover without a restart. */
-  private readonly spoilt = new Set<NodeId>()
+  private readonly corrupted = new Set<NodeId>()
 
-  constructor(world: ClusterWorld, nodes: Nodes, damages: Damages, durable: boolean) {
+  constructor(world: ClusterWorld, nodes: Nodes, corruption: CorruptionTracker, durable: boolean) {
     this.world = world
     this.nodes = nodes
-    this.damages = damages
+    this.corruption = corruption
     this.isUnlimited = durable
   }
 
   /** Whether the node may lose data now. If so, it becomes the suspect node. */
-  mayLose(id: NodeId): boolean {
-    if (this.untrusted !== null && this.untrusted !== id) return false
-    if (this.untrusted === null && !(this.world.activeController() !== null && isCovered(this.world, id, null))) return false
-    this.wounded = { id, life: this.nodes.lifeOf(id) }
+  mayLoseData(id: NodeId): boolean {
+    if (this.suspect !== null && this.suspect !== id) return false
+    if (this.suspect === null && !(this.world.activeController() !== null && isCovered(this.world, id, null))) return false
+    this.lastLoss = { id, life: this.nodes.incarnationOf(id) }
     return true
   }
 
   /** The node that may have lost data, while the cluster may still rely on it. */
-  get untrusted(): NodeId | null {
-    if (this.wounded !== null && this.isHealed(this.wounded.id, this.wounded.life)) this.wounded = null
-    return this.wounded?.id ?? null
+  get suspect(): NodeId | null {
+    if (this.lastLoss !== null && this.isHealed(this.lastLoss.id, this.lastLoss.life)) this.lastLoss = null
+    return this.lastLoss?.id ?? null
   }
 
-  private isHealed(id: NodeId, lost: NodeLife | null): boolean {
+  private isHealed(id: NodeId, lost: NodeIncarnation | null): boolean {
     const { world, nodes } = this
-    if (this.damages.isDamaged(id)) {
-      this.spoilt.add(id)
+    if (this.corruption.isCorrupt(id)) {
+      this.corrupted.add(id)
       return false
     }
-    const life = nodes.lifeOf(id)
-    if (life === null || !life.started || nodes.mayEnd(id) || world.activeController() === null) return false
+    const life = nodes.incarnationOf(id)
+    if (life === null || !life.started || nodes.mayExit(id) || world.activeController() === null) return false
     // A disk failure does not always make the process exit.
-    if (life === lost && !nodes.hadDiskFault(id) && !this.spoilt.has(id)) return false
+    if (life === lost && !nodes.hadDiskFault(id) && !this.corrupted.has(id)) return false
     const { logDirs } = world.node(id).config
     return [world.image(), committedImage(world)].every((image) => {
       const isWhole = image.brokers.byId(id)?.logDirs.length === logDirs.length
       return (
         isWhole &&
-        partitionsOf(image).every((it) => it.isr.length + it.eligibleLeaderReplicas.length >= Math.min(copies, it.replicas.length))
+        partitionsOf(image).every(
+          (it) => it.isr.length + it.eligibleLeaderReplicas.length >= Math.min(minInsyncReplicas, it.replicas.length),
+        )
       )
     })
   }

@@ -58,31 +58,31 @@ export class ModelLog {
 }
 
 /** A client as a coroutine. Other clients can run at each `yield`. */
-export type Life = Generator<undefined, void>
+export type ClientRoutine = Generator<undefined, void>
 
 /** The true outcome of a request. The client cannot distinguish `silent` (applied), `late` (applied later) and `lost` (never applied). */
-export type Fate = 'ok' | 'fail' | 'silent' | 'late' | 'lost'
+export type TrueOutcome = 'ok' | 'fail' | 'silent' | 'late' | 'lost'
 
 /** A correct cluster behind a faulty network, with the clock that its clients use for recording. */
-export class GoodWorld {
+export class ModelCluster {
   readonly prng: Prng
   readonly keys: readonly Key[]
   readonly logs: ReadonlyMap<Key, ModelLog>
   private readonly recorder: HistoryRecorder
-  private readonly troubleChance: number
+  private readonly faultProbability: number
   private readonly lateEffects: (() => void)[] = []
   private readonly undecided = new Set<ModelTransaction>()
   private nextValue = 0
   private now: Millis = 0
   /** Faults have ended, and the clients should finish. */
-  isCalm = false
+  faultsEnded = false
 
   constructor(seed: number, recorder: HistoryRecorder) {
     this.prng = new Prng(seed)
     this.recorder = recorder
     this.keys = Array.from({ length: this.prng.between(1, 4) }, (_, at) => `k-${at}`)
     this.logs = new Map([...this.keys, 'in', 'out'].map((key) => [key, new ModelLog()]))
-    this.troubleChance = this.prng.chance(0.3) ? 0 : this.prng.fraction() * 0.6
+    this.faultProbability = this.prng.chance(0.3) ? 0 : this.prng.fraction() * 0.6
   }
 
   log(key: Key): ModelLog {
@@ -100,8 +100,8 @@ export class GoodWorld {
     return Array.from({ length: this.prng.between(1, countMax) }, () => ({ key: this.prng.pick(keys), value: this.fresh() }))
   }
 
-  fate(): Fate {
-    if (this.isCalm || !this.prng.chance(this.troubleChance)) return 'ok'
+  trueOutcome(): TrueOutcome {
+    if (this.faultsEnded || !this.prng.chance(this.faultProbability)) return 'ok'
     return this.prng.pick(['fail', 'silent', 'late', 'lost'])
   }
 
@@ -111,9 +111,9 @@ export class GoodWorld {
     return this.recorder.invoke(process, request, this.tick())
   }
 
-  end(id: OperationId, fate: Fate, result: OperationResult = {}): void {
-    if (fate === 'ok') this.recorder.ok(id, this.tick(), result)
-    else if (fate === 'fail') this.recorder.fail(id, this.tick(), 'refused', result)
+  end(id: OperationId, trueOutcome: TrueOutcome, result: OperationResult = {}): void {
+    if (trueOutcome === 'ok') this.recorder.ok(id, this.tick(), result)
+    else if (trueOutcome === 'fail') this.recorder.fail(id, this.tick(), 'refused', result)
     else this.recorder.info(id, this.tick(), 'no response', result)
   }
 
@@ -122,7 +122,7 @@ export class GoodWorld {
   }
 
   /** Omits some offsets, as the response to an idempotent retry may. */
-  told(offsets: readonly Offset[]): (Offset | null)[] {
+  reportedOffsets(offsets: readonly Offset[]): (Offset | null)[] {
     return offsets.map((offset) => (this.prng.chance(0.15) ? null : offset))
   }
 
@@ -138,13 +138,13 @@ export class GoodWorld {
   }
 
   /** Runs one random deferred effect. */
-  happen(): void {
+  runDeferred(): void {
     const at = this.prng.below(this.lateEffects.length)
     const [effect] = this.lateEffects.splice(at, 1)
     effect?.()
   }
 
-  get isSettled(): boolean {
+  get isIdle(): boolean {
     return this.lateEffects.length === 0
   }
 

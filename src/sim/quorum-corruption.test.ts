@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { durablePointFileName } from '../quorum/durable-point.ts'
 import { QuorumWorld } from './quorum-world.ts'
 
-const folder = (id: number): string => `/data/${id}/__cluster_metadata-0`
+const directory = (id: number): string => `/data/${id}/__cluster_metadata-0`
 
 async function filled(voters: number): Promise<QuorumWorld> {
   const world = new QuorumWorld(voters, 1)
@@ -18,41 +18,41 @@ async function filled(voters: number): Promise<QuorumWorld> {
 }
 
 /** Flips a bit in the middle of a flushed log or snapshot. */
-function spoil(world: QuorumWorld, id: number, kind: '.log' | '.checkpoint' = '.log'): void {
+function corrupt(world: QuorumWorld, id: number, kind: '.log' | '.checkpoint' = '.log'): void {
   const { disk } = world.member(id)
-  const name = disk.list(folder(id)).find((it) => it.endsWith(kind)) ?? ''
-  const file = disk.fileAt(`${folder(id)}/${name}`)
+  const name = disk.list(directory(id)).find((it) => it.endsWith(kind)) ?? ''
+  const file = disk.fileAt(`${directory(id)}/${name}`)
   assert.ok(file !== undefined && file.size > 1_000)
   const at = file.size >> 1
   const byte = Buffer.alloc(1)
   file.read(at, byte)
-  file.rot(at, Buffer.of((byte[0] ?? 0) ^ 4))
+  file.corrupt(at, Buffer.of((byte[0] ?? 0) ^ 4))
 }
 
 test('a voter with corruption below its durable point does not vote until it has recovered its log', async () => {
   const world = await filled(3)
   const leader = world.leader()?.id ?? 1
-  const [spoilt = 2, other = 3] = [1, 2, 3].filter((it) => it !== leader)
-  world.kill(spoilt)
-  spoil(world, spoilt)
+  const [corrupted = 2, other = 3] = [1, 2, 3].filter((it) => it !== leader)
+  world.kill(corrupted)
+  corrupt(world, corrupted)
   world.kill(leader)
-  await world.start(spoilt)
+  await world.start(corrupted)
   await world.clock.advance(8_000)
   assert.equal(world.leader(), null, 'a voter that lost records must not help to elect a leader')
-  assert.equal(world.member(spoilt).witness.values.length, 0)
+  assert.equal(world.member(corrupted).witness.values.length, 0)
   await world.start(leader)
-  await world.until(() => world.member(spoilt).witness.values.length === 20, 8_000)
+  await world.until(() => world.member(corrupted).witness.values.length === 20, 8_000)
   await world.until(() => world.lines.some((it) => it.includes('metadata-log-restored')), 8_000)
   const now = world.leader()?.id ?? 0
   world.kill(now)
   await world.until(() => world.leader() !== null, 8_000)
-  assert.ok([spoilt, other, leader].includes(world.leader()?.id ?? 0), 'the recovered voter votes again')
+  assert.ok([corrupted, other, leader].includes(world.leader()?.id ?? 0), 'the recovered voter votes again')
 })
 
 test('with two voters, the corrupt one votes for the intact one and recovers its log from it', async () => {
   const world = await filled(2)
   for (const id of [1, 2]) world.kill(id)
-  spoil(world, 2)
+  corrupt(world, 2)
   await world.start(1)
   await world.start(2)
   await world.until(() => world.leader() !== null, 8_000)
@@ -64,8 +64,8 @@ test('a torn tail above the durable point is truncated and is not treated as cor
   const world = await filled(3)
   world.kill(2)
   const { disk } = world.member(2)
-  const name = disk.list(folder(2)).find((it) => it.endsWith('.log')) ?? ''
-  const file = disk.fileAt(`${folder(2)}/${name}`)
+  const name = disk.list(directory(2)).find((it) => it.endsWith('.log')) ?? ''
+  const file = disk.fileAt(`${directory(2)}/${name}`)
   file?.write(file.size, Buffer.alloc(40, 7))
   await world.start(2)
   assert.ok(!world.lines.some((it) => it.includes('metadata-log-rotten')))
@@ -83,7 +83,7 @@ test('a leader does not serve a corrupt snapshot, and requests a new one', async
     await world.until(() => written, 1_000)
   }
   await write()
-  spoil(world, leader.id, '.checkpoint')
+  corrupt(world, leader.id, '.checkpoint')
   const observer = await world.start(4)
   await world.until(() => world.lines.some((it) => it.includes('metadata-snapshot-rotten')), 1_000)
   assert.equal(node.bytesSinceSnapshot, Infinity)
@@ -95,12 +95,12 @@ test('a leader does not serve a corrupt snapshot, and requests a new one', async
 test('a single voter with a corrupt log refuses to start, keeps its files and names a remedy', async () => {
   const world = await filled(1)
   world.kill(1)
-  spoil(world, 1)
+  corrupt(world, 1)
   const { disk } = world.member(1)
-  const logs = (): readonly string[] => disk.list(folder(1)).filter((it) => it.endsWith('.log'))
-  const before = logs().map((name) => disk.readSmall(`${folder(1)}/${name}`))
+  const logs = (): readonly string[] => disk.list(directory(1)).filter((it) => it.endsWith('.log'))
+  const before = logs().map((name) => disk.readSmall(`${directory(1)}/${name}`))
   await assert.rejects(world.start(1), /only voter.*restore/)
-  const after = logs().map((name) => disk.readSmall(`${folder(1)}/${name}`))
+  const after = logs().map((name) => disk.readSmall(`${directory(1)}/${name}`))
   assert.deepEqual(after, before)
-  assert.ok(disk.exists(`${folder(1)}/${durablePointFileName}`))
+  assert.ok(disk.exists(`${directory(1)}/${durablePointFileName}`))
 })
