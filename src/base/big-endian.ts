@@ -1,6 +1,6 @@
 /**
- * As Buffer's readInt32BE and its kin, which look at each offset and value once more, in half the time. For those who have made sure that the bytes are there,
- * and that the value is an int32.
+ * These functions match Buffer's readInt32BE and its relatives, but skip the range checks and take half the time. The caller must ensure
+ * that the bytes exist and that the value is in range.
  */
 
 export function int32At(bytes: Uint8Array, at: number): number {
@@ -9,7 +9,7 @@ export function int32At(bytes: Uint8Array, at: number): number {
 
 const TWO_32 = 0x1_0000_0000
 
-/** Beyond the safe integers the nearest double. */
+/** Returns the nearest double for values beyond the safe integers. */
 export function int64At(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at) * TWO_32 + (int32At(bytes, at + 4) >>> 0)
 }
@@ -21,7 +21,7 @@ export function putInt32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-/** For safe integers. */
+/** `value` must be a safe integer. */
 export function putInt64(bytes: Uint8Array, at: number, value: number): void {
   const high = Math.floor(value / TWO_32)
   putInt32(bytes, at, high)

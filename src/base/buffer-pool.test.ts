@@ -4,7 +4,7 @@ import { BufferPool } from './buffer-pool.ts'
 
 const kibibyte = 1024
 
-test('a block that was given back is taken again for any size that it is made for', () => {
+test('a released block is reused for any size in its size class', () => {
   const pool = new BufferPool({ largestBytes: 64 * kibibyte, keptBytesMax: 64 * kibibyte })
   const block = pool.take(33 * kibibyte)
   assert.equal(block.length, 64 * kibibyte)
@@ -15,7 +15,7 @@ test('a block that was given back is taken again for any size that it is made fo
   assert.notEqual(pool.take(64 * kibibyte), block)
 })
 
-test('small and very large buffers are exactly as long as they are wanted, and not kept', () => {
+test('small and very large buffers have the exact size and are not pooled', () => {
   const pool = new BufferPool({ largestBytes: 64 * kibibyte, keptBytesMax: 1024 * kibibyte })
   for (const bytes of [0, 1, 4 * kibibyte - 1, 64 * kibibyte + 1, 128 * kibibyte]) {
     const buffer = pool.take(bytes)
@@ -25,7 +25,7 @@ test('small and very large buffers are exactly as long as they are wanted, and n
   }
 })
 
-test('no more is kept than allowed', () => {
+test('the pool keeps no more than its limit', () => {
   const pool = new BufferPool({ largestBytes: 64 * kibibyte, keptBytesMax: 100 * kibibyte })
   const taken = [64, 32, 8].map((size) => pool.take(size * kibibyte))
   for (const block of taken) pool.giveBack(block)
@@ -35,7 +35,7 @@ test('no more is kept than allowed', () => {
   )
 })
 
-test('blocks of a size that nobody asks for any more make room for others', () => {
+test('blocks of an unused size class are evicted for other blocks', () => {
   const pool = new BufferPool({ largestBytes: 64 * kibibyte, keptBytesMax: 64 * kibibyte })
   pool.giveBack(pool.take(64 * kibibyte))
   const block = pool.take(8 * kibibyte)

@@ -1,37 +1,36 @@
 import { markReleased } from './borrowed.ts'
 
-/** Blocks of a size that was not asked for since so many others were make room for those. */
+/** A size class may be evicted after this many allocations of other sizes. */
 const unusedTakes = 1_000
-/** Below this Node's own pool of small buffers is as good, and the collector is not driven by them. */
+/** Below this size, Node's own buffer pool is as good, and the buffers do not trigger garbage collection. */
 const smallestBytes = 4 * 1024
 
 /**
- * Blocks of memory that are used again and again. Each new buffer of more than a few KiB drives V8's collector, which counts bytes outside of its
- * heap: a broker that took new memory for all that it receives and sends spent half of its time there.
+ * A pool of reusable memory blocks. V8 counts off-heap bytes, so every new buffer above a few KiB brings the next garbage collection
+ * closer. A broker that allocates for each read and write spends half of its time collecting.
  *
- * A block is out or kept, never both: whoever gives one back neither reads nor writes it any more. One that never comes back belongs to the collector,
- * as any buffer does.
+ * The caller must not read or write a block after releasing it. A block that is never released is garbage-collected like any buffer.
  */
 export class BufferPool {
   private readonly limits: { readonly largestBytes: number; readonly keptBytesMax: number }
-  /** By the power of two that their size is. */
+  /** Free blocks, indexed by the base-2 logarithm of their size. */
   private readonly kept: readonly Buffer[][] = Array.from({ length: 32 }, () => [])
   private keptBytes = 0
   private takes = 0
-  /** What `takes` was when a block of that size was taken last. */
+  /** The value of `takes` at the last allocation of each size class. */
   private readonly lastTakes: number[] = Array.from({ length: 32 }, () => 0)
 
-  /** Larger blocks are not kept, nor is more than `keptBytesMax`. */
+  /** The pool keeps no block above `largestBytes`, and at most `keptBytesMax` in total. */
   constructor(limits: { readonly largestBytes: number; readonly keptBytesMax: number }) {
     this.limits = limits
   }
 
-  /** Whether blocks of this size come out of here. */
+  /** Whether blocks of this size are pooled. */
   keeps(bytes: number): boolean {
     return bytes >= smallestBytes && bytes <= this.limits.largestBytes
   }
 
-  /** At least so many bytes, of arbitrary content; for sizes that it does not keep, exactly so many. */
+  /** Returns at least `bytes` uninitialized bytes; exactly `bytes` for sizes that are not pooled. */
   take(bytes: number): Buffer {
     if (!this.keeps(bytes)) return Buffer.allocUnsafe(bytes)
     const power = powerOf(bytes)
@@ -43,7 +42,7 @@ export class BufferPool {
     return block
   }
 
-  /** What `take` gave, whole. */
+  /** `block` must be a whole block from `take`. */
   giveBack(block: Buffer): void {
     markReleased(block)
     const power = powerOf(block.length)
@@ -63,7 +62,7 @@ export class BufferPool {
   }
 }
 
-/** The least power of two that is not less. */
+/** The exponent of the smallest power of two that is at least `bytes`. */
 function powerOf(bytes: number): number {
   return 32 - Math.clz32(bytes - 1)
 }

@@ -1,2 +1,2 @@
-/** Is called when much of the same is about to be done, once and perhaps never again (a thousand partitions are taken in, or opened); what it gives, when that is over. */
+/** Called before a one-off burst of repetitive work, such as opening 1,000 partitions. Call the returned function when the burst ends. */
 export type OnBurst = () => () => void

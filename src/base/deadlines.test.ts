@@ -4,7 +4,7 @@ import { Deadlines } from './deadlines.ts'
 import { Prng } from './prng.ts'
 import { NEVER } from './units.ts'
 
-test('what is due comes out in the order of its time, once', () => {
+test('due entries are returned once, in deadline order', () => {
   const deadlines = new Deadlines<string>()
   deadlines.set('b', 20, 'second')
   deadlines.set('a', 10, 'first')
@@ -16,7 +16,7 @@ test('what is due comes out in the order of its time, once', () => {
   assert.equal(deadlines.wakeAt(), NEVER)
 })
 
-test('a deadline that was moved comes at its new time only', () => {
+test('a moved deadline fires only at its new time', () => {
   const deadlines = new Deadlines<string>()
   deadlines.set('later', 10, 'x')
   deadlines.set('later', 50, 'y')
@@ -30,7 +30,7 @@ test('a deadline that was moved comes at its new time only', () => {
   assert.equal(deadlines.size, 0)
 })
 
-test('a deadline that was cancelled never comes, also when its key is used again', () => {
+test('a cancelled deadline never fires, even if its key is reused', () => {
   const deadlines = new Deadlines<string>()
   deadlines.set('kept', 90, 'kept')
   deadlines.set('a', 10, 'old')
@@ -41,7 +41,7 @@ test('a deadline that was cancelled never comes, also when its key is used again
   assert.equal(deadlines.take(20), 'new')
 })
 
-test('postponed deadlines keep their order and their distances', () => {
+test('postponed deadlines keep their order and spacing', () => {
   const deadlines = new Deadlines<string>()
   deadlines.set('a', 10, 'a')
   deadlines.set('b', 12, 'b')
@@ -52,7 +52,7 @@ test('postponed deadlines keep their order and their distances', () => {
   assert.equal(deadlines.take(112), 'b')
 })
 
-test('deadlines that are put off come no sooner than that, and others when they were to come', () => {
+test('deferring to a time moves earlier deadlines to it and leaves later ones unchanged', () => {
   const deadlines = new Deadlines<string>()
   deadlines.set('a', 10, 'a')
   deadlines.set('b', 200, 'b')
@@ -62,7 +62,7 @@ test('deadlines that are put off come no sooner than that, and others when they 
   assert.equal(deadlines.wakeAt(), 200)
 })
 
-test('it agrees with a plain map through ten thousand random steps', () => {
+test('it matches a plain map over 10,000 random steps', () => {
   const random = new Prng(7)
   const deadlines = new Deadlines<string>()
   const model = new Map<string, number>()

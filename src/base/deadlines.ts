@@ -9,14 +9,14 @@ interface Entry {
 
 interface Deadline<T> {
   at: Millis
-  /** When the one heap entry that counts for this key comes up: not later than `at`. */
+  /** The time of this key's valid heap entry. Never later than `at`. */
   enteredAt: Millis
   due: T
 }
 
 /**
- * Deadlines by key, for a core that is woken by whoever drives it: `wakeAt` says when, `take` gives what is due. Moving a deadline further away,
- * which is what every heartbeat does, costs one assignment: the heap learns of it when the earlier time comes up.
+ * Deadlines by key, for a pure core: `wakeAt` returns the next deadline, and `take` returns the due entries. Extending a deadline, as every
+ * heartbeat does, costs one assignment. The heap is updated lazily, when the stale entry reaches the top.
  */
 export class Deadlines<T> {
   private readonly byKey = new Map<string, Deadline<T>>()
@@ -27,7 +27,7 @@ export class Deadlines<T> {
     return this.byKey.size
   }
 
-  /** In place of the deadline that `key` had, if any. */
+  /** Replaces any existing deadline of `key`. */
   set(key: string, at: Millis, due: T): void {
     const before = this.byKey.get(key)
     if (before === undefined) {
@@ -40,7 +40,7 @@ export class Deadlines<T> {
     if (at < before.enteredAt) this.enter(key, at)
   }
 
-  /** Null when there is none. */
+  /** Null if the key has no deadline. */
   at(key: string): Millis | null {
     return this.byKey.get(key)?.at ?? null
   }
@@ -63,7 +63,7 @@ export class Deadlines<T> {
     return this.heap.peek()?.at ?? NEVER
   }
 
-  /** What is due, the earliest first; it is a deadline no more. */
+  /** Removes and returns the earliest due entry, or null. */
   take(now: Millis): T | null {
     this.settle()
     const next = this.heap.peek()
@@ -74,12 +74,12 @@ export class Deadlines<T> {
     return due
   }
 
-  /** All deadlines come later by so much: after a standstill in which nobody could be heard. */
+  /** Delays all deadlines by `by`, after a stall during which no heartbeat could be received. */
   postpone(by: Millis): void {
     this.move((at) => at + by)
   }
 
-  /** No deadline comes before `time`: whoever could not be heard is given until then. */
+  /** Moves all earlier deadlines to `time`, as a grace period for peers that could not be heard. */
   putOff(time: Millis): void {
     this.move((at) => Math.max(at, time))
   }
@@ -92,7 +92,7 @@ export class Deadlines<T> {
     }
   }
 
-  /** Takes off the top what has been cancelled, and enters anew what has moved away. */
+  /** Drops cancelled entries from the top of the heap, and reinserts extended ones. */
   private settle(): void {
     for (let top = this.heap.peek(); top !== undefined; top = this.heap.peek()) {
       const deadline = this.byKey.get(top.key)

@@ -1,4 +1,4 @@
-/** A binary heap; the least by `order` comes out first. Ties come out in an order that depends on the history: order totally. */
+/** A binary min-heap. The order of ties depends on earlier operations, so `order` should be a total order. */
 export class Heap<T> {
   private readonly items: T[] = []
   private readonly order: (a: T, b: T) => number

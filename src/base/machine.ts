@@ -1,18 +1,18 @@
 import type { Millis } from './units.ts'
 
 /**
- * A protocol participant as a value. The same inputs at the same times give the same effects in the same order.
- * It sets no timers, reads no clock, does no IO: whoever drives it carries out its effects and wakes it.
+ * A deterministic protocol participant: the same inputs at the same times produce the same effects in the same order. It sets no timers,
+ * reads no clock and does no I/O. Its driver executes the effects and calls `wake`.
  */
 export interface Machine<Input, Effect> {
   step(now: Millis, input: Input): readonly Effect[]
-  /** When it next wants `wake`; the driver arms one timer. Infinity: not at all. */
+  /** The next time at which the driver must call `wake`, or Infinity. The driver needs only one timer. */
   wakeAt(): Millis
-  /** Before `wakeAt()` it does nothing. */
+  /** Does nothing before `wakeAt()`. */
   wake(now: Millis): readonly Effect[]
 }
 
-/** Names who waits for an answer. Only the host that made it knows what it stands for. */
+/** Identifies a request that waits for a response. Only the host that issued the ticket interprets it. */
 export type Ticket = number
 
 export interface Decision<Fact, Reply> {
@@ -21,8 +21,8 @@ export interface Decision<Fact, Reply> {
 }
 
 /**
- * State that is the fold of a log. `decide` reads and writes nothing; `replay` is the only writer.
- * Answers leave only once the decision's records (or, when it has none, all records it may have seen) are committed.
+ * State derived from a log. `decide` proposes records without changing the state; only `replay` changes it. Responses are sent after the
+ * decision's records are committed or, if it has none, after all records that it may have read are.
  */
 export interface StateMachine<Command, Fact, Reply> {
   decide(now: Millis, ticket: Ticket, command: Command): Decision<Fact, Reply>

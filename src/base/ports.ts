@@ -3,8 +3,8 @@ import type { LogEvent } from './log-events.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
- * All that a node may ask of the world. `node/` implements these with the operating system, `sim/` with one seeded scheduler;
- * everything above is the same code in both.
+ * All of a node's access to the outside. `node/` implements these interfaces with the operating system, and `sim/` with a seeded scheduler.
+ * The code above them is the same in both.
  */
 export interface Ports {
   readonly clock: Clock
@@ -33,16 +33,16 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** Monotonic milliseconds from an arbitrary start, with a fraction. All timeouts are measured with it. */
+  /** Monotonic milliseconds since an arbitrary origin, with a fractional part. Use it for all timeouts. */
   mono(): Millis
   /** Wall-clock milliseconds since 1970: for record timestamps and retention only, never for timeouts. */
   wall(): Timestamp
   /**
-   * Calls `run` once, no earlier than `delay` milliseconds from now. Does not keep the process alive by itself. To wake a thread that rests costs more than most of what is
-   * then done: what does not matter much in time says by how much it may be late, and is done when the thread is awake for something else.
+   * Calls `run` once, no earlier than `delay` milliseconds from now. The timer does not keep the process alive. Waking an idle thread costs
+   * more than most callbacks, so `mayBeLateBy` lets the timer share a wake-up with other work.
    */
   after(delay: Millis, run: () => void, mayBeLateBy?: Millis): Timer
-  /** Calls `run` at the end of the current turn of the event loop, before any more input is taken: where a turn's work is gathered. */
+  /** Calls `run` at the end of the current event-loop iteration, before further input is read. Use it to batch the iteration's work. */
   endOfIteration(run: () => void): void
 }
 
@@ -52,7 +52,7 @@ export interface Entropy {
   uuid(): Uuid
 }
 
-/** The world failed on disk. `code` is the operating system's (`ENOSPC`, `EIO`, `ENOENT`, …). */
+/** A failed disk operation. `code` is the system error code (`ENOSPC`, `EIO`, `ENOENT`, …). */
 export class DiskError extends Error {
   override readonly name = 'DiskError'
   readonly code: string
@@ -64,19 +64,19 @@ export class DiskError extends Error {
   }
 }
 
-/** No bytes, no names or no quota left: nothing is wrong with what is on the disk, and it may pass. */
+/** The disk is out of bytes, inodes or quota. Its data is intact, and the condition may be temporary. */
 export function isOutOfSpace(error: unknown): error is DiskError & { readonly code: 'ENOSPC' | 'EDQUOT' } {
   return error instanceof DiskError && (error.code === 'ENOSPC' || error.code === 'EDQUOT')
 }
 
 const deadCodes: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENXIO', 'ENODEV'])
 
-/** The disk says that it does not work (any more). */
+/** The error means that the disk has failed. */
 export function isDeadDisk(error: unknown): error is DiskError {
   return error instanceof DiskError && deadCodes.has(error.code)
 }
 
-/** The process, or the machine, may open no more files: nothing is wrong with any disk, and it may pass. */
+/** The process or the system is out of file descriptors. No disk has failed, and the condition may be temporary. */
 export function isOutOfFiles(error: unknown): error is DiskError & { readonly code: 'EMFILE' | 'ENFILE' } {
   return error instanceof DiskError && (error.code === 'EMFILE' || error.code === 'ENFILE')
 }
@@ -95,54 +95,54 @@ export interface Descriptors {
 }
 
 /**
- * A file system. Calls without a Promise complete in the page cache within the turn; those with one go through the thread pool.
- * All of them throw (or reject with) DiskError.
+ * A file system. Calls that return no Promise complete synchronously in the page cache; the others use the thread pool. All of them throw
+ * or reject with DiskError.
  */
 export interface Disk {
   readonly descriptors: Descriptors
   /** Opens for reading and writing. */
   open(path: string, options: { readonly create: boolean }): File
   exists(path: string): boolean
-  /** Names in a directory, sorted; throws ENOENT when it is not there. */
+  /** The sorted names in a directory. Throws ENOENT if it does not exist. */
   list(path: string): readonly string[]
   isDirectory(path: string): boolean
-  /** Bytes of a file that is there. */
+  /** The size of an existing file, in bytes. */
   sizeOf(path: string): number
-  /** Makes the directory and its parents; no error if it is there. */
+  /** Creates the directory and its parents, unless it exists. */
   makeDirectory(path: string): void
   rename(from: string, to: string): void
-  /** No error if the file is not there. The name is gone at once, the room may be free a little later. */
+  /** Ignores a missing file. The name is removed immediately; the space may be freed slightly later. */
   remove(path: string): void
-  /** A file, or a directory with all it holds; no error if it is not there. Blocks until the room is free. */
+  /** Deletes a file or a directory tree, ignoring a missing one. Blocks until the space is freed. */
   removeTree(path: string): void
-  /** The same for a directory whose name nobody will use again, and without keeping the turn. */
+  /** Deletes a directory tree asynchronously. Its name must never be reused. */
   discardTree(path: string): Promise<void>
-  /** A whole small file. */
+  /** Reads a whole small file. */
   readSmall(path: string): Buffer
-  /** A whole small file, replaced at once: temporary file, fsync, rename, fsync of the directory. Returns when it is durable. */
+  /** Replaces a small file atomically (temporary file, fsync, rename, directory fsync). Resolves when the content is durable. */
   replaceSmall(path: string, content: Buffer | string): Promise<void>
-  /** As replaceSmall, blocking: for start-up, shutdown and votes. */
+  /** A blocking `replaceSmall`, for start-up, shutdown and votes. */
   replaceSmallSync(path: string, content: Buffer | string): void
   syncDirectory(path: string): Promise<void>
-  /** As syncDirectory, blocking: for what is made before anything runs. */
+  /** A blocking `syncDirectory`, for directories that are created before the node runs. */
   syncDirectoryNow(path: string): void
   /** Free and total bytes of the file system that holds `path`. */
   space(path: string): { readonly free: number; readonly total: number }
   /** Takes an exclusive lock for the life of this process; throws EAGAIN when another live process holds it. */
   lock(path: string): { release(): void }
   /**
-   * Names the run of the machine (Linux: `/proc/sys/kernel/random/boot_id`): while it is the same, what a process has written is still to be read after
-   * the process has died, synced or not. Null where the system does not tell.
+   * Identifies the current boot of the machine (`/proc/sys/kernel/random/boot_id` on Linux), or null if unavailable. While it is unchanged,
+   * the writes of a crashed process are still readable, whether or not they were synced.
    */
   bootId(): string | null
   /**
-   * For what is read from a file to be sent: a connection of the same process that has sent it may give the memory out again. So it goes into one
-   * `Connection.write` and nowhere else, or is dropped. Its content is arbitrary.
+   * Returns an uninitialized buffer for data that is read in order to be sent. The memory is reused after a connection of this process has
+   * sent it, so pass it to at most one `Connection.write` and do not use it afterwards.
    */
   bufferToSend(bytes: number): Buffer
   /**
-   * Parts of `memory` go into `Connection.write` as they are, and it is to be used again: `onSent` is called for each of them that has left, and never for one that
-   * does not.
+   * Tracks reusable memory whose slices go to `Connection.write` without a copy. `onSent` is called once for each slice that has been sent,
+   * and never for a slice that is not.
    */
   watchSent(memory: Buffer, onSent: () => void): void
 }
@@ -150,18 +150,21 @@ export interface Disk {
 export interface File {
   readonly path: string
   size(): number
-  /** Writes all of the buffers at `position`, or throws; a short write (a full disk) throws ENOSPC. */
+  /** Writes all buffers at `position`, or throws. A short write, as on a full disk, throws ENOSPC. */
   write(position: number, buffers: readonly Buffer[]): void
-  /** As write, through the thread pool. */
+  /** Like `write`, in the thread pool. */
   writeAsync(position: number, buffers: readonly Buffer[]): Promise<void>
-  /** Fills `into` from `position`; returns the bytes read, fewer only at the end of the file. Blocks: for small or cached reads. */
+  /**
+   * Fills `into` from `position` and returns the byte count, which is short only at the end of the file. Blocks: use it for small or cached
+   * reads.
+   */
   read(position: number, into: Buffer): number
-  /** As read, through the thread pool: for data that may be cold. */
+  /** Like `read`, in the thread pool, for data that may not be cached. */
   readAsync(position: number, into: Buffer): Promise<number>
   truncate(size: number): void
-  /** fdatasync. After it has failed once, the file must not be trusted again. */
+  /** fdatasync. After one failure, the file must never be considered durable again. */
   sync(): Promise<void>
-  /** fdatasync, blocking: for the metadata quorum's elections and truncations, in a thread of its own. */
+  /** A blocking fdatasync, for the elections and truncations of the metadata quorum, which has its own thread. */
   syncNow(): void
   close(): void
 }
@@ -173,7 +176,7 @@ export interface Network {
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener>
 }
 
-/** `code` is the operating system's: ECONNREFUSED is positive proof that nothing listens there; ETIMEDOUT proves nothing. */
+/** `code` is the system error code. ECONNREFUSED proves that nothing listens at the address; ETIMEDOUT proves nothing. */
 export class NetworkError extends Error {
   override readonly name = 'NetworkError'
   readonly code: string
@@ -186,18 +189,18 @@ export class NetworkError extends Error {
 export interface Listener {
   readonly host: string
   readonly port: number
-  /** Takes no more connections. */
+  /** Stops accepting connections. */
   close(): Promise<void>
 }
 
 export interface ConnectionEvents {
-  /** The bytes are good until this returns: their memory is then used for what comes next, on whatever connection. */
+  /** The bytes are valid until this returns. Their memory is then reused for the next read, on any connection. */
   readonly onData: (bytes: BorrowedBytes) => void
-  /** Where it would like to have the bytes that come next: good until the next `onData`. Null: anywhere. A connection may ask, or not. */
+  /** Offers a buffer for the next read, valid until the next `onData`; null for no preference. A connection need not call it. */
   roomForMore?(): Buffer | null
-  /** What was written has been taken by the peer's kernel after `write` had said false. */
+  /** Called after `write` has returned false, once the pending bytes have been sent. */
   onDrain(): void
-  /** Exactly once, and last. `code` is null for an orderly end. */
+  /** Called exactly once, as the last event. `code` is null for a graceful close. */
   onClose(code: string | null): void
 }
 
@@ -205,26 +208,26 @@ export interface Connection {
   readonly remoteHost: string
   readonly remotePort: number
   readonly localPort: number
-  /** Must be called once, in the turn in which the connection was handed over. */
+  /** Must be called once, in the event-loop iteration in which the connection was created. */
   start(events: ConnectionEvents): void
   /**
-   * Takes the buffers as they are (they must not change until sent; those of `Disk.bufferToSend` are not the caller's any more). False: stop writing
-   * until `onDrain`.
+   * Sends the buffers without copying, so they must not change until they are sent. It takes ownership of buffers from `Disk.bufferToSend`.
+   * Returns false if the caller must stop writing until `onDrain`.
    */
   write(buffers: readonly Buffer[]): boolean
-  /** Bytes taken by `write` that the kernel has not taken yet. */
+  /** Bytes passed to `write` that the kernel has not accepted yet. */
   pendingBytes(): number
   pause(): void
   resume(): void
-  /** Sends what is pending, then closes. */
+  /** Sends the pending bytes, then closes. */
   end(): void
-  /** Closes at once. */
+  /** Closes immediately. */
   destroy(): void
 }
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** One line for a person, with fields for a program. `event` is a stable name such as `leader-changed`. */
+/** A log line has a message for people and fields for programs. `event` is a stable id from log-events.ts. */
 export interface Log {
   write(level: LogLevel, event: LogEvent, message: string, fields?: Readonly<Record<string, string | number | boolean | null>>): void
 }

@@ -1,4 +1,4 @@
-/** A seeded generator (xoshiro128**): same seed, same numbers, on every platform. Not for secrets. */
+/** A seeded generator (xoshiro128**) that gives the same sequence on every platform. Not cryptographically secure. */
 export class Prng {
   private a: number
   private b: number
@@ -6,7 +6,7 @@ export class Prng {
   private d: number
 
   constructor(seed: number) {
-    // splitmix32 spreads a small seed over the whole state
+    // splitmix32 spreads a small seed over the whole state.
     let x = seed >>> 0
     const next = (): number => {
       x = (x + 0x9e3779b9) >>> 0
@@ -39,7 +39,7 @@ export class Prng {
     return Math.floor((this.uint32() / 0x1_0000_0000) * limit)
   }
 
-  /** low <= n <= high, whole numbers */
+  /** An integer with low <= n <= high */
   between(low: number, high: number): number {
     return low + this.below(high - low + 1)
   }
@@ -55,11 +55,11 @@ export class Prng {
 
   pick<T>(items: readonly T[]): T {
     const item = items[this.below(items.length)]
-    if (item === undefined) throw new RangeError('pick from an empty list')
+    if (item === undefined) throw new RangeError('cannot pick from an empty list')
     return item
   }
 
-  /** 16 random bytes as Kafka's text of a UUID; never one that starts with '-', as Kafka's Uuid.randomUuid. */
+  /** 16 random bytes in Kafka's UUID text form. Like Uuid.randomUuid, it never starts with '-'. */
   uuid(): string {
     for (;;) {
       const bytes = Buffer.alloc(16)

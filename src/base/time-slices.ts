@@ -1,17 +1,17 @@
 import type { Clock } from './ports.ts'
 import type { Millis } from './units.ts'
 
-/** So long may one piece of work keep the thread that nobody waits for. */
+/** The time for which background work may block the thread. */
 const sliceMsDefault: Millis = 3
 
-/** Settles when all others that are ready have had the thread. */
+/** Resolves after all other ready work has run. */
 export function yieldToEventLoop(clock: Clock): Promise<void> {
   return new Promise((resolve) => void clock.after(0, resolve))
 }
 
 /**
- * Takes long work apart: `if (turns.isOver) await turns.next()` between two steps of it lets others have the thread when this work has had it for `turnMs`, and costs
- * next to nothing when it is short.
+ * Divides long work into time slices. `if (slices.isOver) await slices.next()` between two steps yields to the event loop once the work has
+ * run for `sliceMs`, and costs almost nothing otherwise.
  */
 export class TimeSlices {
   private readonly clock: Clock

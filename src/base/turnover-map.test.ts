@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm'
 import { Prng } from './prng.ts'
 import { TurnoverMap } from './turnover-map.ts'
 
-/** All that is seen of a map in the course of random changes, some of which are made while it is walked. */
+/** Records everything observable about a map during random changes, some of which happen during iteration. */
 function storyOf(map: Map<number, number> | TurnoverMap<number, number>, seed: number): unknown[] {
   const prng = new Prng(seed)
   const seen: unknown[] = []
@@ -28,11 +28,11 @@ function storyOf(map: Map<number, number> | TurnoverMap<number, number>, seed: n
   return seen
 }
 
-test('it behaves as a Map does, also when it is changed while it is walked', () => {
+test('it behaves like a Map, even when it is changed during iteration', () => {
   for (let seed = 1; seed <= 20; seed += 1) assert.deepEqual(storyOf(new TurnoverMap(), seed), storyOf(new Map(), seed))
 })
 
-test('what passes through one that has grown old leaves next to nothing in the old generation, also after a walk that was broken off', () => {
+test('entries passing through a long-lived map leave almost no old-generation garbage, even after an aborted iteration', () => {
   setFlagsFromString('--expose_gc')
   const collect = runInNewContext('gc') as () => void
   const oldBytes = (): number => getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ?? Number.NaN
@@ -48,5 +48,5 @@ test('what passes through one that has grown old leaves next to nothing in the o
     map.delete(key)
   }
   const bytesEach = (oldBytes() - before) / passes
-  assert.ok(bytesEach < 25, `${bytesEach} bytes for each entry`)
+  assert.ok(bytesEach < 25, `${bytesEach} bytes per entry`)
 })

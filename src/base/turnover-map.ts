@@ -1,19 +1,19 @@
-/** Removals between two renewals, beyond as many as there are entries: a copy then costs each of them next to nothing. */
+/** The map is copied after this many removals plus its size, which makes the amortized cost of the copy negligible. */
 const removalsMin = 64
 
 /**
- * A Map that lives long while its entries come and go with each request. It behaves as a Map does, also when it is changed while it is walked.
+ * A long-lived Map whose entries come and go with each request. It behaves like a Map, even when it is changed during iteration.
  *
- * V8 gives a Map a new table every few removals, and puts it in the generation where the last one was. So a Map that has once rested long enough to grow old leaves some
- * 125 bytes in the old generation for each entry that passes through, for ever, and these dead tables keep young objects alive. Only a full collection takes them away.
- * A copy is young again, and stays so while it is busy.
+ * V8 reallocates a Map's table every few removals, in the same generation as the previous table. Once a Map has been promoted, every entry
+ * that passes through leaves about 125 bytes in the old generation, and those dead tables keep young objects alive until a full collection.
+ * This class copies its Map periodically, because a copy is young and stays young while it is busy.
  *
- * What is emptied all at once needs none of this: a new Map or Set in place of `clear()` does the same.
+ * A collection that is emptied all at once does not need this: replace it with a new Map or Set instead of calling `clear()`.
  */
 export class TurnoverMap<Key, Value> {
   private map = new Map<Key, Value>()
   private removals = 0
-  /** Under way. They would not see what happens to a copy. */
+  /** Iterations in progress. They prevent a copy, because they would not see changes to it. */
   private walks = 0
 
   get size(): number {

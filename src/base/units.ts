@@ -1,15 +1,15 @@
 /**
- * Numbers that must not be mixed up. An int64 of Kafka's is a plain `number` here (checked to be a safe integer where it matters),
- * branded so that an offset is not an epoch is not a node. A brand costs nothing at run time.
+ * Branded types keep offsets, epochs and node ids from being mixed up, at no run-time cost. Kafka's int64 is a plain `number` here, checked
+ * to be a safe integer where that matters.
  */
 declare const brand: unique symbol
 type Branded<T, Name extends string> = T & { readonly [brand]?: Name }
 
-/** A position in a partition's log. -1 stands for "none". */
+/** A position in a partition's log; -1 means none. */
 export type Offset = Branded<number, 'Offset'>
-/** A partition's leader epoch, or the epoch of the metadata quorum. -1 stands for "unknown". */
+/** A partition's leader epoch, or the epoch of the metadata quorum; -1 means unknown. */
 export type Epoch = Branded<number, 'Epoch'>
-/** `node.id`. -1 stands for "none". */
+/** `node.id`; -1 means none. */
 export type NodeId = Branded<number, 'NodeId'>
 /** A duration, or an instant of the monotonic clock, in milliseconds (may have a fraction). */
 export type Millis = Branded<number, 'Millis'>
@@ -24,7 +24,7 @@ export const METADATA_TOPIC_ID: Uuid = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const NO_OFFSET: Offset = -1
 export const NO_EPOCH: Epoch = -1
 export const NO_NODE: NodeId = -1
-/** Wake me never: the value of `wakeAt()` when nothing is due. */
+/** The value of `wakeAt()` when there is no deadline. */
 export const NEVER: Millis = Infinity
 
 export interface TopicPartition {
@@ -32,7 +32,7 @@ export interface TopicPartition {
   readonly partition: number
 }
 
-/** `topic-partition`, Kafka's name of a partition's directory, and a key for maps. */
+/** `topic-partition`: Kafka's name for a partition's directory, also used as a map key. */
 export function partitionName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
