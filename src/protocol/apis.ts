@@ -59,7 +59,7 @@ export interface Api<Request extends Schema = Schema, Response extends Schema = 
   readonly request: Request
   readonly response: Response
   readonly listeners: readonly ListenerKind[]
-  /** The versions that are served: those of the schema, less any that Kafka 4.3.1 calls unstable. */
+  /** The supported versions: those of the schema, except any that Kafka 4.3.1 marks as unstable. */
   readonly versionMin: number
   readonly versionMax: number
 }
@@ -76,7 +76,7 @@ function api<Request extends Schema, Response extends Schema>(
   return { key, name, request, response, listeners, versionMin, versionMax }
 }
 
-/** Every API that is implemented, by its name in Kafka. What is not in here is not advertised. */
+/** Every implemented API, by its name in Kafka. No other API is advertised. */
 export const apis = {
   produce: api(0, 'Produce', produceRequest, produceResponse, ['broker'], 3, 13),
   fetch: api(1, 'Fetch', fetchRequest, fetchResponse, ['broker', 'controller'], 4, 18),

@@ -4,10 +4,10 @@ import { structCost } from './reader.ts'
 import { type Field, type Fields, type Primitive, type Schema, type Shape, versions, within } from './schema.ts'
 
 /**
- * Writes the JavaScript that reads and writes a message in one version: for each struct a function that reads its fields in their order into
- * one object literal, and one that writes them. Nothing of it comes from outside: names and versions are those of the schema.
+ * Generates the JavaScript that reads and writes one version of a message. Each struct gets a function that reads its fields, in order,
+ * into one object literal, and a function that writes them. All names and versions come from the schema, never from external input.
  *
- * For a struct of an int32, a list of structs, and a tagged UUID:
+ * For a struct with an int32, a list of structs and a tagged UUID:
  *
  *     function read_topics(reader) {
  *       const message = { index: reader.int32(), partitions: read_topics_partitions$all(reader), directory: constants[4] }
@@ -21,7 +21,7 @@ import { type Field, type Fields, type Primitive, type Schema, type Shape, versi
  *     }
  */
 export interface CodecSource {
-  /** The body of a function of the parts in `codec-parts.ts`, by name, and of `constants`; it returns `{ read, write }`. */
+  /** A function body that returns `{ read, write }`. Its parameters are `constants` and the exports of `codec-parts.ts`. */
   readonly text: string
   readonly constants: readonly unknown[]
 }
@@ -32,7 +32,7 @@ export function codecSource(schema: Schema, version: number): CodecSource {
   return { text: `${source.functions.join('\n')}\nreturn { read: ${read}, write: ${write} }`, constants: source.constants }
 }
 
-/** The names of the two functions for a struct, or a list. */
+/** The names of the read and write functions of a struct or a list. */
 interface Pair {
   readonly read: string
   readonly write: string
@@ -40,13 +40,13 @@ interface Pair {
 
 interface FieldPlan {
   readonly name: string
-  /** Of `message`, in the text. */
+  /** The expression that accesses the field of `message`. */
   readonly access: string
   readonly path: string
   readonly tag: number | undefined
   readonly present: boolean
   readonly ignorable: boolean
-  /** A fresh default for each struct is not needed: decoded messages are read-only. */
+  /** The default value. All structs share it, because decoded messages are read-only. */
   readonly fallback: string
   readonly width: number | undefined
   /** An expression that reads the value. */
@@ -98,7 +98,7 @@ class Source {
       this.define(take, 'reader, message, tag', [`switch (tag) { ${cases.join('; ')} }`, 'return false'])
     }
     this.define(write, 'writer, message', [
-      ...absent.map((it) => `leaveOut(${it.access}, ${it.fallback}, ${text(it.path)}, ${this.version})`),
+      ...absent.map((it) => `checkOmittable(${it.access}, ${it.fallback}, ${text(it.path)}, ${this.version})`),
       ...plain.map((it) => it.write(`(${it.access} === undefined ? ${it.fallback} : ${it.access})`)),
       ...(flexible ? tagsOf(tagged) : []),
     ])
@@ -156,14 +156,14 @@ class Source {
     ])
     this.define(write, 'writer, given', [
       ...(nullable ? [`if (given === null) return writer.count(-1, ${flexible})`] : []),
-      `const items = ${nullable ? 'given' : `sayable(given, ${text(path)})`}`,
+      `const items = ${nullable ? 'given' : `requireNonNull(given, ${text(path)})`}`,
       `writer.count(items.length, ${flexible})`,
       `for (const item of items) ${element.write('item')}`,
     ])
     return { read, write }
   }
 
-  /** A struct that may be null has a byte in front, which is -1 for null; as a tagged field a varint, and null is 0. */
+  /** A nullable struct has a leading byte that is -1 for null. As a tagged field, it has a varint that is 0 for null. */
   private maybe(inner: Pair, isTagged: boolean, path: string): Pair {
     const [read, write] = [this.named('read', `${path}$maybe`), this.named('write', `${path}$maybe`)]
     const isNull = isTagged ? 'reader.unsignedVarint() === 0' : 'reader.int8() < 0'
@@ -179,7 +179,7 @@ class Source {
     this.functions.push(`function ${name}(${parameters}) {\n  ${statements.join('\n  ')}\n}`)
   }
 
-  /** As the field's path reads, so that a profile or a stack names it. */
+  /** Names a function after the field's path, so that profiles and stack traces identify it. */
   private named(what: string, path: string): string {
     return path === this.root ? `${what}_${path}` : `${what}${path.slice(this.root.length).replaceAll('.', '_')}`
   }
@@ -192,9 +192,9 @@ class Source {
   }
 }
 
-/** Statements that write those tagged fields of `message` which are not their default, and what it brought of tags that nobody knows. */
+/** Returns the statements that write the non-default tagged fields of `message`, and its unknown tags. */
 function tagsOf(tagged: readonly FieldPlan[]): readonly string[] {
-  const said = tagged.map(({ tag }) => `said${tag}`)
+  const said = tagged.map(({ tag }) => `has${tag}`)
   const each = tagged.map((it, at) => {
     const value =
       it.width === undefined
@@ -203,8 +203,8 @@ function tagsOf(tagged: readonly FieldPlan[]): readonly string[] {
     return `if (${said[at]}) { at = writeUnknownTags(writer, unknown, at, ${it.tag}); writer.unsignedVarint(${it.tag}); ${value} }`
   })
   return [
-    'const unknown = message.unknownTags ?? nothing',
-    ...tagged.map((it, at) => `const ${said[at]} = !isUnsaid(${it.access}, ${it.fallback})`),
+    'const unknown = message.unknownTags ?? noUnknownTags',
+    ...tagged.map((it, at) => `const ${said[at]} = !isOmitted(${it.access}, ${it.fallback})`),
     `const count = ${[...said, 'unknown.length'].join(' + ')}`,
     'writer.unsignedVarint(count)',
     'if (count === 0) return',
@@ -225,6 +225,6 @@ function primitive(type: Primitive, flexible: boolean, nullable: boolean, path: 
   const read = `reader.${method}(${flexible})`
   return {
     read: nullable ? read : `notNull(${read}, ${text(path)})`,
-    write: (value) => `writer.${method}(${nullable ? value : `sayable(${value}, ${text(path)})`}, ${flexible})`,
+    write: (value) => `writer.${method}(${nullable ? value : `requireNonNull(${value}, ${text(path)})`}, ${flexible})`,
   }
 }

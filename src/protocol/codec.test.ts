@@ -36,7 +36,7 @@ const schemas: readonly Schema[] = [
   defaultPrincipalData,
 ]
 
-/** That what was decoded is what was given, and defaults elsewhere. */
+/** Asserts that the decoded struct has every field, and that the given fields have the given values. */
 function agrees(
   fields: Fields,
   version: number,
@@ -46,7 +46,7 @@ function agrees(
   path: string,
 ): void {
   for (const [name, field] of Object.entries(fields)) {
-    assert.ok(name in got, `${path}.${name} is not there`)
+    assert.ok(name in got, `${path}.${name} is missing`)
     if (given[name] === undefined) {
       assert.ok(!within(versions(field.versions), version) || isTagged(field, version, flexible), `${path}.${name} was not given`)
       continue
@@ -67,7 +67,7 @@ function agreesValue(shape: Shape, version: number, flexible: boolean, given: un
   givenItems.forEach((item, i) => agrees(shape.fields, version, flexible, item, gotItems[i] ?? {}, path))
 }
 
-test('every message comes back as it was sent, in every version', () => {
+test('every message round-trips in every version', () => {
   const prng = new Prng(11)
   for (const schema of schemas) {
     for (let version = schema.validVersions.from; version <= schema.validVersions.to; version += 1) {
@@ -83,7 +83,7 @@ test('every message comes back as it was sent, in every version', () => {
   }
 })
 
-test('no message can be cut short, nor have a byte more', () => {
+test('a truncated message or a trailing byte is malformed', () => {
   const prng = new Prng(12)
   for (const schema of schemas) {
     for (const version of [schema.validVersions.from, schema.validVersions.to]) {
@@ -110,7 +110,7 @@ const sample = message(
   },
 )
 
-test('a field that the version lacks is read as its default, and said only if it is that or may be dropped', () => {
+test('a field that the version lacks decodes as its default, and encodes only if it is default or ignorable', () => {
   const got = decode(sample, 0, encode(sample, 0, { plain: 5, dropped: 'gone', later: -1 }))
   assert.deepEqual(got, { plain: 5, later: -1, dropped: '', tagged: 7, list: [], nested: { id: 0, name: 'x' }, maybe: null })
   assert.throws(() => encode(sample, 0, { plain: 5, later: 0 }), UnsayableError)
@@ -118,7 +118,7 @@ test('a field that the version lacks is read as its default, and said only if it
   assert.throws(() => encode(sample, 1, { plain: 5, later: 0, nested: { id: 1 } }), UnsayableError)
 })
 
-test('tagged fields travel only when they are not their default', () => {
+test('tagged fields are written only if they differ from their default', () => {
   const quiet = encode(sample, 2, { plain: 1, tagged: 7, list: [], nested: { id: 0, name: 'x' } })
   assert.equal(quiet.toString('hex'), '0001ffffffffffffffff0100')
   const loud = encode(sample, 2, { plain: 1, tagged: 8, list: [1], nested: { id: 2 } })
@@ -126,12 +126,12 @@ test('tagged fields travel only when they are not their default', () => {
   assert.deepEqual(decode(sample, 2, loud).nested, { id: 2, name: 'x' })
 })
 
-test('a struct that may be null has a byte that says so', () => {
+test('a nullable struct has a presence byte', () => {
   assert.equal(decode(sample, 3, encode(sample, 3, { plain: 1, maybe: null })).maybe, null)
   assert.deepEqual(decode(sample, 3, encode(sample, 3, { plain: 1, maybe: { id: 3 } })).maybe, { id: 3, name: 'x' })
 })
 
-test('tags come in rising order, are as long as they say, and unknown ones are kept', () => {
+test('tags must ascend and match their lengths, and unknown tags are preserved', () => {
   const start = '0001ffffffffffffffff01'
   const read = (tags: string) => decode(sample, 2, Buffer.from(start + tags, 'hex'))
   assert.deepEqual(read('0209020102' + '0a00').unknownTags, [
@@ -146,19 +146,19 @@ test('tags come in rising order, are as long as they say, and unknown ones are k
   assert.equal(kept.toString('hex'), start + '02' + '000400000008' + '09020102')
 })
 
-test('null where none may be is an error on both sides', () => {
+test('null in a non-nullable field fails both decoding and encoding', () => {
   assert.throws(() => decode(metadataRequest, 0, Buffer.from('ffffffff', 'hex')), MalformedError)
   assert.equal(decode(metadataRequest, 1, Buffer.from('ffffffff', 'hex')).topics, null)
   assert.throws(() => encode(metadataRequest, 0, { topics: null }), UnsayableError)
 })
 
-test('a count is held against the bytes that are there before anything is made of it', () => {
+test('an array count is checked against the remaining bytes before allocating', () => {
   assert.throws(() => decode(metadataRequest, 1, Buffer.from('7fffffff00', 'hex')), MalformedError)
   assert.throws(() => decode(metadataRequest, 1, Buffer.from('fffffffe', 'hex')), MalformedError)
   assert.throws(() => decode(metadataRequest, 9, Buffer.from('ffffffff0f00', 'hex')), MalformedError)
 })
 
-test('a message of very many tiny structs is refused before they are made', () => {
+test('a message with too many tiny structs is rejected before they are allocated', () => {
   const tiny = message('Tiny', -1, { versions: '0', flexible: 'none' }, { items: structs('0+', { name: string('0+') }) })
   const count = elementsMax / structCost + 1
   const bytes = Buffer.alloc(4 + 2 * count)
@@ -176,7 +176,7 @@ test('large record batches are passed by reference', () => {
   assert.deepEqual(decode(produceRequest, 9, bytes).topicData[0]?.partitionData[0]?.records, batch)
 })
 
-test('an answer of many parts is put together in order', () => {
+test('a response of many chunks is assembled in order', () => {
   const brokers = Array.from({ length: 2_000 }, (_, nodeId) => ({ nodeId, host: `host-${nodeId}`, port: 9092 }))
   const got = decode(metadataResponse, 12, encode(metadataResponse, 12, { brokers, topics: [] }))
   assert.deepEqual(
@@ -185,7 +185,7 @@ test('an answer of many parts is put together in order', () => {
   )
 })
 
-test('null of a tagged struct is said when it is not the default, and is 0 there instead of -1', () => {
+test('a null tagged struct is written unless it is the default, with marker 0 instead of -1', () => {
   const fields = { maybe: struct('0+', { a: int16('0+') }, { nullable: '0+', tag: 0 }) }
   const tagged = message('Tagged', 0, { versions: '0', flexible: '0+' }, fields)
   for (const [value, hex] of [
@@ -198,7 +198,7 @@ test('null of a tagged struct is said when it is not the default, and is 0 there
   }
 })
 
-test('a version that a schema does not have is a bug of the caller', () => {
+test('requesting a version that the schema lacks throws a RangeError', () => {
   assert.throws(() => codec(produceRequest, 2), RangeError)
   assert.throws(() => codec(produceRequest, 14), RangeError)
   assert.equal(NO_UUID.length, 22)

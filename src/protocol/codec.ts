@@ -8,8 +8,8 @@ import { Writer } from './writer.ts'
 export { UnsayableError } from './writer.ts'
 
 /**
- * What reads and writes a message in one version, compiled at first use from its schema. A decoded struct always has all fields of the
- * schema, in the schema's order: those that the version lacks hold their default (so objects of one message share a hidden class).
+ * Reads and writes one version of a message. It is compiled from the schema on first use. A decoded struct always has all fields of the
+ * schema, in order, with defaults for those that the version lacks. All objects of a message therefore share one hidden class.
  */
 export interface Codec<S extends Schema> {
   readonly read: (reader: Reader) => Message<S>
@@ -18,7 +18,7 @@ export interface Codec<S extends Schema> {
 
 const cache = new WeakMap<Schema, Map<number, Codec<Schema>>>()
 
-/** @throws RangeError when the schema has no such version: callers check `isSupported` first. */
+/** @throws RangeError if the schema lacks this version, which callers must check first */
 export function codec<S extends Schema>(schema: S, version: number): Codec<S> {
   let byVersion = cache.get(schema)
   if (byVersion === undefined) cache.set(schema, (byVersion = new Map()))
@@ -31,7 +31,7 @@ export function codec<S extends Schema>(schema: S, version: number): Codec<S> {
   return found
 }
 
-/** By `vm`, which also works where Node runs with --disallow-code-generation-from-strings; stacks and profiles name the message. */
+/** Uses `vm`, which works under --disallow-code-generation-from-strings. The file name identifies the message in stacks and profiles. */
 function compile(schema: Schema, version: number): Codec<Schema> {
   const { text, constants } = codecSource(schema, version)
   const names = ['constants', ...Object.keys(parts)]
@@ -39,7 +39,7 @@ function compile(schema: Schema, version: number): Codec<Schema> {
   return make(constants, ...Object.values(parts)) as Codec<Schema>
 }
 
-/** Decodes a whole buffer; @throws MalformedError, also for trailing bytes. */
+/** Decodes a whole buffer. @throws MalformedError, including for trailing bytes */
 export function decode<S extends Schema>(schema: S, version: number, from: Buffer): Message<S> {
   const reader = new Reader(from)
   const value = codec(schema, version).read(reader)

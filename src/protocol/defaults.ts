@@ -5,7 +5,7 @@ import type { Field, Primitive, Shape } from './schema.ts'
 const EMPTY_ARRAY: readonly never[] = Object.freeze([])
 const EMPTY_BYTES = Buffer.alloc(0)
 
-/** What a field holds that nobody has said anything about: its own default, or Kafka's for its type. Not to be changed: all messages share it. */
+/** The value of an absent field: its declared default, or Kafka's default for its type. All messages share it, so do not modify it. */
 export function defaultOf({ shape, options }: Field<unknown>): unknown {
   return options.default === undefined ? implicitDefault(shape) : options.default
 }

@@ -1,4 +1,4 @@
-/** The one error table: Kafka's names and codes (org.apache.kafka.common.protocol.Errors of 4.3.1). Codes are never invented. */
+/** Kafka's error names and codes (org.apache.kafka.common.protocol.Errors of 4.3.1). Never add a code that Kafka lacks. */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -138,12 +138,12 @@ export const ErrorCode = {
 } as const
 
 export type ErrorName = keyof typeof ErrorCode
-/** An error code as it travels; NONE is 0. */
+/** An error code on the wire; NONE is 0. */
 export type ErrorCode = (typeof ErrorCode)[ErrorName]
 
 const nameByCode = new Map<number, ErrorName>(Object.entries(ErrorCode).map(([name, code]) => [code, name as ErrorName]))
 
-/** The name of a code that a peer sent; a code that we do not know counts as UNKNOWN_SERVER_ERROR, as in Kafka's clients. */
+/** The name of a code. An unknown code counts as UNKNOWN_SERVER_ERROR, as in Kafka's clients. */
 export function errorName(code: number): ErrorName {
   return nameByCode.get(code) ?? 'UNKNOWN_SERVER_ERROR'
 }

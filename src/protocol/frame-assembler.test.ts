@@ -7,7 +7,7 @@ import { hold, letGo } from './frame-memory.ts'
 
 const counting = Buffer.alloc(1 << 20, Buffer.from(Array.from({ length: 256 }, (_, at) => at)))
 
-/** A frame whose bytes tell its number and their place. */
+/** A frame whose bytes depend on its number and their position. */
 function frameOf(number: number, bytes: number): Buffer {
   const from = (number * 31) & 0xff
   return Buffer.from(counting.subarray(from, from + bytes))
@@ -19,7 +19,7 @@ function withSize(frame: Buffer): Buffer {
   return Buffer.concat([size, frame])
 }
 
-test('frames come out as they went in, however the stream is cut and although what it was received in is used again', () => {
+test('frames are intact however the stream is split, even though the receive buffer is reused', () => {
   for (let seed = 1; seed <= 200; seed += 1) {
     const chance = new Prng(seed)
     const frames = Array.from({ length: 12 }, (_, number) => frameOf(number, chance.below(seed % 3 === 0 ? 40_000 : 30)))
@@ -34,7 +34,7 @@ test('frames come out as they went in, however the stream is cut and although wh
       const length = Math.min(1 + chance.below(chance.below(2) === 0 ? 7 : received.length), stream.length - at)
       stream.copy(received, 0, at, at + length)
       assembler.push(received.subarray(0, length))
-      // who is not read from for a while takes later what has come
+      // A paused connection consumes its frames later.
       take(chance.below(4))
       assembler.settle()
       received.fill(0xdb)
@@ -46,7 +46,7 @@ test('frames come out as they went in, however the stream is cut and although wh
   }
 })
 
-test('large frames come out as they went in, received in their place or not, and whoever holds one has it until it lets go', () => {
+test('large frames are intact whether or not they are received in place, and a held frame stays valid until it is released', () => {
   const received = Buffer.alloc(262_144)
   const held: { readonly block: Buffer; readonly part: Buffer; readonly number: number }[] = []
   const isWhole = ({ part, number }: { readonly part: Buffer; readonly number: number }): boolean =>
@@ -78,7 +78,7 @@ test('large frames come out as they went in, received in their place or not, and
       at += length
       while (held.length > chance.below(12)) {
         const oldest = held.shift()
-        assert.ok(oldest !== undefined && isWhole(oldest), `seed ${seed}: what is held has changed`)
+        assert.ok(oldest !== undefined && isWhole(oldest), `seed ${seed}: a held frame has changed`)
         letGo(oldest.block)
         met.held += 1
       }
@@ -89,7 +89,7 @@ test('large frames come out as they went in, received in their place or not, and
   assert.ok(met.inPlace > 50 && met.held > 50, JSON.stringify(met))
 })
 
-test('a frame that claims much takes memory only for what has come', () => {
+test('a frame with a huge declared size allocates only for the bytes received', () => {
   const assembler = new FrameAssembler(1 << 30)
   const size = Buffer.alloc(4)
   size.writeInt32BE(1 << 30)
@@ -102,7 +102,7 @@ test('a frame that claims much takes memory only for what has come', () => {
   assert.ok(process.memoryUsage().arrayBuffers - before < 1 << 20)
 })
 
-test('a size below 0 or above the maximum is malformed', () => {
+test('a negative size or one above the maximum is malformed', () => {
   for (const wrong of [-1, 1001]) {
     const assembler = new FrameAssembler(1000)
     const size = Buffer.alloc(4)

@@ -3,37 +3,45 @@ import { letGo, sharedBytesMax, takeForFrame } from './frame-memory.ts'
 import { frameSizeBytes } from './frames.ts'
 import { MalformedError } from './reader.ts'
 
-/** Memory for a frame under way is at most so many times what has come of it, or `firstBytes`, or what lets it be received in its place (`room`). */
+/** A partial frame's buffer is at most this multiple of the bytes received, or `firstBytes`, or the minimum for receiving in place. */
 const growth = 4
-/** As above, beyond `sharedBytesMax`, where the memory is fresh: the system gives it only as it is written, and copying into it costs more than receiving. */
+/**
+ * The multiple above `sharedBytesMax`. That memory is fresh, so the system commits it only when written, and copying costs more than
+ * receiving.
+ */
 const growthOfLarge = 64
 const firstBytes = 4 * 1024
-/** To receive less than this where it belongs costs more than to copy it there. */
+/** For fewer bytes than this, receiving in place costs more than a copy. */
 const roomBytesMin = 64 * 1024
-/** A connection whose last frame was so large is given room for as much at once. */
+/** Up to this size, a frame that is at most twice as large as the connection's previous one gets its whole buffer immediately. */
 const usualBytesMax = 2 * 1024 * 1024
-/** Where a frame begins that is expected to be large: in so little that nearly all of it comes where it belongs. Serves all connections of a thread, as a piece is good until `settle`. */
+/**
+ * Receives the start of a frame that is expected to be large. It is small, so that almost all of the frame is received in place. All
+ * connections of a thread share it, because a piece is valid only until `copyUnread`.
+ */
 const beginning = Buffer.allocUnsafeSlow(4 * 1024)
 
 const nothing = Buffer.alloc(0)
 
 /**
- * Cuts a stream of received bytes into frames (without their sizes). Neither the pieces nor the frames are anybody's to keep: a piece is read where it
- * was received, until `settle`; a frame is good until the next call of `next` or `settle`. A frame that lies in one piece is a view of it; one that spans
- * pieces is put together in memory that is used again, and that grows with what was received, never with what the size claims.
+ * Splits a byte stream into frames, without their size prefixes. Both the pushed pieces and the frames are borrowed: a piece is read in
+ * place until `copyUnread`, and a frame is valid until the next call of `next` or `copyUnread`.
+ *
+ * A frame within one piece is a view of that piece. A frame that spans pieces is assembled in pooled memory, which grows with the bytes
+ * received and never with the declared size alone.
  */
 export class FrameAssembler {
   private readonly frameBytesMax: number
-  /** Received pieces of which nothing has been taken yet, but for the first, which is taken up to `at`. */
+  /** The unread pieces. The first has been read up to `at`. */
   private pieces: Buffer[] = []
   private at = 0
-  /** So many of the pieces are our own copies. */
+  /** The number of leading pieces that are the assembler's own copies. */
   private ownPieces = 0
-  /** Size of the frame under way; -1 while its size is not known. */
+  /** The size of the current frame; -1 until it is known. */
   private size = -1
   private readonly sizeBytes = Buffer.alloc(frameSizeBytes)
   private sizeHave = 0
-  /** Holds the frame under way, or the one that was given last. */
+  /** Holds the partial frame, or the frame that was returned last. */
   private gathered: Buffer = nothing
   private have = 0
   /** Size of the last frame. */
@@ -47,7 +55,7 @@ export class FrameAssembler {
     if (piece.length > 0) this.pieces.push(viewBytes(piece))
   }
 
-  /** What has not been taken of the pieces is copied: their memory is about to be used for something else. */
+  /** Copies the unread bytes. Call it before the memory of the pushed pieces is reused. */
   settle(): void {
     this.release()
     for (; this.ownPieces < this.pieces.length; this.ownPieces += 1) {
@@ -57,19 +65,19 @@ export class FrameAssembler {
     }
   }
 
-  /** Bytes of an incomplete frame that have been taken, its size included. 0 between frames. */
+  /** The bytes consumed of an incomplete frame, including its size prefix; 0 between frames. */
   get incompleteBytes(): number {
     return this.size === -1 ? this.sizeHave : frameSizeBytes + this.have
   }
 
-  /** What the size of the incomplete frame says; -1 between frames. */
+  /** The declared size of the incomplete frame; -1 between frames. */
   get claimedBytes(): number {
     return this.size
   }
 
   /**
-   * Where the next bytes belong, if a large part of a frame is still to come: who receives them there and pushes them saves a copy. Good until the next `push`. Null:
-   * anywhere.
+   * Returns the destination of the next bytes if much of a frame is outstanding, or else null. Receiving into it before `push` saves a
+   * copy. It is valid until the next `push`.
    */
   room(): Buffer | null {
     const { have, size } = this
@@ -80,7 +88,7 @@ export class FrameAssembler {
     return this.gathered.subarray(have, size)
   }
 
-  /** The next whole frame, or null until more is pushed. @throws MalformedError for a negative size or one above the maximum */
+  /** The next complete frame, or null until more is pushed. @throws MalformedError for a negative size or one above the maximum */
   next(): BorrowedBytes | null {
     this.release()
     for (let piece = this.pieces[0]; piece !== undefined; piece = this.pieces[0]) {
@@ -95,7 +103,7 @@ export class FrameAssembler {
     return null
   }
 
-  /** Whoever got the frame that was put together has done with it. */
+  /** Releases the buffer of the frame that was returned last. */
   private release(): void {
     if (this.size !== -1 || this.gathered === nothing) return
     letGo(this.gathered)
@@ -115,7 +123,7 @@ export class FrameAssembler {
     }
     this.sizeHave = 0
     if (this.size < 0 || this.size > this.frameBytesMax) {
-      throw new MalformedError(`a frame of ${this.size} bytes; at most ${this.frameBytesMax} are taken`)
+      throw new MalformedError(`invalid frame size ${this.size}; the maximum is ${this.frameBytesMax} bytes`)
     }
     return this.takeBody(piece)
   }
@@ -129,7 +137,7 @@ export class FrameAssembler {
     return this.have === this.size ? this.begin(this.gathered.subarray(0, this.size)) : null
   }
 
-  /** The frame is whole: what comes next is a size. */
+  /** Resets the state after a complete frame. */
   private begin(frame: Buffer): Buffer {
     this.lastBytes = this.size
     this.size = -1
@@ -137,7 +145,9 @@ export class FrameAssembler {
     return frame
   }
 
-  /** In steps counted back from the whole frame: the last of them, the dearest, copies no more than a quarter of it, or a sixty-fourth. */
+  /**
+   * Capacities are counted back from the frame size, so the last and largest step copies at most a quarter of it (1/64 for large frames).
+   */
   private roomFor(needed: number): number {
     let bytes = this.size
     if (bytes <= Math.min(this.lastBytes * 2, usualBytesMax)) return bytes
@@ -150,7 +160,7 @@ export class FrameAssembler {
     const { have } = this
     this.have += part.length
     if (this.have > this.gathered.length) this.grow(this.have, have)
-    // Else it was received in its place (`room`)
+    // Bytes that were received in place (`nextReadBuffer`) need no copy.
     else if (part.buffer === this.gathered.buffer && part.byteOffset === this.gathered.byteOffset + have) return
     part.copy(this.gathered, have)
   }

@@ -2,28 +2,25 @@ import { type BorrowedBytes, copyBytes, viewBytes } from '../base/borrowed.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import { LargeFrames } from './large-frames.ts'
 
-/** A larger frame has memory of its own. */
+/** A larger frame gets its own block from `largeFrames`. */
 export const sharedBytesMax = 16 * 1024 * 1024
-/** Below this a copy costs less than to know who holds what. */
+/** Below this size, a copy is cheaper than reference counting. */
 const heldBytesMin = 64 * 1024
 
-/** Of all connections of a thread: frames that did not come in one piece are put together here (`FrameAssembler`), one after the other. */
+/** The blocks in which all connections of a thread assemble frames that span reads (`FrameAssembler`). */
 const pool = new BufferPool({ largestBytes: sharedBytesMax, keptBytesMax: 32 * 1024 * 1024 })
-/** As above, beyond `sharedBytesMax`. */
+/** The blocks for frames above `sharedBytesMax`. */
 export const largeFrames = new LargeFrames()
 
-/** How many have not let go of a block yet: who puts frames together there, and who holds one. */
+/** The reference count of each pooled block: its assembler, plus each holder. */
 const users = new WeakMap<ArrayBufferLike, number>()
 
-/**
- * Of a frame, or a part of one, what its receiver may keep until it says `largeFrames.release`: the bytes themselves where a frame was so large that it has memory of its own, else
- * a copy.
- */
+/** Returns bytes of a frame that stay valid until `largeFrames.release`: the same memory for a large frame, and otherwise a copy. */
 export function retainBytes(bytes: BorrowedBytes): Buffer {
   return largeFrames.retain(bytes) ? viewBytes(bytes) : copyBytes(bytes)
 }
 
-/** At least so many bytes, of arbitrary content, for a frame. */
+/** Returns at least `bytes` uninitialized bytes for a frame. */
 export function takeForFrame(bytes: number): Buffer {
   if (bytes > sharedBytesMax) return largeFrames.take(bytes)
   const block = pool.take(bytes)
@@ -32,8 +29,8 @@ export function takeForFrame(bytes: number): Buffer {
 }
 
 /**
- * The block in which a part of a frame lies: it stays as it is until its new holder has let go of it, too (`letGo`). Null where a copy is better: the part is
- * small, or no more than half of its block, or lies where it was received.
+ * Retains and returns the block that contains `part`, until `releaseFrameBlock`. Returns null if a copy is better: the part is small, fills
+ * at most half of its block, or is still in the receive buffer.
  */
 export function hold(part: Buffer): Buffer | null {
   const { buffer } = part
@@ -44,7 +41,7 @@ export function hold(part: Buffer): Buffer | null {
   return Buffer.from(buffer)
 }
 
-/** What `takeForFrame` or `hold` gave. Whoever is the last gives the block to the next frame. */
+/** Releases a block from `takeForFrame` or `retainFrameBlock`. The last release returns it to the pool. */
 export function letGo(block: Buffer): void {
   if (block.length > sharedBytesMax) return largeFrames.release(block)
   const others = (users.get(block.buffer) ?? 1) - 1

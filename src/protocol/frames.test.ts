@@ -8,7 +8,7 @@ import { MalformedError } from './reader.ts'
 const apiOf = (key: number) => apiByKey.get(key)
 const frame = (hex: string): Buffer => Buffer.from(hex, 'hex')
 
-test('flexible requests have header 2, their answers header 1; the answer to ApiVersions always has header 0', () => {
+test('flexible requests use header 2 and their responses header 1, but ApiVersions responses always use header 0', () => {
   assert.equal(requestHeaderVersion(apis.produce, 8), 1)
   assert.equal(requestHeaderVersion(apis.produce, 9), 2)
   assert.equal(responseHeaderVersion(apis.produce, 8), 0)
@@ -17,7 +17,7 @@ test('flexible requests have header 2, their answers header 1; the answer to Api
   assert.equal(responseHeaderVersion(apis.apiVersions, 4), 0)
 })
 
-test('a request is read as it was written, with its size in front', () => {
+test('a request round-trips, with its size prefix', () => {
   for (const version of [8, 9]) {
     const bytes = Buffer.concat(writeRequest(apis.produce, version, 77, 'client', { acks: -1, timeoutMs: 5, topicData: [] }))
     assert.equal(bytes.readInt32BE(0), bytes.length - 4)
@@ -33,19 +33,19 @@ test('the client id keeps its int16 length in header 2, and may be null', () => 
   assert.equal(body.remaining, 0)
 })
 
-test('unknown tags of a header are passed over', () => {
+test('unknown header tags are preserved and do not affect the body', () => {
   const { header, body } = readRequestHeader(frame('001200030000000100016101050200ff' + '0102'), apiOf)
   assert.equal(header.clientId, 'a')
   assert.deepEqual(header.unknownTags, [{ tag: 5, bytes: frame('00ff') }])
   assert.equal(body.remaining, 2)
 })
 
-test('the header of an API or a version that is not served can still be read', () => {
+test('the header of an unsupported API or version is still readable', () => {
   assert.equal(readRequestHeader(frame('03e7000000000005ffff'), apiOf).header.correlationId, 5)
   assert.equal(readRequestHeader(frame('0012006300000006ffff00'), apiOf).header.requestApiVersion, 99)
 })
 
-test('a frame that is no request is malformed', () => {
+test('a frame without a valid request header is malformed', () => {
   for (const hex of [
     '',
     '00',
@@ -59,7 +59,7 @@ test('a frame that is no request is malformed', () => {
   }
 })
 
-test('a response is read as it was written', () => {
+test('a response round-trips', () => {
   const bytes = Buffer.concat(writeResponse(apis.metadata, 9, 5, { brokers: [{ nodeId: 1, host: 'h', port: 9 }], topics: [] }))
   const { correlationId, body } = readResponse(apis.metadata, 9, bytes.subarray(4))
   assert.equal(correlationId, 5)

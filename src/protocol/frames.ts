@@ -9,28 +9,28 @@ import { Writer } from './writer.ts'
 /** Bytes of the int32 that precedes every request and response. */
 export const frameSizeBytes = 4
 
-/** The header's version follows from the message's: flexible requests have header 2, the others 1. */
+/** Flexible request versions use header version 2, and the others use 1. */
 export function requestHeaderVersion(api: Api, version: number): number {
   return within(api.request.flexibleVersions, version) ? 2 : 1
 }
 
-/** As for requests, with KIP-511's exception: the answer to ApiVersions always has header 0, for a client that knows nothing yet. */
+/** The ApiVersions response always uses header version 0, because the client does not know the broker's versions yet (KIP-511). */
 export function responseHeaderVersion(api: Api, version: number): number {
   return api.key !== apis.apiVersions.key && within(api.response.flexibleVersions, version) ? 1 : 0
 }
 
 export interface IncomingRequest {
   readonly header: RequestHeader
-  /** Stands at the first byte of the body. */
+  /** Positioned at the first byte of the body. */
   readonly body: Reader
 }
 
 /**
- * Reads the header of a request from a frame (without its size). Works for APIs and versions that we do not serve too: the fields that
- * every header has come first. @throws MalformedError
+ * Reads the request header from a frame without its size prefix. This also works for unsupported APIs and versions, because the fields that
+ * all headers share come first. @throws MalformedError
  */
 export function readRequestHeader(frame: Buffer, apiOf: (key: number) => Api | undefined): IncomingRequest {
-  if (frame.length < 8) throw new MalformedError(`a request of ${frame.length} bytes has no header`)
+  if (frame.length < 8) throw new MalformedError(`a request of ${frame.length} bytes is too short for a header`)
   const api = apiOf(frame.readInt16BE(0))
   const body = new Reader(frame)
   const version = api === undefined ? 1 : requestHeaderVersion(api, frame.readInt16BE(2))
@@ -38,7 +38,7 @@ export function readRequestHeader(frame: Buffer, apiOf: (key: number) => Api | u
   return { header, body }
 }
 
-/** A response as a frame, size included: a list of buffers for one gathered write. */
+/** Encodes a response frame, including its size prefix, as a list of buffers for one vectored write. */
 export function writeResponse<S extends Schema>(api: Api<Schema, S>, version: number, correlationId: number, body: Draft<S>): Buffer[] {
   const writer = new Writer()
   writer.int32(0)
@@ -73,7 +73,7 @@ function finishFrame(writer: Writer): Buffer[] {
   return parts
 }
 
-/** Reads a response (without its size) whose request is known. @throws MalformedError */
+/** Decodes a response frame without its size prefix. @throws MalformedError */
 export function readResponse<S extends Schema>(
   api: Api<Schema, S>,
   version: number,

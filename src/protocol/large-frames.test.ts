@@ -4,19 +4,19 @@ import { LargeFrames } from './large-frames.ts'
 
 const bytes = 17_000_000
 
-test('a block serves the next frame when all have done with it, and not before', () => {
+test('a block is reused only after all references are released', () => {
   const frames = new LargeFrames()
   const block = frames.take(bytes)
   const part = block.subarray(100, 200)
   assert.equal(frames.retain(part), true)
   frames.release(block)
-  assert.ok(frames.take(bytes).buffer !== block.buffer, 'a part of it is in use')
+  assert.ok(frames.take(bytes).buffer !== block.buffer, 'a part is still retained')
   frames.release(part)
-  assert.ok(frames.take(bytes + 100).buffer === block.buffer, 'it is used again')
-  assert.ok(frames.take(bytes).buffer !== block.buffer, 'by one frame')
+  assert.ok(frames.take(bytes + 100).buffer === block.buffer, 'the block is reused')
+  assert.ok(frames.take(bytes).buffer !== block.buffer, 'by only one frame')
 })
 
-test('a block serves neither a frame that it is too small for, nor one that would fill less than half of it', () => {
+test('a block is not reused for a larger frame, or for one that fills less than half of it', () => {
   const frames = new LargeFrames()
   const block = frames.take(3 * bytes)
   frames.release(block)
@@ -24,7 +24,7 @@ test('a block serves neither a frame that it is too small for, nor one that woul
   assert.ok(frames.take(2 * bytes).buffer === block.buffer)
 })
 
-test('memory of others is never given out', () => {
+test('foreign memory is never handed out', () => {
   const frames = new LargeFrames()
   const foreign = Buffer.allocUnsafeSlow(bytes)
   assert.equal(frames.retain(foreign), false)
@@ -32,7 +32,7 @@ test('memory of others is never given out', () => {
   assert.ok(frames.take(bytes).buffer !== foreign.buffer)
 })
 
-test('V8 counts all blocks beyond the first few, so that those which nobody releases make it collect', () => {
+test('blocks beyond the first few count toward V8 external memory, so that leaked blocks trigger a collection', () => {
   const frames = new LargeFrames()
   const blocks = Array.from({ length: 6 }, () => frames.take(100 * 1024 * 1024))
   assert.deepEqual(

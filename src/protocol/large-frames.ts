@@ -1,18 +1,18 @@
 import { type BorrowedBytes, markReleased, viewBytes } from '../base/borrowed.ts'
 
-/** Sizes are rounded up to this, so that a request and the answer that takes its records to a follower fit the same block. */
+/** Sizes are rounded up to this, so that a Produce request and the Fetch response with its records fit the same block. */
 const stepBytes = 4 * 1024 * 1024
-/** Four frames of the largest size that a broker takes by default: two of producers, and one from each of two leaders. */
+/** Four frames of the default maximum size: two from producers, and one from each of two leaders. */
 const uncountedBytesMax = 400 * 1024 * 1024
 
 /**
- * The memory of frames too large for a pool to keep. Fresh memory costs a third of all that such a frame costs: so a block that everybody has done with serves the next frame,
- * unless the collector has come for it meanwhile.
+ * Reference-counted blocks for frames that are too large for the pool. Fresh memory accounts for a third of the cost of such a frame, so a
+ * released block is reused unless it has been garbage-collected first.
  *
  * Invariants:
- *  1. A block is given out again only when `release` was called once for its `take` and once for each `retain`.
- *  2. Who forgets to release, or cannot know when (a connection broke), only leaves the block to the collector.
- *  3. No more than `uncountedBytesMax` are in blocks that V8 does not count (`allocate`).
+ *  1. A block is reused only after one `release` for its `take` and one for each `retain`.
+ *  2. A missing release, as after a broken connection, only leaves the block to the garbage collector.
+ *  3. Blocks that V8 does not count (see `allocate`) total at most `uncountedBytesMax`.
  */
 export class LargeFrames {
   private readonly users = new WeakMap<ArrayBufferLike, number>()
@@ -20,19 +20,19 @@ export class LargeFrames {
   private uncountedBytes = 0
   private readonly collected = new FinalizationRegistry<number>((bytes) => (this.uncountedBytes -= bytes))
 
-  /** Whether there are blocks for whose sake V8 would never collect by itself. */
+  /** Whether there are blocks that would never trigger a garbage collection by themselves. */
   get hasUncounted(): boolean {
     return this.uncountedBytes > 0
   }
 
-  /** At least so many bytes, of arbitrary content. */
+  /** Returns at least `bytes` uninitialized bytes. */
   take(bytes: number): Buffer {
     const block = this.takeUnused(bytes) ?? this.allocate(Math.ceil(bytes / stepBytes) * stepBytes)
     this.users.set(block, 1)
     return Buffer.from(block)
   }
 
-  /** The block in which `part` lies stays as it is until one more `release`. False, and nothing happens: it lies elsewhere. */
+  /** Keeps the block that contains `part` valid until one more `release`. Returns false, doing nothing, if `part` is not in a block. */
   retain(part: BorrowedBytes): boolean {
     const { buffer } = viewBytes(part)
     const before = this.users.get(buffer)
@@ -40,7 +40,7 @@ export class LargeFrames {
     return before !== undefined
   }
 
-  /** By any part of the block. Nothing happens for what lies elsewhere. */
+  /** Accepts any part of the block. Does nothing for other memory. */
   release(part: BorrowedBytes): void {
     const { buffer } = viewBytes(part)
     const before = this.users.get(buffer)
@@ -55,8 +55,8 @@ export class LargeFrames {
   }
 
   /**
-   * Each 64 MiB of ordinary buffers have V8 collect the whole heap in a hurry, just when the processors are full: others wait for 50 ms. Memory that could be shared with
-   * other threads it does not count. Beyond a few blocks that collection is wanted: it takes those which were never released.
+   * Every 64 MiB of ordinary buffers trigger a full collection, which pauses other work for 50 ms just when the CPUs are busy. V8 does not
+   * count SharedArrayBuffers. Beyond a few blocks the collection is useful, because it frees those that were never released.
    */
   private allocate(bytes: number): ArrayBufferLike {
     if (this.uncountedBytes + bytes > uncountedBytesMax) return Buffer.allocUnsafeSlow(bytes).buffer
@@ -66,7 +66,7 @@ export class LargeFrames {
     return block
   }
 
-  /** Not one of more than twice the size: the budget for requests counts frames, not blocks. */
+  /** Skips blocks of more than twice the size, because the request memory budget counts frame sizes, not block sizes. */
   private takeUnused(bytes: number): ArrayBufferLike | undefined {
     const blocks = this.unused.map((it) => it.deref())
     const found = blocks.find((it) => it !== undefined && it.byteLength >= bytes && it.byteLength <= 2 * bytes)

@@ -10,7 +10,7 @@ const written = (write: (writer: Writer) => void): Buffer => {
   return writer.toBuffer()
 }
 
-test('unsigned varints are those of LEB128', () => {
+test('unsigned varints use LEB128', () => {
   const cases: readonly (readonly [number, string])[] = [
     [0, '00'],
     [127, '7f'],
@@ -25,7 +25,7 @@ test('unsigned varints are those of LEB128', () => {
   }
 })
 
-test('varints longer than they need be are read, as Kafka does; varints of more bits are not', () => {
+test('non-minimal varints are accepted, as in Kafka, and oversized ones are rejected', () => {
   assert.equal(new Reader(Buffer.from('8000', 'hex')).unsignedVarint(), 0)
   assert.throws(() => new Reader(Buffer.from('ffffffff1f', 'hex')).unsignedVarint(), MalformedError)
   assert.throws(() => new Reader(Buffer.from('808080808000', 'hex')).unsignedVarint(), MalformedError)
@@ -33,7 +33,7 @@ test('varints longer than they need be are read, as Kafka does; varints of more 
   assert.throws(() => new Reader(Buffer.from('8080808080808080808000', 'hex')).varlong(), MalformedError)
 })
 
-test('zig-zag varints and varlongs come back', () => {
+test('zig-zag varints and varlongs round-trip', () => {
   const prng = new Prng(1)
   const ints = [0, -1, 1, 63, 64, -64, -65, 2 ** 31 - 1, -(2 ** 31), ...Array.from({ length: 200 }, () => prng.uint32() - 2 ** 31)]
   for (const value of ints) {
@@ -55,7 +55,7 @@ test('zig-zag varints and varlongs come back', () => {
   for (const value of longs) assert.equal(new Reader(written((it) => it.varlong(value))).varlong(), value + 0)
 })
 
-test('the ends of int64 travel', () => {
+test('the extreme int64 values round-trip', () => {
   for (const [value, hex] of [
     [2 ** 63, '7fffffffffffffff'],
     [-(2 ** 63), '8000000000000000'],
@@ -69,7 +69,7 @@ test('the ends of int64 travel', () => {
   }
 })
 
-test('a writer that grows keeps every byte where it belongs', () => {
+test('a writer keeps its bytes in order as it grows', () => {
   const prng = new Prng(2)
   for (let round = 0; round < 50; round += 1) {
     const writer = new Writer(prng.between(1, 40))
@@ -88,7 +88,7 @@ test('a writer that grows keeps every byte where it belongs', () => {
   }
 })
 
-test('nothing is read past the end of the part that is given', () => {
+test('a reader never reads past its end', () => {
   const bytes = Buffer.alloc(20, 1)
   for (const read of [
     (it: Reader) => it.int8(),
@@ -106,7 +106,7 @@ test('nothing is read past the end of the part that is given', () => {
   }
 })
 
-test('ids that differ in any one bit are told apart, whichever was read before', () => {
+test('the UUID cache distinguishes ids that differ in any single bit', () => {
   for (const first of [Buffer.alloc(16), Buffer.from('00112233445566778899aabbccddeeff', 'hex')]) {
     for (let bit = 0; bit < 128; bit += 1) {
       const other = Buffer.from(first.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)))
@@ -117,7 +117,7 @@ test('ids that differ in any one bit are told apart, whichever was read before',
   }
 })
 
-test('a string of more than an int16 says is refused in flexible versions too', () => {
+test('a string longer than 32,767 bytes is rejected in flexible versions too', () => {
   const bytes = Buffer.concat([written((it) => it.unsignedVarint(40_001)), Buffer.alloc(40_000)])
   assert.throws(() => new Reader(bytes).string(true), MalformedError)
   assert.throws(() => new Reader(Buffer.from('fffe', 'hex')).string(false), MalformedError)
@@ -125,7 +125,7 @@ test('a string of more than an int16 says is refused in flexible versions too', 
   assert.equal(new Reader(Buffer.from('00', 'hex')).string(true), null)
 })
 
-test('a string that was read can be written again, also when its bytes were not UTF-8', () => {
+test('a decoded string can always be encoded again, even if its bytes were not UTF-8', () => {
   const text = new Reader(Buffer.concat([Buffer.from('2aaa', 'hex'), Buffer.alloc(0x2aaa, 0xff)])).string(false)
   assert.equal(written((it) => it.string(text, false)).length, 2 + 3 * 0x2aaa)
   assert.throws(() => new Reader(Buffer.concat([Buffer.from('2aab', 'hex'), Buffer.alloc(0x2aab, 0xff)])).string(false), MalformedError)

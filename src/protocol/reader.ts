@@ -5,27 +5,29 @@ import { uuidAt } from './uuid-text.ts'
 import { stringBytesMax } from './writer.ts'
 
 /**
- * Bytes that are not what they claim to be. The one exception of the wire: thrown by readers, caught in one place,
- * which closes the connection (or, for a record batch, answers CORRUPT_MESSAGE).
+ * Invalid bytes. This is the only error that decoding throws. The server closes the connection for it or, for a record batch, returns an
+ * error code.
  */
 export class MalformedError extends Error {
   override readonly name = 'MalformedError'
 }
 
-/** The text of Int64.MAX_VALUE as a number: what a decoded field holds when a peer sent the largest int64. */
+/** The number that Long.MAX_VALUE decodes to. */
 export const INT64_MAX = 2 ** 63
 const TWO_32 = 0x1_0000_0000
 
 /**
- * What decoding one message may cost, in elements of arrays; a struct counts as `structCost` of them. A frame of a hundred megabytes could
- * otherwise ask for fifty million structs of two bytes each, and take gigabytes.
+ * The decoding budget of one message, in array elements; a struct counts as `structCost`. Without it, a 100 MB frame could declare 50
+ * million two-byte structs and take gigabytes of heap.
  */
 export const elementsMax = 8_000_000
 export const structCost = 8
-/** An unknown tagged field is kept as a struct and a view. */
+/** An unknown tagged field allocates an object and a Buffer view. */
 export const unknownTagCost = 16
 
-/** Reads Kafka's primitive types from a frame. Never allocates by a claimed length: every length is first held against what is there. */
+/**
+ * Reads Kafka's primitive types from a frame. Every declared length is checked against the remaining bytes before anything is allocated.
+ */
 export class Reader {
   private readonly bytes: Buffer
   private at: number
@@ -49,7 +51,7 @@ export class Reader {
   private take(length: number): number {
     const from = this.at
     if (length < 0 || length > this.end - from) {
-      throw new MalformedError(`${length} bytes wanted at ${from}, ${this.end - from} are there`)
+      throw new MalformedError(`cannot read ${length} bytes at position ${from}: ${this.end - from} remain`)
     }
     this.at = from + length
     return from
@@ -84,7 +86,7 @@ export class Reader {
     return int32At(this.bytes, this.take(4)) >>> 0
   }
 
-  /** Beyond the safe integers the nearest double is given: no offset, id or epoch that Kafka makes gets there. */
+  /** Returns the nearest double beyond the safe integers, which no offset, id or epoch of Kafka reaches. */
   int64(): number {
     return int64At(this.bytes, this.take(8))
   }
@@ -114,7 +116,7 @@ export class Reader {
         return value
       }
     }
-    throw new MalformedError(`varint of more than 32 bits before ${this.at}`)
+    throw new MalformedError(`the varint before position ${this.at} exceeds 32 bits`)
   }
 
   varint(): number {
@@ -122,7 +124,7 @@ export class Reader {
     return raw % 2 === 0 ? raw / 2 : -(raw + 1) / 2
   }
 
-  /** Zig-zag of at most 64 bits; beyond the safe integers the nearest double, as int64. */
+  /** Zig-zag, at most 64 bits. Like `int64`, it returns the nearest double beyond the safe integers. */
   varlong(): number {
     let low = 0
     let high = 0
@@ -137,10 +139,10 @@ export class Reader {
         return odd ? -half - 1 : half
       }
     }
-    throw new MalformedError(`varlong of more than 64 bits before ${this.at}`)
+    throw new MalformedError(`the varlong before position ${this.at} exceeds 64 bits`)
   }
 
-  /** A view, not a copy: whoever keeps it keeps the frame. */
+  /** Returns a view, so keeping it keeps the whole frame alive. */
   slice(length: number): Buffer {
     const from = this.take(length)
     return this.bytes.subarray(from, from + length)
@@ -151,30 +153,30 @@ export class Reader {
     return this.bytes.toString('utf8', from, from + length)
   }
 
-  /** A count of elements, each of which takes at least one byte. Null for -1. */
+  /** Reads an array length; null for -1. Each element needs at least one byte. */
   count(flexible: boolean): number | null {
     const count = flexible ? this.unsignedVarint() - 1 : this.int32()
     if (count === -1) return null
     if (count < 0 || count > this.remaining) {
-      throw new MalformedError(`an array of ${count} elements in ${this.remaining} bytes at ${this.at}`)
+      throw new MalformedError(`invalid array length ${count} at position ${this.at}: ${this.remaining} bytes remain`)
     }
     return count
   }
 
-  /** Takes the cost of `count` things from what this message may have. @throws MalformedError when nothing is left */
+  /** Charges `count` items to the decoding budget. @throws MalformedError if it is exhausted */
   spend(count: number, cost: number): void {
     this.elementsLeft -= count * cost
-    if (this.elementsLeft < 0) throw new MalformedError(`a message of more than ${elementsMax} elements`)
+    if (this.elementsLeft < 0) throw new MalformedError(`the message has more than ${elementsMax} elements`)
   }
 
   string(flexible: boolean): string | null {
     const length = flexible ? this.unsignedVarint() - 1 : this.int16()
     if (length === -1) return null
-    if (length > stringBytesMax) throw new MalformedError(`a string of ${length} bytes at ${this.at}`)
+    if (length > stringBytesMax) throw new MalformedError(`a string of ${length} bytes at position ${this.at} is too long`)
     const text = this.text(length)
-    // bytes that are not UTF-8 become U+FFFD, of three bytes each, as in Kafka; but what was read must be sayable again
+    // As in Kafka, invalid UTF-8 becomes U+FFFD, which takes three bytes. The decoded string must still be encodable.
     if (length > stringBytesMax / 3 && Buffer.byteLength(text) > stringBytesMax)
-      throw new MalformedError(`a string of ${length} bytes that are not UTF-8`)
+      throw new MalformedError(`a string of ${length} bytes has too much invalid UTF-8`)
     return text
   }
 
@@ -183,7 +185,7 @@ export class Reader {
     return length === -1 ? null : this.slice(length)
   }
 
-  /** All of a message has to be read: trailing bytes are as wrong as missing ones. */
+  /** Trailing bytes make a message malformed, as missing ones do. */
   expectEnd(what: string): void {
     if (this.at !== this.end) throw new MalformedError(`${this.end - this.at} bytes after the end of ${what}`)
   }

@@ -2,11 +2,10 @@ import type { Int64 } from '../base/int64.ts'
 import type { Uuid } from '../base/units.ts'
 
 /**
- * The language in which messages are written down: one value describes a message in all its versions, and the TypeScript type is
- * inferred from that value. The vocabulary is that of Kafka's message definitions (versions, nullable, tagged, ignorable, default),
- * so that a definition of Kafka's and one of ours can be held side by side.
+ * The schema language. One value describes all versions of a message, and its TypeScript type is inferred from that value. The terms are
+ * those of Kafka's message definitions (versions, nullable, tagged, ignorable, default), so the two can be compared side by side.
  *
- * Versions are written as Kafka writes them: '3+', '2-5', '7'.
+ * Versions use Kafka's notation: '3+', '2-5', '7'.
  */
 export type VersionText = `${number}+` | `${number}-${number}` | `${number}`
 
@@ -27,7 +26,7 @@ export function within(range: Versions | undefined, version: number): boolean {
   return range !== undefined && version >= range.from && version <= range.to
 }
 
-/** The primitive types by Kafka's names, and what they are in TypeScript. */
+/** Kafka's primitive types and their TypeScript types. */
 export interface Primitives {
   bool: boolean
   int8: number
@@ -47,14 +46,14 @@ export type Primitive = keyof Primitives
 export interface FieldOptions<T> {
   /** Versions in which null may be sent. */
   readonly nullable?: VersionText
-  /** The value of a field that is absent; without one Kafka's implicit default: 0, false, '', [], an empty struct. */
+  /** The value of an absent field. Without it, Kafka's implicit default applies: 0, false, '', [] or an empty struct. */
   readonly default?: T | null
   readonly tag?: number
-  /** Versions in which the field is tagged; without it, all versions in which it is there. */
+  /** Versions in which the field is tagged; by default, all versions that have the field. */
   readonly tagged?: VersionText
-  /** A value that this version cannot carry is dropped instead of being an error. */
+  /** In a version that lacks the field, its value is dropped instead of causing an error. */
   readonly ignorable?: true
-  /** 'none': lengths as in inflexible versions whatever the message's version (the client id of the request header). */
+  /** 'none' uses non-compact lengths in every version, as the client id in the request header does. */
   readonly flexible?: 'none'
 }
 
@@ -64,7 +63,7 @@ export type Shape =
   | { readonly kind: 'structs'; readonly fields: Fields }
   | { readonly kind: 'struct'; readonly fields: Fields }
 
-/** `T` is what decoding gives; `In` what encoding takes; `Optional` whether encoding may leave it out. */
+/** `T` is the decoded type, `In` the type to encode, and `Optional` whether the field may be omitted when encoding. */
 export interface Field<T, In = T, Optional extends boolean = boolean> {
   readonly shape: Shape
   readonly versions: VersionText
@@ -87,7 +86,7 @@ type IsOptional<V, O> = O extends { readonly default: unknown }
       : true
 type InOf<P extends Primitive> = P extends 'records' ? Buffer | readonly Buffer[] : Primitives[P]
 
-/** A tagged field that this schema does not know; kept when decoding and written back when encoding. */
+/** A tagged field that the schema does not know. Decoding keeps it, and encoding writes it back. */
 export interface UnknownTag {
   readonly tag: number
   readonly bytes: Buffer
@@ -163,7 +162,7 @@ export function struct<F extends Fields, V extends VersionText, const O extends 
 
 export interface Schema<F extends Fields = Fields> {
   readonly name: string
-  /** API key of a request or response, type number of a record; -1 where there is none (headers, control record values). */
+  /** The API key of a request or response, or the type of a record; -1 for headers and control record values. */
   readonly apiKey: number
   readonly validVersions: Versions
   readonly flexibleVersions: Versions | undefined
@@ -185,7 +184,7 @@ export function message<F extends Fields>(
   }
 }
 
-/** What decoding a message gives. */
+/** The type of a decoded message. */
 export type Message<S> = S extends Schema<infer F> ? StructOf<F> : never
-/** What encoding a message takes: fields with a default, tagged fields and fields that not every version has may be left out. */
+/** The type of a message to encode. Fields with a default, tagged fields and fields that only some versions have are optional. */
 export type Draft<S> = S extends Schema<infer F> ? InputOf<F> : never

@@ -1,15 +1,15 @@
 import { int32At } from '../base/big-endian.ts'
 import { NO_UUID, type Uuid } from '../base/units.ts'
 
-/** A power of two. */
+/** Must be a power of two. */
 const slots = 1024
-/** Of each slot: the four words of the id that was read last, and its text. */
+/** Each cache slot holds the four words of the last id that was read, and its text. */
 const words = new Int32Array(slots * 4)
 const texts = Array.from({ length: slots }, (): Uuid => NO_UUID)
 
 /**
- * The text of the 16 bytes at `at`, which are there. The same few ids of topics and directories stand in every request and record: one that was read
- * before is the same string again, which is neither made nor hashed anew.
+ * Returns the text of the 16 bytes at `at`, which must exist. The same few topic and directory ids appear in every request and record, so a
+ * cache returns the same string again, which saves creating and hashing it.
  */
 export function uuidAt(bytes: Buffer, at: number): Uuid {
   const a = int32At(bytes, at)

@@ -4,8 +4,8 @@ import { assert, AssertionError } from '../base/assert.ts'
 import { putInt32, putInt64 } from '../base/big-endian.ts'
 
 /**
- * The value cannot be said: in this version, or in Kafka's types at all. Who sends must look first; where a client can bring it about (a text
- * that grew too long) it ends that request, not the process.
+ * The value cannot be encoded, either in this version or in Kafka's types at all. Senders must check beforehand. If a client can cause it,
+ * for example through an overlong string, it fails that request and not the process.
  */
 export class UnsayableError extends Error {
   override readonly name = 'UnsayableError'
@@ -13,13 +13,13 @@ export class UnsayableError extends Error {
 
 export const stringBytesMax = 0x7fff
 const INT64_LIMIT = 2 ** 63
-/** Byte strings from this size on are passed by reference, not copied. */
+/** Byte strings of this size or more are passed by reference instead of being copied. */
 const referenceBytesMin = 1024
 const firstChunkBytes = 256
 
 /**
- * Writes Kafka's primitive types into a growing list of buffers. Large byte strings (record batches) are not copied: the list names
- * them where they lie, and goes to the socket in one gathered write.
+ * Writes Kafka's primitive types into a growing list of buffers, for one vectored write. Large byte strings, such as record batches, are
+ * added to the list without a copy.
  */
 export class Writer {
   private chunk: Buffer
@@ -37,7 +37,7 @@ export class Writer {
     return this.doneBytes + (this.at - this.chunkStart)
   }
 
-  /** May put a new chunk in place: call it before naming `this.chunk`. */
+  /** Reserves `length` bytes and returns their position. It may replace `this.chunk`, so call it before reading that field. */
   private room(length: number): number {
     const from = this.at
     if (from + length > this.chunk.length) return this.grow(length)
@@ -161,7 +161,7 @@ export class Writer {
     this.uint8(Number(rest))
   }
 
-  /** Large ones are kept by reference: they must not change until the result has been sent. */
+  /** Large buffers are kept by reference, and must not change until the result has been sent. */
   raw(bytes: Buffer): void {
     if (bytes.length >= referenceBytesMin) {
       this.closeChunk()
@@ -203,7 +203,7 @@ export class Writer {
     return this.parts
   }
 
-  /** Everything in one buffer: for small messages and for tests. */
+  /** Returns everything in one buffer, for small messages and tests. */
   toBuffer(): Buffer {
     const parts = this.finish()
     return parts.length === 1 && parts[0] !== undefined ? parts[0] : Buffer.concat(parts)

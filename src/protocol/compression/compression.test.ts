@@ -26,7 +26,7 @@ function inputs(): Buffer[] {
 }
 
 for (const codec of codecs) {
-  test(`${codec} gives back what was compressed`, () => {
+  test(`${codec} round-trips`, () => {
     for (const input of inputs()) assert.deepEqual(decompress(codec, compress(codec, input), input.length), input)
   })
 
@@ -40,13 +40,13 @@ for (const codec of codecs) {
     }
   })
 
-  test(`${codec} does not give more than is allowed`, () => {
+  test(`${codec} enforces the size limit`, () => {
     for (const input of inputs()) {
       if (input.length > 1) assert.throws(() => decompress(codec, compress(codec, input), input.length - 1), DecompressedTooLargeError)
     }
   })
 
-  test(`${codec} that is cut off or bent ends in the one exception of the wire, or in some bytes`, () => {
+  test(`truncated or mutated ${codec} input decodes, or throws only MalformedError or DecompressedTooLargeError`, () => {
     const prng = new Prng(4)
     const packed = compress(codec, Buffer.alloc(5_000, 'some text that repeats itself '))
     const attempts = Array.from({ length: packed.length }, (_, i) => packed.subarray(0, i))
@@ -65,17 +65,17 @@ for (const codec of codecs) {
   })
 }
 
-test('without compression the bytes are passed on', () => {
+test('codec none returns its input', () => {
   const bytes = Buffer.from('x')
   assert.equal(decompress('none', bytes, 0), bytes)
   assert.equal(compress('none', bytes), bytes)
 })
 
-test('gzip members one after the other are one content', () => {
+test('concatenated gzip members decode as one stream', () => {
   assert.equal(decompress('gzip', Buffer.concat([gzipSync('ab'), gzipSync('cd')]), 10).toString(), 'abcd')
 })
 
-test("snappy is read as Java's stream, as streams one after the other, and as a bare block", () => {
+test('snappy accepts a snappy-java stream, concatenated streams and a raw block', () => {
   const stream = compress('snappy', Buffer.from('hello hello hello'))
   const bare = stream.subarray(20)
   assert.equal(decompress('snappy', bare, 100).toString(), 'hello hello hello')
@@ -83,7 +83,7 @@ test("snappy is read as Java's stream, as streams one after the other, and as a 
   assert.throws(() => decompress('snappy', Buffer.concat([stream, stream]), 33), DecompressedTooLargeError)
 })
 
-test('a snappy block that claims what it cannot hold is refused before memory is taken', () => {
+test('a snappy block with an impossible length is rejected before allocating', () => {
   assert.throws(() => decompress('snappy', Buffer.from([0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0]), 2 ** 32), MalformedError)
 })
 
@@ -91,7 +91,7 @@ test('lz4 is written with the header that Kafka writes', () => {
   assert.equal(compress('lz4', Buffer.from('a')).subarray(0, 7).toString('hex'), '04224d18604082')
 })
 
-test('lz4 frames of dependent blocks, and wrong checksums, are refused', () => {
+test('lz4 frames with dependent blocks or a wrong checksum are rejected', () => {
   const frame = compress('lz4', Buffer.from('some text'))
   const dependent = Buffer.from(frame)
   dependent[4] = 0x40
@@ -101,9 +101,9 @@ test('lz4 frames of dependent blocks, and wrong checksums, are refused', () => {
   assert.throws(() => decompress('lz4', wrong, 100), /checksum/)
 })
 
-test('an lz4 block that repeats what comes before its beginning, or ends with a repetition, is refused', () => {
+test('an lz4 block is rejected if a match starts before the block, or if it ends with a match', () => {
   const frameOf = (distance: number, end = [0x50, 0x62, 0x62, 0x62, 0x62, 0x62]) => {
-    // A literal, four bytes from so far back, and the five literals with which a block ends
+    // One literal, a four-byte match at `distance`, and the five literals that end a block.
     const block = Buffer.from([0x10, 0x61, distance, 0, ...end])
     return Buffer.concat([compress('lz4', Buffer.alloc(0)).subarray(0, 7), Buffer.from([block.length, 0, 0, 0]), block, Buffer.alloc(4)])
   }
@@ -112,7 +112,7 @@ test('an lz4 block that repeats what comes before its beginning, or ends with a 
   assert.throws(() => decompress('lz4', frameOf(1, []), 100), MalformedError)
 })
 
-test('what repeats at any distance and over any length comes back from lz4 as it was', () => {
+test('lz4 round-trips matches of any distance and length', () => {
   for (let distance = 1; distance <= 70; distance += 1) {
     const pattern = Buffer.from(Array.from({ length: distance }, (_, i) => (i * 89 + distance) % 251))
     for (const length of [distance + 5, distance + 30, distance + 49, 700, 70_000]) {
@@ -122,7 +122,7 @@ test('what repeats at any distance and over any length comes back from lz4 as it
   }
 })
 
-test('the checksums inside of frames are the published ones', () => {
+test('xxh32 matches the published test vectors', () => {
   assert.equal(xxh32(Buffer.alloc(0)), 0x02cc5d05)
   assert.equal(xxh32(Buffer.from('abc')), 0x32d153ff)
 })
@@ -144,22 +144,22 @@ test('zstd frames written by Java are decoded', () => {
 
 test('zstd skips skippable frames and reads raw and repeated blocks', () => {
   const skippable = Buffer.from('502a4d1803000000aabbcc', 'hex')
-  // a frame of 7 bytes that says so: a raw block of four letters, and one of a letter three times
+  // A frame with content size 7: a raw block of four letters, and an RLE block of three.
   const frame = Buffer.from('28b52ffd2007200000616263641b000078', 'hex')
   assert.equal(decompress('zstd', Buffer.concat([skippable, frame, skippable]), 7).toString(), 'abcdxxx')
   assert.throws(() => decompress('zstd', frame, 6), DecompressedTooLargeError)
 })
 
-test('zstd content that is not as its checksum says is refused', () => {
+test('zstd content with a wrong checksum is rejected', () => {
   const wrong = Buffer.from(ZSTD_BY_JAVA)
   wrong[wrong.length - 1] = (wrong[wrong.length - 1] ?? 0) ^ 1
   assert.throws(() => decompress('zstd', wrong, limit), /checksum/)
 })
 
-test('zstd is held to the limit before and while it is decoded', () => {
+test('zstd enforces the size limit before and during decoding', () => {
   assert.throws(() => decompress('zstd', ZSTD_BY_JAVA, linesOfJava().length - 1), DecompressedTooLargeError)
   assert.equal(decompress('zstd', ZSTD_BY_JAVA, linesOfJava().length).length, linesOfJava().length)
-  // 200 blocks of 128 KiB each, repeated: 800 bytes that claim 26 MB
+  // 200 RLE blocks of 128 KiB each: 800 bytes that expand to 26 MB.
   const header = Buffer.from('28b52ffd0058', 'hex')
   const block = Buffer.from([0x02, 0x00, 0x10, 0x61])
   const last = Buffer.from([0x03, 0x00, 0x10, 0x61])
@@ -168,7 +168,7 @@ test('zstd is held to the limit before and while it is decoded', () => {
   assert.equal(decompress('zstd', bomb, 30_000_000).length, 200 * 131_072)
 })
 
-test('bent zstd ends in the one exception of the wire, or in some bytes', () => {
+test('mutated zstd input decodes, or throws only MalformedError or DecompressedTooLargeError', () => {
   const prng = new Prng(5)
   for (let i = 0; i < 3_000; i += 1) {
     const bent = Buffer.from(ZSTD_BY_JAVA)

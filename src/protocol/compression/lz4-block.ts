@@ -1,10 +1,10 @@
 import { MalformedError } from '../reader.ts'
 
 const matchBytesMin = 4
-/** Longer stretches are copied by the engine, shorter ones here, `wordBytes` at a time: a call costs as much as so many bytes. */
+/** Longer runs use a native copy. Shorter ones are copied here, `wordBytes` at a time, because a call costs as much as this many bytes. */
 const shortBytesMax = 48
 const wordBytes = 4
-/** Bytes beyond what a block holds, and beyond its end, that are touched: the last word of a stretch is copied whole. */
+/** The last word of a run is copied whole, so decoding reads and writes up to this many bytes past the end of the input and the output. */
 export const slackBytes = wordBytes - 1
 
 /** The literals before a match must be followed by an offset, a token and five last literals (LZ4 block format, "End of block conditions"). */
@@ -50,9 +50,9 @@ export function blockLength(bytes: Buffer, from: number, end: number, blockBytes
     out += match + matchBytesMin
     lastMatchEnd = out
   }
-  if (at !== end) throw new MalformedError('lz4: a block runs over its end')
-  // Decoders of others refuse it, and no encoder writes it
-  if (!endsWithLiterals) throw new MalformedError('lz4: a block that ends with a match')
+  if (at !== end) throw new MalformedError('lz4: a sequence extends past the end of its block')
+  // Other decoders reject such a block, and no encoder writes one.
+  if (!endsWithLiterals) throw new MalformedError('lz4: a block ends with a match')
   if (out > blockBytesMax) throw new MalformedError(`lz4: a block decompresses to ${out} bytes, but the frame allows ${blockBytesMax}`)
   if (
     strict &&
@@ -63,10 +63,10 @@ export function blockLength(bytes: Buffer, from: number, end: number, blockBytes
 }
 
 /**
- * Writes what a block holds into `out`, from `outFrom` on, and gives where it ends. Into memory that is there: the package gives new memory for each block, and V8 collects
- * garbage the more often for it, which cost a leader more than the decoding.
+ * Decodes a block into `out` at `outFrom`, and returns the end position. The lz4 package would allocate a buffer per block, and the
+ * resulting garbage collection costs a leader more than the decoding.
  *
- * `blockLength` has seen that the lengths fit; distances are checked here. Behind the block and behind its content there are `slackBytes` more.
+ * `blockLength` must have validated the lengths; distances are checked here. Both buffers need `slackBytes` of extra capacity.
  */
 export function decodeBlock(bytes: Buffer, from: number, end: number, out: Buffer, outFrom: number): number {
   const source = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -92,18 +92,18 @@ export function decodeBlock(bytes: Buffer, from: number, end: number, out: Buffe
       for (let more = 255; more === 255; at += 1) match += more = bytes[at] as number
     }
     match += matchBytesMin
-    if (distance === 0 || distance > to - outFrom) throw new MalformedError('lz4: a block that repeats what comes before its beginning')
+    if (distance === 0 || distance > to - outFrom) throw new MalformedError('lz4: a match starts before the beginning of its block')
     repeat(out, target, to, distance, match)
     to += match
   }
   return to
 }
 
-/** Puts at `to` what begins `distance` bytes before: a match may go on into what it writes itself. */
+/** Copies a match from `distance` bytes before `to`. The match may overlap its own output. */
 function repeat(out: Buffer, target: DataView, to: number, distance: number, length: number): void {
   const from = to - distance
   if (length > shortBytesMax) {
-    // What is there doubles with each copy
+    // Each copy doubles the available pattern.
     for (let done = 0; done < length;) {
       const piece = Math.min(length - done, distance + done)
       out.copyWithin(to + done, from, from + piece)

@@ -6,10 +6,10 @@ import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 import { xxh32 } from './xxhash.ts'
 
 /**
- * LZ4 frames, read as Kafka's Lz4BlockInputStream reads them. Dependent blocks, dictionaries and reserved bits are refused. The content
- * size, the content checksum and any bytes after the first frame are ignored.
+ * Reads LZ4 frames as Kafka's Lz4BlockInputStream does. Dependent blocks, dictionaries and reserved bits are rejected. The content size,
+ * the content checksum and any bytes after the first frame are ignored.
  *
- * Only what compresses is a package's; it puts the length of the plain bytes in front of a block.
+ * The package is used only to compress. It prefixes each block with its uncompressed length.
  */
 interface Lz4Package {
   compressSync(input: Buffer): Buffer
@@ -31,12 +31,12 @@ const descriptorAt = 4
 const descriptorBytes = 2
 const rawBlockBit = 0x8000_0000
 const plainLengthBytes = 4
-/** Magic, flags, block size code and checksum of a header with nothing optional, for independent blocks of at most 64 KiB: what Kafka's producer writes. */
+/** The header that Kafka's producer writes: magic, flags, block size code and checksum, for independent blocks of at most 64 KiB. */
 const WRITTEN_HEADER = Buffer.from([0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82])
 const writtenBlockBytes = 65_536
 
 interface Frame {
-  /** At the first block. */
+  /** The position of the first block. */
   readonly at: number
   readonly blockBytesMax: number
   readonly hasBlockChecksums: boolean
@@ -53,7 +53,7 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
     const size = bytes.readUInt32LE(at)
     at += 4
     const length = size & ~rawBlockBit
-    // Kafka also takes an empty raw block for the end mark.
+    // Kafka also treats an empty raw block as the end mark.
     if (length === 0 && (size === 0 || strict || bytes.length - at <= 4)) break
     const end = at + length
     if (length > frame.blockBytesMax)
@@ -68,7 +68,7 @@ export function* lz4Decompress(bytes: Buffer, out: Output, budget: WorkBudget, s
       const target = out.extend(blockLength(bytes, at, end, frame.blockBytesMax, strict), slackBytes)
       if (target !== null) decodeBlock(bytes, at, end, target, outAt)
     }
-    // Kafka's reader can take an empty block for the end of the stream, and then fails on the record that the block interrupts.
+    // Kafka's reader can mistake an empty block for the end of the stream, and then fails on the record that the block interrupts.
     if (out.length === outAt) hasGap = outAt > 0
     else if (hasGap && strict) throw new MalformedError('lz4: there is an empty block between two others')
     at = end + checksumBytes
@@ -84,7 +84,7 @@ function truncated(): MalformedError {
 function frameHeader(bytes: Buffer, strict: boolean): Frame {
   if (bytes.length < WRITTEN_HEADER.length || bytes.readUInt32LE(0) !== FRAME_MAGIC) throw new MalformedError('lz4: not a frame')
   const flags = bytes.readUInt8(descriptorAt)
-  if ((flags & versionMask) !== VERSION_1 || (flags & reservedBit) !== 0) throw new MalformedError(`lz4: a frame with flags ${flags}`)
+  if ((flags & versionMask) !== VERSION_1 || (flags & reservedBit) !== 0) throw new MalformedError(`lz4: invalid frame flags ${flags}`)
   if ((flags & independentBit) === 0 || (flags & dictionaryBit) !== 0) {
     throw new MalformedError('lz4: frames of dependent blocks, or with a dictionary, are not part of the protocol')
   }
@@ -92,7 +92,7 @@ function frameHeader(bytes: Buffer, strict: boolean): Frame {
   if (strict && (blockDescriptor & reservedBlockDescriptorBits) !== 0)
     throw new MalformedError('lz4: reserved bits are set in the frame header')
   const sizeCode = (blockDescriptor >> 4) & 0x07
-  if (sizeCode < 4) throw new MalformedError(`lz4: block size code ${sizeCode}`)
+  if (sizeCode < 4) throw new MalformedError(`lz4: invalid block size code ${sizeCode}`)
   const hasContentSize = (flags & contentSizeBit) !== 0
   const checksumAt = descriptorAt + descriptorBytes + (hasContentSize ? 8 : 0)
   if (bytes.length < checksumAt + 1 + 4) throw truncated()

@@ -15,7 +15,7 @@ export function prepareToLoad(name: string): void {
   beforeLoading(name)
 }
 
-/** Loads a package with native code when it is first called: most brokers never look inside a compressed batch of each codec. */
+/** Loads a native package on first use, because most brokers never see every codec. */
 export function nativePackage<T>(name: string): () => T {
   let loaded: T | undefined
   return () => {

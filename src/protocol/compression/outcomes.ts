@@ -1,4 +1,4 @@
-/** What was compressed is larger than the caller allows. */
+/** The decompressed data exceed the caller's limit. */
 export class DecompressedTooLargeError extends Error {
   override readonly name = 'DecompressedTooLargeError'
   constructor(codec: string, maxBytes: number) {

@@ -4,8 +4,9 @@ import type { Output } from './output.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
 /**
- * Java clients write the stream of snappy-java ("xerial"): a magic, two version numbers, then blocks, each preceded by its compressed length.
- * Others write one bare snappy block. Both are read, as SnappyInputStream does, streams one after the other included; the stream is written.
+ * Java clients write the snappy-java ("xerial") stream: a magic, two version numbers, then blocks, each preceded by its compressed length.
+ * Other clients write one raw snappy block. Like SnappyInputStream, this module reads both, including concatenated streams. It writes the
+ * stream format.
  */
 interface SnappyPackage {
   compressSync(input: Buffer, options: { readonly copyOutputData: boolean }): Buffer
@@ -18,9 +19,9 @@ const MAGIC = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00])
 const MAGIC_HEAD = MAGIC.readInt32BE(0)
 const streamHeaderBytes = 16
 const VERSION = 1
-/** As snappy-java's. */
+/** The block size of snappy-java. */
 const blockBytes = 32_768
-/** The densest element of a block copies 64 bytes and takes three. */
+/** The densest element of a block encodes a 64-byte copy in three bytes. */
 const RATIO_MAX = 22
 
 export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget): Sliced<void> {
@@ -37,7 +38,7 @@ export function* snappyDecompress(bytes: Buffer, out: Output, budget: WorkBudget
     } else {
       at += 4
       if (length < 0 || length > bytes.length - at)
-        throw new MalformedError(`snappy: a block of ${length} bytes, ${bytes.length - at} are there`)
+        throw new MalformedError(`snappy: a block declares ${length} bytes, but ${bytes.length - at} remain`)
       workBytes = decodeBlock(bytes.subarray(at, at + length), out)
       at += length
     }
@@ -52,7 +53,7 @@ function startsStream(bytes: Buffer, at: number): boolean {
 /** Returns the work done, in bytes. The package decodes a block in one call, whose output is at most RATIO_MAX times its input. */
 function decodeBlock(bytes: Buffer, out: Output): number {
   const length = uncompressedLength(bytes)
-  if (length > bytes.length * RATIO_MAX) throw new MalformedError(`snappy: ${length} bytes cannot come out of ${bytes.length}`)
+  if (length > bytes.length * RATIO_MAX) throw new MalformedError(`snappy: ${bytes.length} bytes cannot decompress to ${length}`)
   const outAt = out.length
   const target = out.extend(length)
   if (target === null) return callCostBytes
@@ -65,7 +66,7 @@ function decodeBlock(bytes: Buffer, out: Output): number {
   return callCostBytes + bytes.length + length
 }
 
-/** A block starts with the length of what it holds, as a varint. */
+/** A block starts with its uncompressed length, as a varint. */
 function uncompressedLength(bytes: Buffer): number {
   let length = 0
   for (let i = 0; i < 5; i += 1) {
@@ -74,7 +75,7 @@ function uncompressedLength(bytes: Buffer): number {
     length += (byte & 0x7f) * 2 ** (7 * i)
     if (byte < 0x80) return length
   }
-  throw new MalformedError('snappy: no length')
+  throw new MalformedError('snappy: the block has no valid length')
 }
 
 export function* snappyCompress(bytes: Buffer, budget: WorkBudget): Sliced<Buffer> {

@@ -3,7 +3,7 @@ import { ZstdCompressor, ZstdDecoder } from './libzstd.ts'
 import type { Output } from './output.ts'
 import { callCostBytes, type Sliced, type WorkBudget } from './work-budget.ts'
 
-/** As Kafka's default of `compression.zstd.level`. */
+/** Kafka's default for `compression.zstd.level`. */
 const defaultLevel = 3
 /** The compressor cannot pause, so larger inputs are compressed at no more than the default level. High levels take seconds per megabyte. */
 const highLevelBytesMax = 1_048_576

@@ -1,6 +1,6 @@
 import { type Draft, int16, int32, int64, message, type Message, structs, uuid } from '../schema.ts'
 
-/** KIP-858: which log directory of the sender holds which replica. */
+/** Reports which of the broker's log directories holds each replica (KIP-858). */
 export const assignReplicasToDirsRequest = message(
   'AssignReplicasToDirsRequest',
   73,

@@ -31,7 +31,7 @@ import {
 export interface NewRecord {
   readonly key?: Buffer | null
   readonly value: Buffer | null
-  /** Without one: that of the batch. */
+  /** Defaults to the batch's timestamp. */
   readonly timestamp?: Timestamp
   readonly headers?: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
@@ -39,7 +39,7 @@ export interface NewRecord {
 export interface BatchOptions {
   readonly baseOffset?: Offset
   readonly leaderEpoch?: Epoch
-  /** The time of records that have none of their own. */
+  /** The timestamp of records that have none. */
   readonly timestamp?: Timestamp
   readonly codec?: Codec
   readonly compressionLevel?: number
@@ -48,22 +48,22 @@ export interface BatchOptions {
   readonly baseSequence?: number
   readonly isTransactional?: boolean
   readonly isControl?: boolean
-  /** All records were appended at `timestamp`, whatever their own. */
+  /** Uses LogAppendTime: `timestamp` applies to all records. */
   readonly logAppendTime?: boolean
 }
 
 const NO_TIMESTAMP: Timestamp = -1
-/** A record's length varint takes at most this. */
+/** The maximum size of a record's length varint. */
 const varintBytesMax = 5
 
-/** A whole batch of at least one record. @throws CodecUnavailableError */
+/** Builds a batch of at least one record. @throws CodecUnavailableError */
 export function buildBatch(options: BatchOptions, records: readonly NewRecord[]): Buffer {
   const builder = new BatchBuilder(options)
   for (const record of records) builder.append(record)
   return builder.build()
 }
 
-/** Gathers records into one batch, with consecutive offsets. */
+/** Collects records into one batch, with consecutive offsets. */
 export class BatchBuilder {
   private readonly options: BatchOptions
   private readonly writer = new Writer()
@@ -79,12 +79,12 @@ export class BatchBuilder {
     return this.count
   }
 
-  /** Of the batch as it would be now, before compression. */
+  /** The current size of the batch, before compression. */
   get sizeBytes(): number {
     return batchHeaderBytes + this.writer.size
   }
 
-  /** No more than this is added to `sizeBytes` by such a record. */
+  /** An upper bound for the growth of `sizeBytes` when this record is appended. */
   static recordBytesBound(record: NewRecord): number {
     const headers = record.headers ?? []
     const ofHeaders = headers.reduce((sum, { key, value }) => sum + 2 * varintBytesMax + Buffer.byteLength(key) + (value?.length ?? 0), 0)

@@ -22,7 +22,7 @@ import {
 const value = Buffer.from('value')
 const two = () => buildBatch({ timestamp: 1000, producerId: 7, producerEpoch: 1, baseSequence: 5 }, [{ value }, { value, timestamp: 1500 }])
 
-test('a header says what the batch was built with', () => {
+test('a header contains the values that the batch was built with', () => {
   const { crc, ...header } = readBatchHeader(two(), 0)
   assert.ok(crc > 0)
   assert.deepEqual(header, {
@@ -59,7 +59,7 @@ test('offset and leader epoch are stamped in place and the checksum stays valid'
   assert.ok(batchCrcIsValid(batch, 3, batch.length - 3))
 })
 
-test('the time of appending changes attributes, largest timestamp and checksum, and nothing after the batch', () => {
+test('stamping LogAppendTime changes the attributes, max timestamp and checksum, and nothing after the batch', () => {
   const one = two()
   const run = Buffer.concat([one, one])
   stampLogAppendTime(run, 0, 99_999)
@@ -70,7 +70,7 @@ test('the time of appending changes attributes, largest timestamp and checksum, 
   assert.deepEqual(run.subarray(one.length), one)
 })
 
-test('sequences go on with 0 after the largest int32', () => {
+test('sequence numbers wrap to 0 after the largest int32', () => {
   assert.equal(addToSequence(5, 1), 6)
   assert.equal(addToSequence(2 ** 31 - 1, 0), 2 ** 31 - 1)
   assert.equal(addToSequence(2 ** 31 - 1, 1), 0)
@@ -82,7 +82,7 @@ test('sequences go on with 0 after the largest int32', () => {
   assert.equal(readBatchHeader(batch, 0).lastSequence, -1)
 })
 
-test('what cannot be a header is refused', () => {
+test('an invalid header is rejected', () => {
   const batch = two()
   const bent = (change: (bytes: Buffer) => void): Buffer => {
     const copy = Buffer.from(batch)
@@ -102,12 +102,12 @@ test('what cannot be a header is refused', () => {
   for (const bytes of cases) assert.throws(() => readBatchHeader(bytes, 0), MalformedError)
 })
 
-test('a size is not known before it is there', () => {
+test('the size is unknown until the length field is complete', () => {
   assert.equal(batchSizeAt(two().subarray(0, 11), 0), null)
   assert.equal(batchSizeAt(two().subarray(0, 12), 0), two().length)
 })
 
-test('a run of batches ends where a cut off one begins', () => {
+test('iteration stops at a truncated batch', () => {
   const one = two()
   const run = Buffer.concat([one, one, one.subarray(0, 70)])
   assert.deepEqual(

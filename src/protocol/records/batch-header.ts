@@ -31,7 +31,7 @@ export const baseSequenceAtByte = 53
 export const recordCountAtByte = 57
 
 export const batchHeaderBytes = 61
-/** Bytes before what the length counts: the base offset and the length itself (Records.LOG_OVERHEAD). */
+/** The bytes that the length field does not count: the base offset and the length itself (Records.LOG_OVERHEAD). */
 export const recordsLogOverhead = 12
 export const MAGIC = 2
 
@@ -49,7 +49,7 @@ export type TimestampType = 'CreateTime' | 'LogAppendTime'
 
 export interface BatchHeader {
   readonly baseOffset: Offset
-  /** Of the whole batch: `recordsLogOverhead` more than its length field says. */
+  /** The size of the whole batch: its length field plus `recordsLogOverhead`. */
   readonly sizeBytes: number
   readonly leaderEpoch: Epoch
   readonly magic: number
@@ -57,18 +57,18 @@ export interface BatchHeader {
   readonly attributes: number
   readonly lastOffsetDelta: number
   readonly lastOffset: Offset
-  /** Of the first record; the delete horizon where `hasDeleteHorizon`. */
+  /** The timestamp of the first record, or the delete horizon if `hasDeleteHorizon`. */
   readonly baseTimestamp: Timestamp
   readonly maxTimestamp: Timestamp
   /** The two timestamps above are rounded beyond 2^53, which suits age calculations. Use these to store, return or search a timestamp. */
   readonly exactBaseTimestamp: Int64
   readonly exactMaxTimestamp: Int64
-  /** -1: no producer id. */
+  /** -1 if there is no producer id. */
   readonly producerId: number
   readonly producerEpoch: number
-  /** -1: no sequence. */
+  /** -1 if there is no sequence number. */
   readonly baseSequence: number
-  /** Of the last record; sequences go on with 0 after 2^31-1. -1 where there is none. */
+  /** The sequence number of the last record, or -1. Sequence numbers wrap to 0 after 2^31-1. */
   readonly lastSequence: number
   readonly recordCount: number
   readonly codec: Codec
@@ -78,10 +78,10 @@ export interface BatchHeader {
   readonly hasDeleteHorizon: boolean
 }
 
-/** The codec that attributes name. @throws MalformedError for a number that stands for none */
+/** The codec in the attributes. @throws MalformedError for an unknown codec id */
 export function codecOf(attributes: number): Codec {
   const codec = CODECS[attributes & codecMask]
-  if (codec === undefined) throw new MalformedError(`compression codec ${attributes & codecMask}`)
+  if (codec === undefined) throw new MalformedError(`unknown compression codec ${attributes & codecMask}`)
   return codec
 }
 
@@ -95,11 +95,12 @@ export function addToSequence(sequence: number, by: number): number {
   return sequence > INT32_MAX - by ? by - (INT32_MAX - sequence) - 1 : sequence + by
 }
 
-/** The size that the batch at `at` says it has, or null when too few bytes are there to say. @throws MalformedError for one below a header */
+/** The declared size of the batch at `at`, or null if its length field is incomplete. @throws MalformedError if it is less than a header */
 export function batchSizeAt(bytes: Buffer, at: number): number | null {
   if (bytes.length - at < recordsLogOverhead) return null
   const sizeBytes = recordsLogOverhead + bytes.readInt32BE(at + lengthAtByte)
-  if (sizeBytes < batchHeaderBytes) throw new MalformedError(`a batch of ${sizeBytes} bytes, less than its header, at ${at}`)
+  if (sizeBytes < batchHeaderBytes)
+    throw new MalformedError(`the batch at position ${at} declares ${sizeBytes} bytes, less than its header`)
   return sizeBytes
 }
 
@@ -114,20 +115,21 @@ export function lastOffsetAt(bytes: Buffer, at: number): Offset {
 }
 
 /**
- * Reads a header and believes nothing that it can refute by itself. The batch's records need not be there.
- * @throws MalformedError for fewer than `batchHeaderBytes` bytes, a magic other than 2, an impossible length, count or offset, an unknown codec
+ * Reads a header and checks it for consistency. The batch's records need not be present.
+ * @throws MalformedError for fewer than `batchHeaderBytes` bytes, a magic other than 2, an impossible length, count or offset, or an
+ * unknown codec
  */
 export function readBatchHeader(bytes: Buffer, at: number): BatchHeader {
   const sizeBytes = batchSizeAt(bytes, at)
   if (sizeBytes === null || bytes.length - at < batchHeaderBytes) {
-    throw new MalformedError(`${bytes.length - at} bytes at ${at} are not the header of a batch`)
+    throw new MalformedError(`${bytes.length - at} bytes at position ${at} are too few for a batch header`)
   }
   const magic = bytes.readInt8(at + magicAtByte)
-  if (magic !== MAGIC) throw new MalformedError(`a batch of magic ${magic} at ${at}`)
+  if (magic !== MAGIC) throw new MalformedError(`the batch at position ${at} has magic ${magic}`)
   const header = headerOf(bytes, at, sizeBytes)
   if (header.baseOffset < 0 || header.lastOffsetDelta < 0 || header.recordCount < 0 || !Number.isSafeInteger(header.lastOffset)) {
     throw new MalformedError(
-      `a batch at ${at} with base offset ${header.baseOffset}, last offset delta ${header.lastOffsetDelta}, ${header.recordCount} records`,
+      `the batch at position ${at} is invalid: base offset ${header.baseOffset}, last offset delta ${header.lastOffsetDelta}, ${header.recordCount} records`,
     )
   }
   return header
@@ -166,17 +168,17 @@ function headerOf(bytes: Buffer, at: number, sizeBytes: number): BatchHeader {
   }
 }
 
-/** Gives the batch its place in a log, in place. The checksum does not cover these fields. */
+/** Writes the base offset and leader epoch in place. The checksum does not cover these fields. */
 export function stampBatch(bytes: Buffer, at: number, baseOffset: Offset, leaderEpoch: Epoch): void {
   assert(baseOffset >= 0 && Number.isSafeInteger(baseOffset), `base offset ${baseOffset}`)
   writeInt64At(bytes, at + baseOffsetAtByte, baseOffset)
   bytes.writeInt32BE(leaderEpoch, at + leaderEpochAtByte)
 }
 
-/** Makes `timestamp` the time of all records of the batch, in place: attributes, max timestamp, checksum. The batch must be whole. */
+/** Applies LogAppendTime in place, by updating the attributes, max timestamp and checksum. The batch must be complete. */
 export function stampLogAppendTime(bytes: Buffer, at: number, timestamp: Timestamp): void {
   const sizeBytes = batchSizeAt(bytes, at)
-  assert(sizeBytes !== null && bytes.length - at >= sizeBytes, 'a batch to be stamped is whole')
+  assert(sizeBytes !== null && bytes.length - at >= sizeBytes, 'a batch must be complete to be stamped')
   bytes.writeInt16BE(bytes.readInt16BE(at + attributesAtByte) | timestampTypeBit, at + attributesAtByte)
   writeInt64At(bytes, at + maxTimestampAtByte, timestamp)
   stampCrc(bytes, at, sizeBytes)
@@ -187,7 +189,7 @@ export function stampCrc(bytes: Buffer, at: number, sizeBytes: number): void {
   bytes.writeUInt32BE(crc32c(bytes.subarray(at + attributesAtByte, at + sizeBytes)), at + crcAtByte)
 }
 
-/** The batch must be whole. */
+/** The batch must be complete. */
 export function batchCrcIsValid(bytes: Buffer, at: number, sizeBytes: number): boolean {
   return crc32c(bytes.subarray(at + attributesAtByte, at + sizeBytes)) === bytes.readUInt32BE(at + crcAtByte)
 }
@@ -198,8 +200,8 @@ export interface BatchAt {
 }
 
 /**
- * The batches that lie one after the other in `bytes`. A last one that is cut off ends the run and is not yielded: the generator returns the
- * position at which it begins (`bytes.length` when nothing is cut off), as does `wholeBatchesEnd`. @throws MalformedError
+ * Iterates over the consecutive batches in `bytes`, without a truncated last one. Like `wholeBatchesEnd`, it returns the position after the
+ * last complete batch. @throws MalformedError
  */
 export function* batchHeaders(bytes: Buffer, from = 0): Generator<BatchAt, number> {
   let at = from
@@ -211,14 +213,14 @@ export function* batchHeaders(bytes: Buffer, from = 0): Generator<BatchAt, numbe
   }
 }
 
-/** Where the whole batches in `bytes` end and a cut off one, if any, begins. @throws MalformedError for an impossible length */
+/** The position after the last complete batch. @throws MalformedError for an impossible length */
 export function wholeBatchesEnd(bytes: Buffer, from = 0): number {
   let at = from
   for (let size = batchSizeAt(bytes, at); size !== null && size <= bytes.length - at; size = batchSizeAt(bytes, at)) at += size
   return at
 }
 
-/** For safe integers. */
+/** `value` must be a safe integer. */
 export function writeInt64At(bytes: Buffer, at: number, value: number): void {
   assert(Number.isSafeInteger(value), `int64 from ${value}`)
   putInt64(bytes, at, value)

@@ -7,14 +7,14 @@ const batches = [300, 0, 2_000].map((valueBytes) => makeBatch({ valueBytes }))
 const bytes = Buffer.concat(batches)
 const ends = batches.map((_, i) => batches.slice(0, i + 1).reduce((sum, it) => sum + it.length, 0))
 
-test('sound batches are sound however large the pieces are in which they are looked at', () => {
+test('valid batches pass for any step size', () => {
   for (let pieceBytes = 1; pieceBytes <= bytes.length; pieceBytes += 37) {
     const sums = new BatchSums(bytes)
     for (let until = pieceBytes; until < bytes.length + pieceBytes; until += pieceBytes) assert.ok(sums.upTo(until))
   }
 })
 
-test('a changed byte is told with the end of its batch, not before, and from then on', () => {
+test('a changed byte is reported from the end of its batch on, and not earlier', () => {
   for (const [i, end] of ends.entries()) {
     const changed = Buffer.from(bytes)
     changed[end - 1] = (changed[end - 1] ?? 0) ^ 1

@@ -2,15 +2,15 @@ import { attributesAtByte, batchSizeAt, crcAtByte } from './batch-header.ts'
 import { crc32c } from './crc32c.ts'
 
 /**
- * Looks at the checksums of batches a piece at a time: those of a hundred megabytes take 50 ms and more, too long for one turn. The batches lie one after the
- * other, whole, and their headers have been read.
+ * Verifies batch checksums incrementally, because 100 MB take 50 ms or more, too long for one event-loop iteration. The batches must be
+ * consecutive and complete, with validated headers.
  */
 export class BatchSums {
   private readonly bytes: Buffer
   private readonly end: number
-  /** Where the batch begins that is being summed. */
+  /** The start of the current batch. */
   private batchAt: number
-  /** Summed up to here. */
+  /** The position up to which the checksum has been computed. */
   private at: number
   private crc = 0
   private isSound = true
@@ -22,7 +22,7 @@ export class BatchSums {
     this.at = from
   }
 
-  /** Goes on up to that byte. False when a batch on the way, or before, is not what was summed when it was made. */
+  /** Continues up to position `until`. Returns false once any completed batch has a wrong checksum. */
   upTo(until: number): boolean {
     const goal = Math.min(until, this.end)
     while (this.isSound && this.at < goal) this.goOn(goal)

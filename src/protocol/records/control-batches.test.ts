@@ -17,7 +17,7 @@ import { decodeRecords } from './records.ts'
 
 const place = { baseOffset: 12, leaderEpoch: 4, timestamp: 1_000 }
 
-test('each kind of control record comes back from its batch', () => {
+test('each type of control record round-trips', () => {
   const voter = {
     voterId: 1,
     voterDirectoryId: METADATA_TOPIC_ID,
@@ -48,14 +48,14 @@ test('each kind of control record comes back from its batch', () => {
   ])
 })
 
-test('the end of a transaction names the coordinator epoch', () => {
+test('an end transaction marker contains the coordinator epoch', () => {
   assert.deepEqual(readControlRecord({ key: controlKey('COMMIT'), value: Buffer.from([0, 0, 0, 0, 0, 5]) }), {
     type: 'COMMIT',
     coordinatorEpoch: 5,
   })
 })
 
-test('a type of a newer release is passed over, a broken record is not', () => {
+test('an unknown type is tolerated, and a malformed record is not', () => {
   assert.deepEqual(readControlRecord({ key: Buffer.from([0, 0, 0, 99]), value: null }), { type: 'UNKNOWN', number: 99 })
   for (const [key, value] of [
     [null, null],

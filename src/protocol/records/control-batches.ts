@@ -17,8 +17,8 @@ import { buildBatch, type NewRecord } from './batch-builder.ts'
 import type { DecodedRecord } from './records.ts'
 
 /**
- * Control records: those of the metadata log's agreement itself, and a transaction's end. The key is two int16, a version and a type
- * (ControlRecordType); the value a message whose first field is its own version (ControlRecordUtils).
+ * Control records: those of the KRaft protocol, and end transaction markers. The key is an int16 version and an int16 type
+ * (ControlRecordType). The value is a message whose first field is its own version (ControlRecordUtils).
  */
 const TYPES = ['ABORT', 'COMMIT', 'LEADER_CHANGE', 'SNAPSHOT_HEADER', 'SNAPSHOT_FOOTER', 'KRAFT_VERSION', 'KRAFT_VOTERS'] as const
 export type ControlRecordType = (typeof TYPES)[number]
@@ -27,7 +27,7 @@ const keyVersion = 0
 const keyBytes = 4
 const endMarkerVersion = 0
 
-/** Version 0 is all there is. */
+/** Only version 0 is written. */
 const currentVersion = 0
 
 export type ControlRecord =
@@ -37,10 +37,10 @@ export type ControlRecord =
   | { readonly type: 'SNAPSHOT_FOOTER' }
   | { readonly type: 'KRAFT_VERSION'; readonly kRaftVersion: KRaftVersionRecord['kRaftVersion'] }
   | { readonly type: 'KRAFT_VOTERS'; readonly message: VotersRecord }
-  /** Of a newer release: readers pass over it. */
+  /** A type from a newer release, which readers skip. */
   | { readonly type: 'UNKNOWN'; readonly number: number }
 
-/** Where and when a control batch stands. */
+/** The offset, epoch and timestamp of a control batch. */
 export interface ControlBatchPlace {
   readonly baseOffset: Offset
   readonly leaderEpoch: Epoch
@@ -54,7 +54,7 @@ export function controlKey(type: ControlRecordType): Buffer {
   return key
 }
 
-/** The first record of a leader's epoch. Kafka writes version 0 whatever its kraft.version: voters' directory ids stay out of it. */
+/** The first record of a leader's epoch. Kafka writes version 0, which has no directory ids, regardless of kraft.version. */
 export function leaderChangeRecord(message: Omit<LeaderChangeMessageDraft, 'version'>): NewRecord {
   return { key: controlKey('LEADER_CHANGE'), value: encode(leaderChangeMessage, currentVersion, { ...message, version: currentVersion }) }
 }
@@ -83,7 +83,7 @@ export function controlBatch(place: ControlBatchPlace, records: readonly NewReco
   return buildBatch({ ...place, isControl: true }, records)
 }
 
-/** What a record of a control batch says. @throws MalformedError for a key or a value that is neither known nor merely newer */
+/** Decodes a control record. @throws MalformedError for an invalid key or value; an unknown type is not an error */
 export function readControlRecord(record: Pick<DecodedRecord, 'key' | 'value'>): ControlRecord {
   const { key, value } = record
   if (key === null || key.length < keyBytes) throw new MalformedError('a control record without a key')
@@ -114,13 +114,13 @@ function valueOf(type: ControlRecordType, value: Buffer): ControlRecord {
   }
 }
 
-/** The value's first field. Of a version newer than ours the fields that we know come first. */
+/** The version is the value's first field. A newer version starts with the known fields. */
 function leaderChangeVersion(value: Buffer): number {
   return Math.max(0, Math.min(leaderChangeMessage.validVersions.to, value.readInt16BE(0)))
 }
 
 /** EndTransactionMarker: int16 version, int32 coordinator epoch. */
 function endMarkerEpoch(value: Buffer): number {
-  if (value.readInt16BE(0) < endMarkerVersion || value.length < 6) throw new MalformedError('an end-of-transaction marker that is cut off')
+  if (value.readInt16BE(0) < endMarkerVersion || value.length < 6) throw new MalformedError('a truncated end transaction marker')
   return value.readInt32BE(2)
 }

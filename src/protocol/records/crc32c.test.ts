@@ -4,13 +4,13 @@ import { Prng } from '../../base/prng.ts'
 import { randomBytes } from '../../sim/wire/random-message.ts'
 import { crc32c, crc32cInScript } from './crc32c.ts'
 
-test('the checksum of the standard check input is the published one', () => {
+test('the standard check input gives the published checksum', () => {
   assert.equal(crc32c(Buffer.from('123456789')), 0xe3069283)
   assert.equal(crc32cInScript(Buffer.from('123456789')), 0xe3069283)
   assert.equal(crc32c(Buffer.alloc(0)), 0)
 })
 
-test('native code and script agree for every length, and a checksum can be continued', () => {
+test('the native and JavaScript implementations agree for every length, and support incremental use', () => {
   const prng = new Prng(1)
   for (let length = 0; length < 300; length += 1) {
     const bytes = randomBytes(prng, length)

@@ -25,13 +25,13 @@ function loadNative(): Checksum | null {
   }
 }
 
-/** The checksum as an unsigned int32. `seed` is the checksum of the bytes before these ones: crc32c(b, crc32c(a)) is that of a and b together. */
+/** Returns the checksum as a uint32. `seed` is the checksum of the preceding bytes: crc32c(b, crc32c(a)) is that of a followed by b. */
 export function crc32c(bytes: Buffer, seed = 0): number {
   if (native !== null && bytes.length >= nativeBytesMin) return native(bytes, seed)
   return crc32cInScript(bytes, seed)
 }
 
-/** As crc32c, without native code: 16 bytes a step by 16 tables ("slicing-by-16"). */
+/** The JavaScript implementation, which uses slicing-by-16. */
 export function crc32cInScript(bytes: Buffer, seed = 0): number {
   const t = (tables ??= makeTables())
   let crc = ~seed
@@ -41,7 +41,7 @@ export function crc32cInScript(bytes: Buffer, seed = 0): number {
   return ~crc >>> 0
 }
 
-/** Written out: a loop over the sixteen costs three times as much. */
+/** Unrolled, because a loop takes three times as long. */
 function sixteen(t: Int32Array, bytes: Buffer, at: number, crc: number): number {
   return (
     entry(t, 15, (byteAt(bytes, at) ^ crc) & 0xff) ^

@@ -39,7 +39,7 @@ const rules: ProduceRules = {
 }
 const records: readonly NewRecord[] = [0, 1, 2].map((i) => ({ key: Buffer.from(`k${i}`), value: Buffer.from(`v${i}`), timestamp: now + i }))
 
-/** A batch that a client might send, bent and given a checksum that fits. */
+/** Builds a batch, modifies it, and recomputes its checksum. */
 function bent(change: (batch: Buffer) => void, options: Parameters<typeof buildBatch>[0] = {}, content = records): Buffer {
   const batch = buildBatch(options, content)
   change(batch)
@@ -47,7 +47,7 @@ function bent(change: (batch: Buffer) => void, options: Parameters<typeof buildB
   return batch
 }
 
-/** A long batch is looked at piece by piece, which must come to the same. */
+/** Validates the batch both at once and in slices, and asserts that the results are equal. */
 function checked(batch: Buffer, changed: Partial<ProduceRules>): ReturnType<typeof checkProducedBatch> {
   const inPieces = Buffer.from(batch)
   const outcome = checkProducedBatch(batch, { ...rules, ...changed })
@@ -77,14 +77,14 @@ function accepted(batch: Buffer, changed: Partial<ProduceRules> = {}): Buffer {
   return outcome.records
 }
 
-test('a sound batch is taken as it is', () => {
+test('a valid batch is accepted unchanged', () => {
   for (const codec of ['none', 'gzip', 'snappy', 'lz4'] as const) {
     const batch = buildBatch({ codec, producerId: 1, producerEpoch: 0, baseSequence: 0 }, records)
     assert.equal(accepted(batch), batch)
   }
 })
 
-test('anything but one whole batch of magic 2 is an invalid record; a magic that never was is damage', () => {
+test('anything but one complete batch of magic 2 is INVALID_RECORD, and an unknown magic is CORRUPT_MESSAGE', () => {
   const batch = buildBatch({}, records)
   refused(Buffer.alloc(0), 'INVALID_RECORD')
   refused(Buffer.concat([batch, batch]), 'INVALID_RECORD')
@@ -104,27 +104,27 @@ test('anything but one whole batch of magic 2 is an invalid record; a magic that
   )
 })
 
-test('a wrong checksum is a corrupt message', () => {
+test('a wrong checksum is CORRUPT_MESSAGE', () => {
   const batch = buildBatch({}, records)
   batch.writeUInt32BE(batch.readUInt32BE(crcAtByte) ^ 1, crcAtByte)
   refused(batch, 'CORRUPT_MESSAGE')
 })
 
-test('the base offset is 0', () => {
+test('the base offset must be 0', () => {
   refused(
     bent((it) => it.writeInt32BE(1, baseOffsetAtByte + 4)),
     'INVALID_RECORD',
   )
 })
 
-test('sizes are held against the topic and the segment', () => {
+test('the size is checked against max.message.bytes and segment.bytes', () => {
   const batch = buildBatch({}, records)
   refused(batch, 'MESSAGE_TOO_LARGE', { maxMessageBytes: batch.length - 1 })
   refused(batch, 'RECORD_LIST_TOO_LARGE', { segmentBytes: batch.length - 1 })
   accepted(batch, { maxMessageBytes: batch.length, segmentBytes: batch.length })
 })
 
-test('a batch that lies about its counts is refused, compressed or not', () => {
+test('a batch with wrong counts is rejected, compressed or not', () => {
   for (const codec of ['none', 'gzip', 'lz4', 'snappy'] as const) {
     const lie = (count: number, delta: number): Buffer =>
       bent(
@@ -143,7 +143,7 @@ test('a batch that lies about its counts is refused, compressed or not', () => {
   }
 })
 
-test('clients write no control records, and no transactional records without a transactional id', () => {
+test('clients cannot write control records, or transactional records without a transactional id', () => {
   refused(buildBatch({ isControl: true }, records), 'INVALID_RECORD')
   refused(buildBatch({ isTransactional: true }, records), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
   const idempotent = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
@@ -173,7 +173,7 @@ test('a producer id needs a sequence and must be a safe integer; a negative id m
   accepted(bent((it) => it.writeInt32BE(2 ** 31 - 1, baseSequenceAtByte), { producerId: 1, producerEpoch: 0 }))
 })
 
-test('zstd comes with version 7, and unknown codecs never', () => {
+test('zstd requires version 7, and unknown codecs are always rejected', () => {
   const zstd = bent((it) => it.writeInt16BE(4, attributesAtByte))
   refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6 })
   refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6, maxMessageBytes: 1 })
@@ -184,7 +184,7 @@ test('zstd comes with version 7, and unknown codecs never', () => {
   )
 })
 
-test('a compacted topic names the records that have no key', () => {
+test('a compacted topic lists the records without a key', () => {
   const mixed = [...records, { key: null, value: Buffer.from('x'), timestamp: now }]
   for (const codec of ['none', 'gzip'] as const) {
     const { error, recordErrors, message } = refusal(buildBatch({ codec }, mixed), { compacted: true })
@@ -199,12 +199,12 @@ test('a compacted topic names the records that have no key', () => {
   accepted(buildBatch({}, records), { compacted: true })
 })
 
-test('not more records are named than an answer should carry', () => {
+test('the number of record errors in a response is limited', () => {
   const many = Array.from({ length: 500 }, () => ({ value: null, timestamp: now }))
   assert.equal(refusal(buildBatch({}, many), { compacted: true }).recordErrors?.length, recordErrorsMax)
 })
 
-test('timestamps out of range are named; no timestamp at all is fine', () => {
+test('out-of-range timestamps are listed, and a missing timestamp is accepted', () => {
   const late = [...records, { value: null, timestamp: now + 3_600_001 }]
   const found = refusal(buildBatch({}, late))
   assert.equal(errorName(found.error), 'INVALID_TIMESTAMP')
@@ -217,7 +217,7 @@ test('timestamps out of range are named; no timestamp at all is fine', () => {
   accepted(buildBatch({}, [{ value: null, timestamp: -1 }]), { timestampBeforeMaxMs: 10 })
 })
 
-test('a wrong largest timestamp is put right', () => {
+test('a wrong max timestamp is corrected', () => {
   const batch = bent((it) => it.writeBigInt64BE(5n, maxTimestampAtByte))
   const outcome = checkProducedBatch(batch, rules)
   assert.ok(!('error' in outcome))
@@ -225,10 +225,10 @@ test('a wrong largest timestamp is put right', () => {
   assert.ok(batchCrcIsValid(batch, 0, batch.length))
 })
 
-test('record offsets that do not count up are put right in a new batch', () => {
+test('non-consecutive record offsets are corrected in a new batch', () => {
   const batch = buildBatch({ codec: 'gzip', producerId: 4, producerEpoch: 2, baseSequence: 9 }, records)
   const plain = buildBatch({}, records)
-  // the third byte of each record here is its offset delta's: length, attributes, time delta, offset delta
+  // Each record starts with length, attributes, timestamp delta and offset delta, here one byte each.
   for (let at = batchHeaderBytes; at < plain.length; at += 1 + (plain.readUInt8(at) >> 1)) plain.writeUInt8(0, at + 3)
   const packed = Buffer.concat([batch.subarray(0, batchHeaderBytes), gzipSync(plain.subarray(batchHeaderBytes))])
   packed.writeInt32BE(packed.length - recordsLogOverhead, lengthAtByte)
@@ -241,7 +241,7 @@ test('record offsets that do not count up are put right in a new batch', () => {
   assert.deepEqual(decodeRecords(outcome.records), decodeRecords(batch))
 })
 
-test('a topic that compresses otherwise gets its batches compressed so', () => {
+test('batches are recompressed with the codec of the topic', () => {
   for (const codec of ['none', 'gzip', 'snappy', 'lz4'] as const) {
     const batch = buildBatch({ codec, producerId: 4, producerEpoch: 2, baseSequence: 9 }, records)
     for (const compressionType of ['uncompressed', 'gzip', 'snappy', 'lz4'] as const) {
@@ -253,7 +253,7 @@ test('a topic that compresses otherwise gets its batches compressed so', () => {
   }
 })
 
-test('a batch that is looked through between two turns of another one changes nothing of it', () => {
+test('validating a batch between two slices of another does not affect either', () => {
   const uncompressed = { ...rules, compressionType: 'uncompressed' } as const
   const twoOf = (letter: string): NewRecord[] => [0, 1].map(() => ({ key: null, value: Buffer.alloc(20_000, letter), timestamp: now }))
   const check = checkInPieces(buildBatch({ codec: 'lz4' }, twoOf('a')), uncompressed, 10_000)
@@ -271,7 +271,7 @@ test('a batch that is looked through between two turns of another one changes no
   }
 })
 
-test('the size that counts is that in which the topic stores the batch', () => {
+test('the size limit applies to the batch as the topic stores it', () => {
   const batch = buildBatch({ codec: 'gzip' }, [{ value: Buffer.alloc(10_000), timestamp: now }])
   refused(batch, 'MESSAGE_TOO_LARGE', { compressionType: 'uncompressed', maxMessageBytes: 5_000 })
   accepted(batch, { compressionType: 'uncompressed', maxMessageBytes: 20_000 })

@@ -28,7 +28,7 @@ import { checkRecords, type RecordError, type RecordRules, type RecordsSound } f
 import { renumberRecords } from './renumber-records.ts'
 
 export interface ProduceRules extends RecordRules {
-  /** Of the Produce request. */
+  /** The version of the Produce request. */
   readonly apiVersion: number
   readonly maxMessageBytes: number
   readonly segmentBytes: number
@@ -46,7 +46,7 @@ export interface BatchRefused {
 }
 
 export interface BatchAccepted {
-  /** The batch that was given, or a new one when it had to be rewritten. Offset and leader epoch are still to be stamped. */
+  /** The input batch, or a new one if it had to be rewritten. Its offset and leader epoch are not stamped yet. */
   readonly records: Buffer
   readonly header: BatchHeader
 }
@@ -60,19 +60,19 @@ const zstdVersionMin = 7
 const decompressedBytesMax = 268_435_456
 const varintBytesMax = 5
 
-/** What is decompressed is only looked through, and then its memory is free for the next batch. */
+/** Decompressed records are only validated, so the next batch can reuse their memory. */
 const looked = new BufferPool({ largestBytes: 4_194_304, keptBytesMax: 8_388_608 })
 
-/** What the records of one batch may decompress to on a topic with this `max.message.bytes`. */
+/** The limit on a batch's decompressed size, for a topic with this `max.message.bytes`. */
 export function decompressedBytesMaxOf(maxMessageBytes: number): number {
   return Math.max(decompressedBytesMax, maxMessageBytes)
 }
 
 /**
- * What a leader checks before it takes what a producer sent for one partition (ProduceRequest.validateRecords,
- * UnifiedLog.analyzeAndValidateRecords, LogValidator), cheapest first. Nothing is appended of a batch that is refused. Where the batch says
- * something harmless but wrong it is put right instead, as Kafka does: the largest timestamp in place, record offsets that do not count up by a
- * new batch. Stamping offset, leader epoch and the time of appending is the log's part.
+ * Validates the records that a producer sent for one partition, cheapest check first (ProduceRequest.validateRecords,
+ * UnifiedLog.analyzeAndValidateRecords, LogValidator). Nothing of a rejected batch is appended. As in Kafka, harmless errors are corrected:
+ * a wrong max timestamp in place, and non-consecutive offsets by building a new batch. The log stamps the offset, leader epoch and append
+ * time.
  */
 export function checkProducedBatch(records: Buffer, rules: ProduceRules): BatchRefused | BatchAccepted {
   return runToEnd(checkInPieces(records, rules, Infinity, unlimitedBudget))
@@ -95,7 +95,7 @@ export function* checkInPieces(
     if (refusal !== null) return refusal
     const sums = new BatchSums(records)
     for (let until = pieceBytes; until < records.length && sums.upTo(until); until += pieceBytes) yield
-    if (!sums.upTo(records.length)) return refuse('CORRUPT_MESSAGE', 'Record batch is corrupt: its CRC-32C is not that of its bytes')
+    if (!sums.upTo(records.length)) return refuse('CORRUPT_MESSAGE', 'Record batch is corrupt: its CRC-32C does not match its bytes')
     return checkHeader(header) ?? (yield* checkContent(records, header, rules, pieceBytes, budget))
   } catch (error) {
     if (error instanceof MalformedError) return refuse('INVALID_RECORD', `The batch cannot be read: ${error.message}`)
@@ -109,14 +109,14 @@ function refuse(error: keyof typeof ErrorCode, message: string): BatchRefused {
   return { error: ErrorCode[error], message }
 }
 
-/** Exactly one whole batch of the current format. */
+/** Requires exactly one complete batch of the current format. */
 function oneBatch(records: Buffer, apiVersion: number): BatchRefused | BatchHeader {
   const one = `Produce requests with version ${apiVersion} must have exactly one record batch per partition`
   if (records.length < recordsLogOverhead) return refuse('INVALID_RECORD', one)
   const length = records.readInt32BE(lengthAtByte)
   if (records.length > magicAtByte) {
     const magic = records.readInt8(magicAtByte)
-    // what was never a format is damage (ByteBufferLogInputStream), an older format is a client's mistake
+    // An unknown magic means corruption (ByteBufferLogInputStream). An older format is a client error.
     if (magic < 0 || magic > MAGIC) return refuse('CORRUPT_MESSAGE', `Invalid magic found in record: ${magic}`)
     if (magic !== MAGIC)
       return refuse(
@@ -125,13 +125,13 @@ function oneBatch(records: Buffer, apiVersion: number): BatchRefused | BatchHead
       )
   }
   if (length < batchHeaderBytes - recordsLogOverhead)
-    return refuse('CORRUPT_MESSAGE', `The batch says that it has ${length} bytes, less than its header`)
+    return refuse('CORRUPT_MESSAGE', `The batch declares ${length} bytes, less than its header`)
   const sizeBytes = batchSizeAt(records, 0)
   if (sizeBytes === null || sizeBytes !== records.length) {
-    return refuse('INVALID_RECORD', `${one}: the first is of ${sizeBytes ?? 'unknown'} bytes, ${records.length} were sent`)
+    return refuse('INVALID_RECORD', `${one}: the first has ${sizeBytes ?? 'unknown'} bytes, but ${records.length} were sent`)
   }
   const codec = records.readInt16BE(attributesAtByte) & codecMask
-  if (codec > codecBits('zstd')) return refuse('UNSUPPORTED_COMPRESSION_TYPE', 'The batch names a codec that does not exist')
+  if (codec > codecBits('zstd')) return refuse('UNSUPPORTED_COMPRESSION_TYPE', 'The batch uses an unknown compression codec')
   if (codec === codecBits('zstd') && apiVersion < zstdVersionMin) {
     return refuse(
       'UNSUPPORTED_COMPRESSION_TYPE',
@@ -187,8 +187,8 @@ function checkAttributes(header: BatchHeader): BatchRefused | null {
 }
 
 /**
- * Every batch is opened and walked, compressed or not, as Kafka does: the checksum was made by whoever may be lying, and a count, a length or a
- * stream that does not hold would stop each consumer of the partition for good. The walk makes no objects.
+ * Like Kafka, checks the records of every batch, compressed or not. The producer computed the checksum, so it proves nothing about the
+ * content, and a wrong count, length or stream would permanently stop every consumer of the partition. No record objects are created.
  */
 function* checkContent(
   records: Buffer,
@@ -248,13 +248,13 @@ function* rewrite(
   if (sizeBytes > rules.maxMessageBytes) {
     return refuse(
       'MESSAGE_TOO_LARGE',
-      `The record batch is of ${sizeBytes} bytes as this topic stores it, which exceeds the maximum configured value of ${rules.maxMessageBytes}`,
+      `The record batch size is ${sizeBytes} bytes after recompression, which exceeds the maximum configured value of ${rules.maxMessageBytes}`,
     )
   }
   if (sizeBytes > rules.segmentBytes) {
     return refuse(
       'RECORD_LIST_TOO_LARGE',
-      `The record batch is of ${sizeBytes} bytes as this topic stores it, which exceeds the maximum segment size of ${rules.segmentBytes}`,
+      `The record batch size is ${sizeBytes} bytes after recompression, which exceeds the maximum segment size of ${rules.segmentBytes}`,
     )
   }
   const batch = Buffer.concat([records.subarray(0, batchHeaderBytes), compressed])

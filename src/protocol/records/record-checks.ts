@@ -5,11 +5,11 @@ import { MalformedError } from '../reader.ts'
 import type { BatchHeader } from './batch-header.ts'
 import { checkedHeadersMax, RecordCursor } from './record-cursor.ts'
 
-/** What a leader asks of each record (org.apache.kafka.storage.internals.log.LogValidator). */
+/** The leader's rules for each record (org.apache.kafka.storage.internals.log.LogValidator). */
 export interface RecordRules {
   /** The topic is compacted: every record needs a key. */
   readonly compacted: boolean
-  /** Of the topic. With LogAppendTime the producer's timestamps do not matter. */
+  /** The topic's timestamp type. With LogAppendTime, the producer's timestamps are ignored. */
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly now: Timestamp
   /** `message.timestamp.before.max.ms`, `message.timestamp.after.max.ms` */
@@ -29,20 +29,20 @@ export interface RecordsRefused {
 }
 
 export interface RecordsSound {
-  /** The greatest of the records' timestamps, whatever the header says; at least -1, as in Kafka. */
+  /** The largest record timestamp, regardless of the header; at least -1, as in Kafka. */
   readonly maxTimestamp: Int64
-  /** Offset deltas are 0, 1, 2, … : the batch can be taken as it is. */
+  /** Whether the offset deltas are 0, 1, 2, …, so that the batch needs no renumbering. */
   readonly offsetsAreConsecutive: boolean
 }
 
-/** So many records are named one by one in an answer; a client counts the others as failed with them. */
+/** A response lists at most this many record errors. The client fails the batch's other records too. */
 export const recordErrorsMax = 100
 const recordErrorsShown = 3
 const NO_TIMESTAMP = -1
 
 /**
- * Walks all records, which a leader must: a batch that lies about its count or whose records do not parse would fail in every consumer, and in
- * the log cleaner. `plain` are the records' bytes, decompressed. Yields after each `pieceBytes` of them.
+ * Checks every record, because a wrong count or an unparsable record would fail in every consumer and in the log cleaner. `plain` holds the
+ * decompressed records. Yields after each `pieceBytes`.
  */
 export function* checkRecords(
   header: BatchHeader,
@@ -57,7 +57,7 @@ export function* checkRecords(
     if (!(error instanceof MalformedError)) throw error
     return {
       error: ErrorCode.INVALID_RECORD,
-      message: `The records of the batch are not what its header says: ${error.message}`,
+      message: `The records of the batch do not match its header: ${error.message}`,
       recordErrors: [],
     }
   }
@@ -76,7 +76,7 @@ class RecordsWalk {
   offsetsAreConsecutive = true
   private readonly header: BatchHeader
   private readonly plain: Buffer
-  /** The next record, and where it begins. */
+  /** The index and position of the next record. */
   private next = 0
   private at = 0
   /** The unchecked headers of the previous record, if it has more than `checkedHeadersMax`. */
@@ -92,7 +92,7 @@ class RecordsWalk {
     this.rules = rules
   }
 
-  /** Goes on with the records that begin before that byte; says whether these were all. @throws MalformedError */
+  /** Checks the records that begin before position `until`. Returns true if none is left. @throws MalformedError */
   isOver(until: number): boolean {
     if (!this.checkHeaders(until)) return false
     const { rules, plain } = this
@@ -100,7 +100,7 @@ class RecordsWalk {
     const wantsKey = rules.compacted
     const checksTime = rules.timestampType === 'CreateTime'
     const hasWrongTimestampType = !checksTime && this.header.timestampType === 'LogAppendTime'
-    // Of this call alone: a cursor that nobody else sees costs nothing
+    // A local cursor costs nothing, because V8 does not allocate an object that never escapes.
     const cursor = new RecordCursor(plain, this.at)
     let greatest = this.maxTimestamp
     let i = this.next

@@ -7,7 +7,7 @@ import { RecordCursor } from './record-cursor.ts'
 
 type Seen = readonly (readonly number[])[] | 'malformed'
 
-/** What the cursor finds: for each record its time, offset, key, value and headers. */
+/** Each record's timestamp, offset, key, value and headers, according to the cursor. */
 function byCursor(bytes: Buffer, count: number): Seen {
   const cursor = new RecordCursor(bytes)
   const seen = []
@@ -24,7 +24,7 @@ function byCursor(bytes: Buffer, count: number): Seen {
   return seen
 }
 
-/** The same, field by field as the format has them. */
+/** The same fields from a straightforward reference parser. */
 function byFormat(bytes: Buffer, count: number): Seen {
   let at = 0
   const seen = []
@@ -62,7 +62,7 @@ function byFormat(bytes: Buffer, count: number): Seen {
   return seen
 }
 
-/** Of every size and sign that a number may have, those of a few digits most. */
+/** A random record whose numbers have any size and sign, but are mostly small. */
 function recordOf(chance: Prng): Buffer {
   const any = (): number => (chance.below(4) === 0 ? chance.uint32() - 2 ** 31 : chance.below(chance.below(3) === 0 ? 70_000 : 120))
   const body = new Writer()
@@ -90,7 +90,7 @@ function recordOf(chance: Prng): Buffer {
   return whole.toBuffer()
 }
 
-test('the cursor finds what the format says, in sound records and in those that were bent or cut off', () => {
+test('the cursor agrees with the reference parser on valid, mutated and truncated records', () => {
   const outcomes = { sound: 0, malformed: 0 }
   for (let seed = 1; seed <= 6_000; seed += 1) {
     const chance = new Prng(seed)

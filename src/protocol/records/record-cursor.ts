@@ -1,30 +1,30 @@
 import { type Int64, toInt64 } from '../../base/int64.ts'
 import { MalformedError } from '../reader.ts'
 
-/** Attributes, time, offset, key, value, headers: one byte each at least. */
+/** Attributes, timestamp, offset, key, value and headers take at least one byte each. */
 const recordBodyBytesMin = 6
 const INT32_BITS_LAST_BYTE = 0x0f
-/** What the numbers before a key may take. */
+/** The bytes that the fast path may read before the key. */
 const plainBytesMin = 16
 /** `next` skips the headers of a record that has more than this, so that one call takes bounded time. */
 export const checkedHeadersMax = 65_536
 
 /**
- * Walks the (uncompressed) records of a batch one by one without making an object of each:
+ * Iterates over the uncompressed records of a batch without creating an object for each:
  *
  *     length varint | attributes int8 | time delta varlong | offset delta varint | key: length varint, bytes | value: likewise |
  *     header count varint | headers: key length varint, key, value length varint, value | …
  *
- * Varints are zig-zag. A length of -1 stands for null; a header's key has none.
+ * Varints are zig-zag encoded. A length of -1 means null, which a header key cannot be.
  */
 export class RecordCursor {
   /** Fields of the record that `next` has read. */
   timestampDelta = 0
   offsetDelta = 0
-  /** -1: null. */
+  /** -1 means null. */
   keyLength = -1
   keyAt = 0
-  /** -1: null. */
+  /** -1 means null. */
   valueLength = -1
   valueAt = 0
   headerCount = 0
@@ -34,10 +34,10 @@ export class RecordCursor {
   private wideTimestampDelta = 0n
   private readonly bytes: Buffer
   private at: number
-  /** Where the record that is being read ends; between records, the end of all. */
+  /** The end of the record being read; between records, the end of all bytes. */
   private end: number
 
-  /** A record begins at `at`. */
+  /** `at` must be the start of a record. */
   constructor(bytes: Buffer, at = 0) {
     this.bytes = bytes
     this.at = at
@@ -60,14 +60,14 @@ export class RecordCursor {
     return toInt64(BigInt(base) + BigInt(delta))
   }
 
-  /** @throws MalformedError when there is no whole, sound record */
+  /** @throws MalformedError if no complete, valid record follows */
   next(): void {
     if (!this.nextPlain()) this.nextOfAnyKind()
   }
 
   /**
-   * As `next`, for a record without headers whose numbers have few digits, which nearly all are: written out, for it is what a leader does most. False:
-   * it is another kind of record, or none, and nothing has changed. Where it reads beyond the record, the record does not end where it should.
+   * The fast path of `next`, for the common record with small varints and no headers. It is inlined by hand, because a leader spends most
+   * of its time here. Returns false, changing nothing, for any other input. A read past the record fails the final check of its end.
    */
   private nextPlain(): boolean {
     const { bytes } = this
@@ -94,7 +94,7 @@ export class RecordCursor {
     if (value >= 0x4000) value = (value & 0x3fff) | (byteAt(bytes, at++) << 14)
     const valueAt = at
     if (value !== 1) at += value >>> 1
-    // any of them that goes on, or is negative where it may not be, or a record that ends elsewhere
+    // Fall back for a longer varint, an invalid negative value, or a record that ends elsewhere.
     if ((length | time | offset | value) >= 0x20_0000 || key >= 0x4000 || ((length | offset) & 1) === 1) return false
     if (((key & 1) === 1 && key !== 1) || ((value & 1) === 1 && value !== 1)) return false
     if (at !== end - 1 || byteAt(bytes, at) !== 0) return false
@@ -114,7 +114,7 @@ export class RecordCursor {
     this.end = this.bytes.length
     const length = this.varint()
     if (length < recordBodyBytesMin || length > this.end - this.at) {
-      throw new MalformedError(`a record of ${length} bytes at ${this.at}, ${this.end - this.at} are there`)
+      throw new MalformedError(`invalid record length ${length} at position ${this.at}: ${this.end - this.at} bytes remain`)
     }
     this.end = this.at + length
     this.at += 1
@@ -128,7 +128,7 @@ export class RecordCursor {
     this.valueAt = this.at - Math.max(0, this.valueLength)
     this.headerCount = this.varint()
     this.headersAt = this.at
-    if (this.headerCount < 0 || this.headerCount > this.end - this.at) throw new MalformedError(`a record with ${this.headerCount} headers`)
+    if (this.headerCount < 0 || this.headerCount > this.end - this.at) throw new MalformedError(`invalid header count ${this.headerCount}`)
     if (this.headerCount > checkedHeadersMax) this.at = this.end
     else for (let i = 0; i < this.headerCount; i += 1) this.skipHeader()
     if (this.at !== this.end) throw new MalformedError(`${this.end - this.at} bytes after the last field of a record`)
@@ -140,10 +140,11 @@ export class RecordCursor {
     this.skipBytes(true)
   }
 
-  /** Skips a length and as many bytes; gives the length. */
+  /** Skips a length-prefixed field, and returns its length. */
   private skipBytes(nullable: boolean): number {
     const length = this.varint()
-    if (length < (nullable ? -1 : 0) || length > this.end - this.at) throw new MalformedError(`a field of ${length} bytes at ${this.at}`)
+    if (length < (nullable ? -1 : 0) || length > this.end - this.at)
+      throw new MalformedError(`invalid field length ${length} at position ${this.at}`)
     if (length > 0) this.at += length
     return length
   }
@@ -154,13 +155,13 @@ export class RecordCursor {
     let raw = byte & 0x7f
     for (let shift = 7; byte >= 0x80; shift += 7) {
       byte = this.byte()
-      if (shift === 28 && byte > INT32_BITS_LAST_BYTE) throw new MalformedError(`a varint of more than 32 bits before ${this.at}`)
+      if (shift === 28 && byte > INT32_BITS_LAST_BYTE) throw new MalformedError(`the varint before position ${this.at} exceeds 32 bits`)
       raw |= (byte & 0x7f) << shift
     }
     return (raw >>> 1) ^ -(raw & 1)
   }
 
-  /** Zig-zag of at most 64 bits; beyond the safe integers the nearest double. */
+  /** Zig-zag, at most 64 bits. Returns the nearest double beyond the safe integers. */
   private varlong(): number {
     let low = 0
     let high = 0
@@ -173,11 +174,11 @@ export class RecordCursor {
         return (low & 1) === 0 ? half : -half - 1
       }
     }
-    throw new MalformedError(`a varlong of more than 64 bits before ${this.at}`)
+    throw new MalformedError(`the varlong before position ${this.at} exceeds 64 bits`)
   }
 
   private byte(): number {
-    if (this.at >= this.end) throw new MalformedError(`a record is cut off at ${this.at}`)
+    if (this.at >= this.end) throw new MalformedError(`a record is truncated at position ${this.at}`)
     const byte = this.bytes[this.at] as number
     this.at += 1
     return byte
@@ -191,7 +192,7 @@ function wideVarlong(bytes: Buffer, from: number, to: number): bigint {
   return (BigInt.asUintN(64, raw) >> 1n) ^ -(raw & 1n)
 }
 
-/** Beyond the end it is no number, which counts as 0 in what follows. */
+/** Past the end this returns undefined, which bitwise operators treat as 0. */
 function byteAt(bytes: Buffer, at: number): number {
   return bytes[at] as number
 }

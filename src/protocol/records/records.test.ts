@@ -23,7 +23,7 @@ const samples: readonly NewRecord[] = [
 ]
 
 for (const codec of codecs) {
-  test(`records compressed with ${codec} come back as they were given`, () => {
+  test(`records round-trip with ${codec}`, () => {
     const batch = buildBatch({ codec, baseOffset: 100, leaderEpoch: 3 }, samples)
     assert.ok(batchCrcIsValid(batch, 0, batch.length))
     const back = decodeRecords(batch)
@@ -40,7 +40,7 @@ for (const codec of codecs) {
   })
 }
 
-test('the time of appending stands for all records', () => {
+test('LogAppendTime applies to all records', () => {
   const batch = buildBatch({ logAppendTime: true, timestamp: 500 }, [
     { value: null, timestamp: 3 },
     { value: null, timestamp: 9 },
@@ -51,7 +51,7 @@ test('the time of appending stands for all records', () => {
   )
 })
 
-test('a builder knows how large the batch has become, and an upper bound for what comes next', () => {
+test('a builder reports its current size, and an upper bound for the next record', () => {
   const builder = new BatchBuilder({ timestamp: 1 })
   for (const record of samples) {
     const before = builder.sizeBytes
@@ -63,7 +63,7 @@ test('a builder knows how large the batch has become, and an upper bound for wha
   assert.equal(builder.build().length, size)
 })
 
-test('a count that is not that of the records is found', () => {
+test('a wrong record count is detected', () => {
   for (const count of [3, 5, 2 ** 31 - 1]) {
     const batch = buildBatch({}, samples)
     batch.writeInt32BE(count, recordCountAtByte)
@@ -71,7 +71,7 @@ test('a count that is not that of the records is found', () => {
   }
 })
 
-test('no byte that is cut off or bent makes decoding fail in another way', () => {
+test('truncated or mutated records fail only with MalformedError', () => {
   const batch = buildBatch({}, samples)
   for (let at = 61; at < 140; at += 1) {
     for (const byte of [0, 1, 0x7f, 0x80, 0xff]) {

@@ -10,10 +10,10 @@ export interface RecordHeader {
   readonly value: Buffer | null
 }
 
-/** Keys and values are views of what was decoded: whoever keeps one keeps all of it. */
+/** Keys and values are views, so keeping one keeps the whole decoded buffer alive. */
 export interface DecodedRecord {
   readonly offset: Offset
-  /** That of the batch where it is LogAppendTime. */
+  /** With LogAppendTime, the batch's timestamp. */
   readonly timestamp: Timestamp
   readonly key: Buffer | null
   readonly value: Buffer | null
@@ -24,8 +24,8 @@ export interface DecodedRecord {
 const decompressedBytesMax = 2 ** 31 - 1
 
 /**
- * The records of the batch at `at`, which must be whole. The checksum is the caller's matter.
- * @throws MalformedError for a batch that is not what its header says, DecompressedTooLargeError, CodecUnavailableError
+ * Decodes the complete batch at `at`. The caller verifies the checksum.
+ * @throws MalformedError if the records do not match the header, DecompressedTooLargeError, CodecUnavailableError
  */
 export function decodeRecords(bytes: Buffer, at = 0, maxBytes: number = decompressedBytesMax): DecodedRecord[] {
   const header = readBatchHeader(bytes, at)
@@ -46,11 +46,11 @@ export function recordBytesInSlices(
   maxBytes: number = decompressedBytesMax,
 ): Sliced<Buffer> {
   const end = at + header.sizeBytes
-  if (end > bytes.length) throw new MalformedError(`a batch of ${header.sizeBytes} bytes, ${bytes.length - at} are there`)
+  if (end > bytes.length) throw new MalformedError(`the batch declares ${header.sizeBytes} bytes, but ${bytes.length - at} remain`)
   return decompressInSlices(header.codec, bytes.subarray(at + batchHeaderBytes, end), { maxBytes, strict: false }, budget)
 }
 
-/** As decodeRecords, of records that have been decompressed. */
+/** Like `decodeRecords`, for records that are already decompressed. */
 export function recordsOf(header: BatchHeader, plain: Buffer): DecodedRecord[] {
   const cursor = new RecordCursor(plain)
   const out: DecodedRecord[] = []
