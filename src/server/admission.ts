@@ -59,14 +59,14 @@ export class Admission {
     this.options = options
   }
 
-  /** Calls `open` if the connection may stay. False: the caller must close it. */
+  /** Calls `open` if the connection is admitted. Otherwise returns false, and the caller must close it. */
   admit(remoteHost: string, open: () => AdmittedConnection): boolean {
     const { connectionsMax, connectionsPerIpMax, connectionsPerIpOverrides } = this.options.limits()
     const ipMax = connectionsPerIpOverrides.get(remoteHost) ?? connectionsPerIpMax
     const fromIp = this.perIp.get(remoteHost) ?? 0
-    if (fromIp >= ipMax) return this.refuse(remoteHost, `${ipMax} are open from there (max.connections.per.ip)`)
+    if (fromIp >= ipMax) return this.refuse(remoteHost, `${ipMax} connections from that address are open (max.connections.per.ip)`)
     const refusal =
-      this.clients >= connectionsMax ? `${connectionsMax} are open (max.connections)` : (this.budget?.refusal('client') ?? null)
+      this.clients >= connectionsMax ? `${connectionsMax} connections are open (max.connections)` : (this.budget?.refusal('client') ?? null)
     if (refusal !== null && !this.maybeFreeUnidentifiedSlot()) return this.refuse(remoteHost, refusal)
     const connection = open()
     this.perIp.set(remoteHost, (this.perIp.get(remoteHost) ?? 0) + 1)
@@ -80,7 +80,7 @@ export class Admission {
     return true
   }
 
-  /** `frame` is the first request, without its size. False: the connection has been closed. */
+  /** `frame` is the first request, without its size prefix. Returns false if the connection has been closed. */
   onFirstRequest(connection: AdmittedConnection, frame: BorrowedBytes): boolean {
     const standing = this.standings.get(connection)
     if (standing === undefined || !this.options.acceptsNodes) return true

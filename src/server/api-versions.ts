@@ -8,12 +8,12 @@ export interface ApiVersionRange {
   readonly maxVersion: number
 }
 
-/** Features as ApiVersions tells them; asked at each request, as they change with the metadata. */
+/** The feature fields of ApiVersions. They change with the metadata, so they are read for each request. */
 export type FeatureVersions = Pick<ResponseDraftOf<'apiVersions'>, 'supportedFeatures' | 'finalizedFeatures' | 'finalizedFeaturesEpoch'>
 
 /**
- * What is advertised: the APIs of this kind of listener that have a handler. Produce is advertised from version 0 on broker listeners though
- * only 3 and later are served: old librdkafka would do without compression otherwise (KAFKA-18659, ApiKeys.PRODUCE_API_VERSIONS_RESPONSE_MIN_VERSION).
+ * Returns the APIs of this listener kind that have a handler. Produce is advertised from version 0, although only 3 and later are
+ * supported, because old librdkafka would otherwise disable compression (KAFKA-18659, ApiKeys.PRODUCE_API_VERSIONS_RESPONSE_MIN_VERSION).
  */
 export function apiVersionsFor(kind: ListenerKind, table: HandlerTable): readonly ApiVersionRange[] {
   return [...table.values()]
@@ -29,7 +29,7 @@ function advertisedMin(api: Api): number {
 /** The rule of ApiVersionsRequest.isValid for the names and versions of client software. */
 const softwareText = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/** Answers ApiVersions. `table` is asked late, as the handler is itself part of the table. */
+/** Handles ApiVersions. `table` is a function, because this handler is itself part of the table. */
 export function apiVersionsHandler(kind: ListenerKind, table: () => HandlerTable, features: () => FeatureVersions): Handler<'apiVersions'> {
   let apiKeys: readonly ApiVersionRange[] | undefined
   return (request, context) => {

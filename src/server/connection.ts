@@ -17,7 +17,7 @@ import { type InWork, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
-/** What a connection needs of its listener. */
+/** The listener's services for its connections. */
 export interface ConnectionHost {
   readonly listenerName: string
   readonly listenerKind: ListenerKind
@@ -29,17 +29,17 @@ export interface ConnectionHost {
   readonly metrics: RequestMetrics
   readonly containedErrors: ContainedErrors
   now(): Millis
-  /** Calls `flush` of the connection at the end of the turn. */
+  /** Calls the connection's `flush` at the end of the event-loop iteration. */
   flushLater(connection: ServerConnection): void
-  /** One line, at a bounded rate. */
+  /** Logs one line, subject to a rate limit. */
   report(level: 'info' | 'warn', event: LogEvent, message: string): void
   onClosed(connection: ServerConnection): void
 }
 
-/** A request that has been dispatched; it stays until its answer and those before it have left. */
+/** A dispatched request. It stays queued until its response and all earlier ones are ready. */
 interface Slot extends InWork {
   readonly receivedAt: Millis
-  /** Undefined: not answered yet. Empty: answered with silence. */
+  /** Undefined while the request is pending, and empty if it has no response. */
   answer: readonly Buffer[] | undefined
   answerBytes: number
 }
@@ -47,15 +47,14 @@ interface Slot extends InWork {
 const silence: readonly Buffer[] = []
 
 /**
- * One client. open → draining (the listener closes: nothing more is taken, answers leave) → ending (the last bytes leave) → closed;
- * from every state directly to closed when the peer goes, breaks the protocol, or a limit says so.
+ * One accepted connection. open → draining (no more requests are read, responses are sent) → ending (the last bytes are sent) → closed. Any
+ * state goes directly to closed if the peer disconnects, violates the protocol or exceeds a limit.
  *
  * Invariants:
- *  1. Answers leave in the order of the requests: only a prefix of `slots` is ever moved to `outgoing`.
- *  2. A request is dispatched only while the pipeline has room, fewer than `pendingResponseBytesMax` bytes of
- *     answers are untaken, the process has memory and the turn has time; otherwise reading is paused, and resumed by what removes the obstacle: an answer
- *     that leaves, a drain, a budget.
- *  3. What is counted in `memory` is given back exactly once: `charged*` and the pipeline say what is owed.
+ *  1. Responses are sent in request order: only a prefix of `slots` ever moves to `outgoing`.
+ *  2. A request is dispatched only while the pipeline has capacity, unsent responses are below `pendingResponseBytesMax`, and the
+ *     memory and time budgets allow it. Otherwise reading pauses until a response, a drain or a budget removes the obstacle.
+ *  3. Every byte charged to `memory` is released exactly once. The `charged*` fields and the pipeline track the amounts.
  */
 export class ServerConnection implements ConnectionContext {
   readonly id: number
@@ -73,12 +72,12 @@ export class ServerConnection implements ConnectionContext {
   private readonly slots: Slot[] = []
   private readonly pipeline: Pipeline
   private outgoing: Buffer[] = []
-  /** Bytes of answers in `slots` and `outgoing`. */
+  /** Bytes of the responses in `slots` and `outgoing`. */
   private unsentBytes = 0
   private awaitsDrain = false
   private flushDue = false
   private taking = false
-  /** Requests that must not be overtaken. */
+  /** The number of active `holdRequests` calls. */
   private holding = 0
   private exempt = false
   private hasSentRequest = false
@@ -150,7 +149,7 @@ export class ServerConnection implements ConnectionContext {
     this.exempt = true
   }
 
-  /** And not another node, whose votes, heartbeats and replication must not wait behind a crowd. */
+  /** False for other nodes, whose votes, heartbeats and replication must not wait behind client traffic. */
   private get isClient(): boolean {
     return !this.exempt && this.listenerKind === 'broker'
   }
@@ -169,7 +168,7 @@ export class ServerConnection implements ConnectionContext {
     this.takeRequests()
   }
 
-  /** Dispatches what has been received, as far as the limits allow, and sets whether more is read. */
+  /** Dispatches received requests as far as the limits allow, then pauses or resumes reading. */
   private takeRequests(): void {
     if (this.taking || this.state !== 'open') return
     this.taking = true
@@ -204,7 +203,7 @@ export class ServerConnection implements ConnectionContext {
     const now = this.host.now()
     if (this.mayTake()) {
       if (this.pausedAt === null) return
-      // The time in which we did not look is not held against the peer.
+      // Time during which reading was paused does not count against the peer.
       this.incompleteSince += now - this.pausedAt
       this.pausedAt = null
       this.connection.resume()
@@ -261,7 +260,7 @@ export class ServerConnection implements ConnectionContext {
 
   private answered(slot: Slot, answer: readonly Buffer[] | null): void {
     if (this.state === 'closed' || this.state === 'ending') return
-    assert(slot.answer === undefined, 'a request is answered once')
+    assert(slot.answer === undefined, 'a request gets only one response')
     slot.answer = answer ?? silence
     for (const part of slot.answer) slot.answerBytes += part.length
     this.unsentBytes += slot.answerBytes
@@ -289,7 +288,7 @@ export class ServerConnection implements ConnectionContext {
     this.host.flushLater(this)
   }
 
-  /** One write for all the answers of a turn. */
+  /** Sends all responses of this event-loop iteration in one write. */
   flush(): void {
     this.flushDue = false
     if (this.state === 'closed' || this.awaitsDrain) return
@@ -311,7 +310,7 @@ export class ServerConnection implements ConnectionContext {
     if (change !== 0) this.host.memory.addResponse(change)
   }
 
-  /** Takes nothing more; closes when what is in work has been answered. */
+  /** Stops reading requests, and closes once the in-flight ones have their responses. */
   drain(): void {
     if (this.state !== 'open') return
     this.state = 'draining'
@@ -332,12 +331,12 @@ export class ServerConnection implements ConnectionContext {
       const event = error instanceof MalformedError ? 'malformed-request' : 'unsupported-request'
       if (this.isOpen) this.host.report('warn', event, `Closed the connection ${from}: ${error.message}.`)
     } else {
-      this.host.containedErrors.report('request', `Closed the connection ${from}: a request ended in an unexpected error`, error)
+      this.host.containedErrors.report('request', `Closed the connection ${from}: a request failed with an unexpected error`, error)
     }
     if (this.isOpen) this.closeForError()
   }
 
-  /** Answers that are ready still leave; a peer that does not take them is cut off by `check`. */
+  /** Sends the responses that are ready, but does not wait for a peer that is not reading. */
   private closeForError(): void {
     this.host.metrics.connectionsClosedForError += 1
     this.state = 'draining'
@@ -373,7 +372,7 @@ export class ServerConnection implements ConnectionContext {
     if (closers !== null) for (const run of closers.keys()) run()
   }
 
-  /** Holds the connection against its time limits; called now and then. */
+  /** Enforces the connection's time limits. Called periodically. */
   check(now: Millis): void {
     const { limits, memory } = this.host
     const pending = this.connection.pendingBytes()
@@ -388,14 +387,14 @@ export class ServerConnection implements ConnectionContext {
       this.host.report(
         'warn',
         'incomplete-frame',
-        `Closed the connection ${from}: ${incompleteBytes} bytes of a request of ${claimedBytes} came in ${Math.round(now - this.incompleteSince)} ms.`,
+        `Closed the connection ${from}: received only ${incompleteBytes} bytes of a request of ${claimedBytes} bytes in ${Math.round(now - this.incompleteSince)} ms.`,
       )
       this.destroy()
     } else if (this.awaitsDrain && memory.responsesExceeded && quiet > limits.stalledReaderMsMax) {
       this.host.report(
         'warn',
         'stalled-reader',
-        `Closed the connection ${from}: it takes nothing of ${pending} bytes of answers while memory for answers is short.`,
+        `Closed the connection ${from}: it is not reading its ${pending} bytes of responses, and response memory is exhausted.`,
       )
       this.destroy()
     } else if (limits.idleMsMax >= 0 && this.pipeline.isEmpty && quiet > limits.idleMsMax) {

@@ -11,7 +11,7 @@ for (const { who, listenerKind, isExempt, atOnce } of [
   { who: 'a follower', listenerKind: 'broker', isExempt: true, atOnce: 4 },
   { who: 'a voter', listenerKind: 'controller', isExempt: false, atOnce: 4 },
 ] as const) {
-  test(`of four fetches that ${who} sends together ${atOnce} are worked on at once, and all are answered`, async () => {
+  test(`${atOnce} of four pipelined fetches from ${who} run concurrently, and all get responses`, async () => {
     const world = new World()
     const answers = deferred<{ responses: [] }>()
     const fetch: Handlers['fetch'] = (_request, { connection }) => {
@@ -32,7 +32,7 @@ for (const { who, listenerKind, isExempt, atOnce } of [
   })
 }
 
-test('with much in work a client has one produce at a time, and nobody is kept from a first one', async () => {
+test('above pipelinedBytesMax each client has one Produce in flight, and no client is denied its first', async () => {
   const world = new World()
   const answers = deferred<{ responses: [] }>()
   await world.serve({ produce: answers.next }, { limits: { pipelinedBytesMax: 25_000 } })
@@ -52,7 +52,7 @@ test('with much in work a client has one produce at a time, and nobody is kept f
   assert.deepEqual([first.ids(), second.ids()], [ids, ids])
 })
 
-test('clients whose requests take long are served in turns, and a follower does not wait for them', async (t) => {
+test('clients with slow requests share the time budget in order, and a follower does not wait for them', async (t) => {
   const world = new World()
   let now = world.clock.mono()
   t.mock.method(world.clock, 'mono', () => now)

@@ -6,14 +6,14 @@ import { readRequestHeader, writeResponse } from '../protocol/frames.ts'
 import type { RequestHeader } from '../protocol/messages/header.ts'
 import type { ConnectionContext, HandlerTable, ServedApi } from './handlers.ts'
 
-/** An API or version that is not served here. Kafka has no answer for it: the connection is closed (SocketServer.parseRequestHeader). */
+/** An unsupported API or version. Kafka has no response for it and closes the connection (SocketServer.parseRequestHeader). */
 export class RefusedRequest extends Error {
   override readonly name = 'RefusedRequest'
 }
 
 /**
- * From a frame to the frame of its answer; null for none. The frame's bytes may change when this has returned.
- * @throws MalformedError, RefusedRequest, and what the handler throws
+ * Handles a request frame, and returns the response frame or null for no response.
+ * @throws MalformedError, UnsupportedRequestError, and the handler's errors
  */
 export function dispatch(
   table: HandlerTable,
@@ -26,17 +26,19 @@ export function dispatch(
   const { requestApiKey: apiKey, requestApiVersion: apiVersion, correlationId } = header
   const served = table.get(apiKey)
   if (served === undefined || !served.api.listeners.includes(connection.listenerKind)) {
-    throw new RefusedRequest(`API ${apiKey} is not served by a ${connection.listenerKind} listener`)
+    throw new RefusedRequest(`API ${apiKey} is not supported on a ${connection.listenerKind} listener`)
   }
   if (apiVersion < served.api.versionMin || apiVersion > served.api.versionMax) return unsupportedVersion(served, header)
   return served.serve(body, { connection, apiKey, apiVersion, correlationId, clientId: header.clientId ?? '', receivedAt })
 }
 
-/** ApiVersions of a client that is newer than we: the body is not parsed, the answer is in version 0 and names what we have (KIP-511). */
+/** For an ApiVersions request of a newer version, skips the body and responds in version 0 with the supported range (KIP-511). */
 function unsupportedVersion({ api }: ServedApi, { requestApiVersion, correlationId }: RequestHeader): Buffer[] {
   if (api.key === apis.apiVersions.key && requestApiVersion > api.versionMax) {
     const apiKeys = [{ apiKey: api.key, minVersion: api.versionMin, maxVersion: api.versionMax }]
     return writeResponse(apis.apiVersions, 0, correlationId, { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys })
   }
-  throw new RefusedRequest(`version ${requestApiVersion} of ${api.name} is not served, only ${api.versionMin} to ${api.versionMax}`)
+  throw new RefusedRequest(
+    `${api.name} version ${requestApiVersion} is not supported; the supported versions are ${api.versionMin} to ${api.versionMax}`,
+  )
 }

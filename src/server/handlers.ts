@@ -6,14 +6,14 @@ import type { Reader } from '../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import type { Millis } from '../base/units.ts'
 
-/** What answers may take together, over all connections of a process. A large one counts from when it is put together, and is made short where little is left. */
+/** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
 export interface AnswerMemory {
   readonly responseBytesLeft: number
-  /** Whoever adds takes away as much when the answer is the connection's. */
+  /** A handler that adds bytes must subtract them again when it returns the response. */
   addResponse(bytes: number): void
 }
 
-/** What a handler may know of the connection that its request came through. */
+/** The handler's view of a request's connection. */
 export interface ConnectionContext {
   /** Unique within the process. */
   readonly id: number
@@ -26,17 +26,17 @@ export interface ConnectionContext {
   readonly softwareName: string
   readonly softwareVersion: string
   readonly answerMemory: AnswerMemory
-  /** The peer may still get an answer. */
+  /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
-  /** Calls `run` once when the connection has closed, whoever closed it (at once if it already has). The result takes the call back. */
+  /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
   onClose(run: () => void): () => void
-  /** For the handler of ApiVersions. */
+  /** For the ApiVersions handler. */
   softwareIs(name: string, version: string): void
-  /** No request is taken that came later, until the returned function is called: for a request that takes several turns and must not be overtaken. */
+  /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
   holdRequests(): () => void
   /**
-   * The connection is that of another node of the cluster: replication must not wait for memory that only replication can free.
-   * Its reading is never held back by the process-wide budgets.
+   * Marks the connection as coming from another node, so that the process-wide budgets never pause it. Replication must not wait for memory
+   * that only replication can free.
    */
   exemptFromBudget(): void
 }
@@ -46,13 +46,13 @@ export interface RequestContext {
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
-  /** Null is told as '', as in Kafka. */
+  /** A null client id becomes '', as in Kafka. */
   readonly clientId: string
-  /** Of the monotonic clock. */
+  /** On the monotonic clock. */
   readonly receivedAt: Millis
 }
 
-/** What a handler answers to a request that wants no response (Produce with acks=0). */
+/** A handler returns this for a request that has no response (Produce with acks=0). */
 export const noResponse: unique symbol = Symbol('no response')
 
 export type RequestOf<Name extends ApiName> = Message<(typeof apis)[Name]['request']>
@@ -62,27 +62,28 @@ type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<Re
 type Answer<Response> = Response | typeof noResponse
 
 /**
- * Answers one kind of request, in the turn or later. Buffers in the request are views of its frame: the handler may keep them, unless its table says
- * that it does not (`keepsBytes`).
- * Buffers in the answer must not change until they are sent. Throw MalformedError for a request that is not what it claims to be: it closes
- * the connection. Any other exception is a bug of ours: it is logged and closes the connection; a FatalError ends the process.
+ * Handles one API, synchronously or asynchronously. It may keep the request's Buffers, but not the borrowed bytes of a Produce request.
+ * Buffers in the response must not change until they are sent.
+ *
+ * Throw MalformedError for an invalid request, which closes the connection. Any other exception is a bug: it is logged and closes the
+ * connection. A FatalError ends the process.
  */
 export type Handler<Name extends ApiName> = (
   request: HandlerRequest<Name>,
   context: RequestContext,
 ) => Answer<ResponseDraftOf<Name>> | Promise<Answer<ResponseDraftOf<Name>>>
 
-/** Handlers by the API's name; parts from several places are put together with `{ ...a, ...b }`. */
+/** Handlers by API name. Combine several sets with `{ ...a, ...b }`. */
 export type Handlers = { readonly [Name in ApiName]?: Handler<Name> }
 
-/** One API with the handler that serves it. */
+/** An API and its handler. */
 export interface ServedApi {
   readonly api: Api
-  /** False: when the handler returns it has done with the request's bytes. They are then read where they were received, not copied for it. */
+  /** If false, the handler is done with the request's bytes when it returns, so the request is decoded in place instead of from a copy. */
   keepsBytes(): boolean
   /**
-   * Decodes the body; answers with a whole frame, or null for no response. Bytes after the body are left alone, as by Kafka: librdkafka 2.16 asks
-   * for all topics with a null array of four bytes, of which Metadata 9 and later read one. @throws MalformedError
+   * Decodes the body and returns the response frame, or null for no response. Like Kafka, it ignores trailing bytes: librdkafka 2.16
+   * requests all topics with a four-byte null array, of which Metadata 9 and later read only one byte. @throws MalformedError
    */
   serve(body: Reader, context: RequestContext): Buffer[] | null | Promise<Buffer[] | null>
 }

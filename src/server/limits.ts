@@ -1,6 +1,6 @@
 import type { Millis } from '../base/units.ts'
 
-/** Who may connect. */
+/** The limits on new connections. */
 export interface ConnectionLimits {
   /** `max.connections` of this listener; it counts clients only (see `Admission`). */
   readonly connectionsMax: number
@@ -10,32 +10,32 @@ export interface ConnectionLimits {
   readonly connectionsPerIpOverrides: ReadonlyMap<string, number>
 }
 
-/** Every bound of a listener. All are finite; -1 only where it says so. */
+/** All limits of a listener. They are finite, except where -1 is documented. */
 export interface ServerLimits extends ConnectionLimits {
-  /** `socket.request.max.bytes`: a longer frame closes its connection. */
+  /** `socket.request.max.bytes`: a larger frame closes its connection. */
   readonly requestBytesMax: number
-  /** `connections.max.idle.ms`: nothing asked, nothing taken for this long. -1: never. */
+  /** `connections.max.idle.ms`: the time without requests or reads after which a connection is closed; -1 for never. */
   readonly idleMsMax: Millis
-  /** A frame that has begun must be whole within this time, and a second more for each `frameBytesPerSecondMin` received. */
+  /** A started frame must complete within this time, plus one second for each `frameBytesPerSecondMin` received. */
   readonly incompleteFrameMsMax: Millis
   readonly frameBytesPerSecondMin: number
-  /** Requests of one connection that are dispatched and not yet answered; more wait unread. */
+  /** The limit on dispatched requests without a response, per connection. Further requests stay unread. */
   readonly inFlightRequestsMax: number
   /**
-   * As above, of a consumer's fetches. Each is owed a whole batch however little memory is left (KIP-74), and reads it before there is an answer to count.
-   * Kafka takes one; with two, the connection of a consumer that waits for its one is still read, and its end noticed.
+   * The same limit for a consumer's fetches. Each returns at least one batch however little memory is left (KIP-74), and reads it before
+   * the response is counted. Kafka allows one. With two, the broker keeps reading during a long poll and notices a disconnect.
    */
   readonly inFlightFetchesMax: number
   /**
-   * With so many bytes of requests unanswered in the process, a client that has some of them waits for its answers, as it always does with Kafka.
-   * They are what followers have yet to fetch: more of them makes nothing faster, and puts followers out of sync.
+   * Above this many in-flight request bytes in the process, a client with requests in flight waits for their responses, as it always does
+   * with Kafka. Followers have yet to fetch these bytes, so more of them adds no throughput and pushes followers out of the ISR.
    */
   readonly pipelinedBytesMax: number
-  /** For clients' requests in one turn of the event loop; the others wait for the next, in order. */
+  /** The time for client requests in one event-loop iteration. Further clients wait in order for the next iteration. */
   readonly turnMsMax: Millis
-  /** Answers of one connection that its peer has not taken; above it no further request is dispatched. */
+  /** The unsent response bytes of one connection above which no further request is dispatched. */
   readonly pendingResponseBytesMax: number
-  /** How long a peer may take nothing of its answers while the process-wide budget for answers is exceeded. */
+  /** How long a peer may read nothing while the process-wide response budget is exceeded. */
   readonly stalledReaderMsMax: Millis
 }
 
@@ -55,6 +55,6 @@ export const defaultLimits: ServerLimits = {
   stalledReaderMsMax: 2_000,
 }
 
-/** Bounds of a process, shared by the listeners that are given the same `MemoryBudget`. */
+/** Process-wide limits, shared by the listeners that use the same `MemoryBudget`. */
 export const requestMemoryBytesMax = 268_435_456
 export const responseMemoryBytesMax = 268_435_456

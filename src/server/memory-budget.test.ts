@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryBudget } from './memory-budget.ts'
 
-test('the oldest request that came in part reads on when there is room for it, although the others have taken the rest', () => {
+test('the oldest partial request resumes when in-flight requests leave capacity, even if other partial requests fill the budget', () => {
   const memory = new MemoryBudget(1_000)
   const [oldest, younger] = [{}, {}]
   for (const owner of [oldest, younger]) {

@@ -1,19 +1,19 @@
 import type { AnswerMemory } from './handlers.ts'
 import { requestMemoryBytesMax, responseMemoryBytesMax } from './limits.ts'
 
-/** Requests up to this size are read whatever the budget says: their number is bounded by connections and requests in flight. */
+/** Requests up to this size bypass the budget. The limits on connections and in-flight requests bound their number. */
 export const tinyRequestBytes = 4_096
-/** Requests up to this size may use up the budget twice over: heartbeats, metadata and fetches go on while large produces wait. */
+/** Requests up to this size may use twice the budget, so heartbeats, metadata requests and fetches continue while large produces wait. */
 const smallRequestBytes = 65_536
 
 /**
- * Bytes of requests and of unread answers that the connections of a process may hold together (`queued.max.request.bytes`). It counts; the
- * connections ask it before they read on, and are woken when there is room again. Answers hold up nobody but those who do not read theirs: a large one is made shorter where
- * little is left for them (`AnswerMemory`).
+ * Counts the request bytes (`queued.max.request.bytes`) and unsent response bytes of all connections in a process. Connections check it
+ * before reading, and are woken when memory is free again. Unsent responses block only their own connection, and large responses shrink
+ * when little memory is left (`ResponseMemory`).
  *
- * Nothing waits for ever: requests in work are answered within their own timeouts; when they leave room, the oldest of the requests that have
- * been received in part is let through whatever the others hold (it has a time limit of its own). So the budget is exceeded by one request at most,
- * and by what small ones may.
+ * The budget cannot deadlock. In-flight requests complete within their timeouts. Once they leave capacity, the oldest partial request,
+ * which has its own time limit, may continue regardless of the other partial ones. The budget is therefore exceeded by at most one request,
+ * plus the small ones.
  */
 export class MemoryBudget implements AnswerMemory {
   readonly requestBytesMax: number
@@ -23,7 +23,7 @@ export class MemoryBudget implements AnswerMemory {
   private responses = 0
   private waking = false
   private readonly waiting = new Map<object, () => void>()
-  /** Owners of requests received in part, the oldest first. */
+  /** The owners of partial requests, oldest first. */
   private readonly incomplete = new Set<object>()
 
   constructor(requestBytesMax = requestMemoryBytesMax, responseBytesMax = responseMemoryBytesMax) {
@@ -51,20 +51,20 @@ export class MemoryBudget implements AnswerMemory {
     return this.responses >= this.responseBytesMax
   }
 
-  /** May this connection read on in (or begin) a request that claims so many bytes? */
+  /** Whether the connection may start or continue to read a request of this declared size. */
   admits(owner: object, claimedBytes: number): boolean {
     if (claimedBytes <= tinyRequestBytes) return true
     const limit = claimedBytes <= smallRequestBytes ? 2 * this.requestBytesMax : this.requestBytesMax
     return this.requestBytes < limit || (this.inWork < limit && this.oldestIncomplete() === owner)
   }
 
-  /** Requests that are whole and not yet answered. */
+  /** Counts complete requests that have no response yet. */
   addInWork(bytes: number): void {
     this.inWork += bytes
     if (bytes < 0) this.wakeWaiting()
   }
 
-  /** Requests of which more is to come. */
+  /** Counts partly received requests. */
   addIncomplete(bytes: number): void {
     this.incompleteBytes += bytes
     if (bytes < 0) this.wakeWaiting()
@@ -83,7 +83,7 @@ export class MemoryBudget implements AnswerMemory {
     }
   }
 
-  /** Calls `run` once when it is worth asking again. */
+  /** Calls `run` once when `admits` may have become true. */
   onRoom(owner: object, run: () => void): void {
     this.waiting.set(owner, run)
   }
@@ -98,7 +98,7 @@ export class MemoryBudget implements AnswerMemory {
     return undefined
   }
 
-  /** Whoever is woken may give back in turn: that is left to the round under way. */
+  /** A woken connection may release memory itself. The round in progress handles that, instead of a recursive call. */
   private wakeWaiting(): void {
     if (this.waking || this.waiting.size === 0) return
     this.waking = true
@@ -107,7 +107,7 @@ export class MemoryBudget implements AnswerMemory {
       if (this.requestBytes >= this.requestBytesMax) break
       this.wake(owner)
     }
-    // It may read on whatever the others hold, and they may wait for it
+    // The oldest partial request may continue regardless of the others, which may be waiting for it.
     const oldest = this.oldestIncomplete()
     if (oldest !== undefined && this.inWork < this.requestBytesMax) this.wake(oldest)
     this.waking = false

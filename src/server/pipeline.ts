@@ -7,7 +7,9 @@ export interface InWork {
   readonly requestBytes: number
 }
 
-/** The requests of one connection that are dispatched and not yet answered. An empty one always has room: whoever finds none is woken by an answer of its own. */
+/**
+ * Counts the in-flight requests of one connection. An empty pipeline is never full, so a blocked connection is woken by its own response.
+ */
 export class Pipeline {
   private readonly limits: ServerLimits
   private readonly memory: MemoryBudget
@@ -28,7 +30,7 @@ export class Pipeline {
     return this.requests >= this.limits.inFlightRequestsMax
   }
 
-  /** Clients have less room than other nodes, for there may be thousands of them. */
+  /** Clients have lower limits than other nodes, because there may be thousands of them. */
   get isFullForClient(): boolean {
     const { inFlightFetchesMax, pipelinedBytesMax } = this.limits
     return this.fetches >= inFlightFetchesMax || (this.bytes > tinyRequestBytes && this.memory.inWorkBytes >= pipelinedBytesMax)
@@ -48,7 +50,7 @@ export class Pipeline {
     this.memory.addInWork(-requestBytes)
   }
 
-  /** The connection has closed: none of them will be removed. */
+  /** Releases the memory of all requests, after the connection has closed. */
   abandon(): void {
     this.memory.addInWork(-this.bytes)
     this.bytes = 0

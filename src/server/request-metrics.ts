@@ -1,20 +1,20 @@
 import type { Millis } from '../base/units.ts'
 
 const apiKeysMax = 128
-/** Bucket b holds times below 2^b / 64 milliseconds: from 16 µs to 70 minutes. */
+/** Bucket b counts latencies below 2^b / 64 milliseconds: from 16 µs to 70 minutes. */
 const buckets = 28
 const slotsPerApi = buckets + 2
 const countSlot = buckets
 const sumSlot = buckets + 1
 
-/** Requests and their times by API, in plain slots: counting costs a few nanoseconds, whoever exports them reads them when asked. */
+/** Request counts and latency histograms by API, in one typed array. Recording takes a few nanoseconds. */
 export class RequestMetrics {
   private readonly slots = new Float64Array(apiKeysMax * slotsPerApi)
   connectionsOpened = 0
   connectionsRefused = 0
   connectionsClosedForError = 0
 
-  /** The answer of a request has been handed to its connection, or it turned out to have none. */
+  /** Call it when a request's handler has completed, with or without a response. */
   record(apiKey: number, elapsed: Millis): void {
     if (apiKey < 0 || apiKey >= apiKeysMax) return
     const at = apiKey * slotsPerApi
@@ -29,12 +29,12 @@ export class RequestMetrics {
     return this.slots[apiKey * slotsPerApi + countSlot] ?? 0
   }
 
-  /** Milliseconds, all requests together. */
+  /** The sum of all latencies, in milliseconds. */
   totalMs(apiKey: number): Millis {
     return this.slots[apiKey * slotsPerApi + sumSlot] ?? 0
   }
 
-  /** An upper bound of the time within which a `fraction` (0..1) of the requests were answered; 0 when there were none. */
+  /** An upper bound for the latency quantile `fraction` (0..1); 0 if there were no requests. */
   quantileMs(apiKey: number, fraction: number): Millis {
     const at = apiKey * slotsPerApi
     let left = this.count(apiKey) * fraction

@@ -8,7 +8,7 @@ import { noResponse } from './handlers.ts'
 import { defaultLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
-test('pipelined requests are dispatched at once and answered in the order of the requests', async () => {
+test('pipelined requests are dispatched immediately, and responses keep the request order', async () => {
   const world = new World()
   const { resolvers, next } = deferred<{ topics: [] }>()
   await world.serve({ listOffsets: next, metadata: () => ({ topics: [], brokers: [] }) })
@@ -26,7 +26,7 @@ test('pipelined requests are dispatched at once and answered in the order of the
   assert.deepEqual(client.ids(), [1, 2, 3])
 })
 
-test('all answers of a turn leave in one write', async () => {
+test('all responses of one event-loop iteration arrive in order', async () => {
   const world = new World({ pieceBytesMax: 1 << 20 })
   await world.serve({ listOffsets: () => ({ topics: [] }) })
   const client = await world.client()
@@ -35,7 +35,7 @@ test('all answers of a turn leave in one write', async () => {
   assert.deepEqual(client.ids(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-test('a handler that answers with silence sends nothing and holds up nobody', async () => {
+test('a request without a response sends nothing and does not block later ones', async () => {
   const world = new World()
   await world.serve({ produce: () => noResponse, listOffsets: () => ({ topics: [] }) })
   const client = await world.client()
@@ -45,7 +45,7 @@ test('a handler that answers with silence sends nothing and holds up nobody', as
   assert.deepEqual(client.ids(), [2])
 })
 
-test('a request that must not be overtaken keeps those of its connection waiting, and nobody else', async () => {
+test('holdRequests blocks later requests on the same connection only', async () => {
   const world = new World()
   const goOn: (() => void)[] = []
   await world.serve({
@@ -71,7 +71,7 @@ test('a request that must not be overtaken keeps those of its connection waiting
   assert.deepEqual(client.ids(), [1, 2, 3])
 })
 
-test('a request of many pieces is put together, whatever the pieces are', async () => {
+test('a request is assembled from reads of any size', async () => {
   for (const pieceBytesMax of [1, 3, 5_000]) {
     const world = new World({ pieceBytesMax })
     let seen = 0
@@ -109,22 +109,22 @@ const badFrames: readonly (readonly [string, Buffer, string])[] = [
   ['a frame of 2 GiB', int32(0x7fffffff), 'malformed-request'],
   ['a frame of negative size', int32(-1), 'malformed-request'],
   ['an empty frame', int32(0), 'malformed-request'],
-  ['a frame one byte too long for socket.request.max.bytes', int32(104_857_601), 'malformed-request'],
+  ['a frame one byte above socket.request.max.bytes', int32(104_857_601), 'malformed-request'],
   ['garbage', Buffer.from('GET / HTTP/1.1\r\nHost: broker\r\n\r\n'), 'malformed-request'],
   ['a frame too short for a header', framed(Buffer.alloc(7)), 'malformed-request'],
   ['a client id longer than the frame', framed(good.subarray(0, 8), Buffer.from([0x7f, 0xff, 1])), 'malformed-request'],
-  ['a body cut short', framed(good.subarray(0, -2)), 'malformed-request'],
-  ['a version too new', withKey(apis.listOffsets.key, 99), 'unsupported-request'],
-  ['a version too old', withKey(apis.listOffsets.key, 0), 'unsupported-request'],
+  ['a truncated body', framed(good.subarray(0, -2)), 'malformed-request'],
+  ['a version that is too new', withKey(apis.listOffsets.key, 99), 'unsupported-request'],
+  ['a version that is too old', withKey(apis.listOffsets.key, 0), 'unsupported-request'],
   ['a negative version', withKey(apis.listOffsets.key, -1), 'unsupported-request'],
   ['a negative version of ApiVersions', withKey(apis.apiVersions.key, -1), 'unsupported-request'],
   ['an API that has no handler', withKey(apis.deleteTopics.key, 6), 'unsupported-request'],
-  ['an API of another kind of listener', withKey(apis.vote.key, 0), 'unsupported-request'],
+  ['an API of another listener kind', withKey(apis.vote.key, 0), 'unsupported-request'],
   ['an API that does not exist', withKey(12_345, 0), 'unsupported-request'],
 ]
 
 for (const [what, bytes, event] of badFrames) {
-  test(`${what} closes the connection with one log line, and others go on`, async () => {
+  test(`${what} closes the connection with one log line, and does not affect other connections`, async () => {
     const world = new World()
     await world.serve({ listOffsets: () => ({ topics: [] }), vote: () => ({ errorCode: 0, topics: [] }) })
     const bystander = await world.client()
@@ -134,14 +134,14 @@ for (const [what, bytes, event] of badFrames) {
     await world.clock.advance(10)
     assert.deepEqual(world.events(), [event])
     assert.notEqual(client.closed, undefined)
-    assert.deepEqual(client.ids(), [1], 'what was asked before is answered')
+    assert.deepEqual(client.ids(), [1], 'the earlier request gets its response')
     bystander.listOffsets(7)
     await world.clock.settle()
     assert.deepEqual(bystander.ids(), [7])
   })
 }
 
-test('bytes after the body of a request are left alone', async () => {
+test('trailing bytes after a request body are ignored', async () => {
   const world = new World()
   await world.serve({ listOffsets: () => ({ topics: [] }) })
   const client = await world.client()
@@ -152,7 +152,7 @@ test('bytes after the body of a request are left alone', async () => {
   assert.deepEqual(world.events(), [])
 })
 
-test('ApiVersions that is too new is answered in version 0 with error 35 and the range', async () => {
+test('an ApiVersions request that is too new gets a version 0 response with error 35 and the supported range', async () => {
   const world = new World()
   await world.serve({})
   const client = await world.client()
@@ -174,7 +174,7 @@ test('ApiVersions that is too new is answered in version 0 with error 35 and the
   assert.equal(client.closed, undefined)
 })
 
-test('ApiVersions tells what has a handler on this kind of listener, Produce from version 0', async () => {
+test('ApiVersions lists the APIs with a handler for this listener kind, and Produce from version 0', async () => {
   const world = new World()
   await world.serve({ produce: () => noResponse, vote: () => ({ errorCode: 0, topics: [] }), fetch: () => ({ responses: [] }) })
   const client = await world.client()
@@ -193,7 +193,7 @@ test('ApiVersions tells what has a handler on this kind of listener, Produce fro
   assert.equal(bodies[1]?.errorCode, 42)
 })
 
-test('a handler that finds its request malformed, or that fails, closes the connection with one line', async () => {
+test('a handler that throws closes the connection with one log line', async () => {
   for (const [error, event] of [
     [new MalformedError('lies'), 'malformed-request'],
     [new TypeError('bug'), 'request-failed'],
@@ -214,7 +214,7 @@ test('a handler that finds its request malformed, or that fails, closes the conn
   }
 })
 
-test('half a frame is given a minute, then the connection is closed with a line that says why', async () => {
+test('an incomplete frame closes its connection after a minute, with a log line', async () => {
   const world = new World()
   const server = await world.serve({})
   const client = await world.client()
@@ -224,10 +224,10 @@ test('half a frame is given a minute, then the connection is closed with a line 
   await world.clock.advance(3_000)
   assert.equal(server.connectionCount, 0)
   assert.deepEqual(world.events(), ['incomplete-frame'])
-  assert.match(world.lines[0]?.message ?? '', /504 bytes of a request of 1000/)
+  assert.match(world.lines[0]?.message ?? '', /504 bytes of a request of 1000 bytes/)
 })
 
-test('a byte now and then does not keep an incomplete frame alive', async () => {
+test('a trickle of bytes does not keep an incomplete frame alive', async () => {
   const world = new World()
   const server = await world.serve({})
   const client = await world.client()
@@ -240,7 +240,7 @@ test('a byte now and then does not keep an incomplete frame alive', async () => 
   assert.deepEqual(world.events(), ['incomplete-frame'])
 })
 
-test('an idle connection is closed after its time, one with a request in work is not', async () => {
+test('an idle connection is closed after the idle timeout, unless it has a request in flight', async () => {
   const world = new World()
   const { next } = deferred<{ topics: [] }>()
   const server = await world.serve({ listOffsets: next }, { limits: { idleMsMax: 10_000 } })
@@ -253,7 +253,7 @@ test('an idle connection is closed after its time, one with a request in work is
   assert.equal(server.connectionCount, 1)
 })
 
-test('no more than inFlightRequestsMax requests of a connection are in work', async () => {
+test('a connection has at most inFlightRequestsMax requests in flight', async () => {
   const world = new World()
   const { resolvers, next } = deferred<{ topics: [] }>()
   await world.serve({ listOffsets: next }, { limits: { inFlightRequestsMax: 3 } })
@@ -271,7 +271,7 @@ test('no more than inFlightRequestsMax requests of a connection are in work', as
   assert.deepEqual(client.ids().slice(0, 5), [0, 1, 2, 3, 4])
 })
 
-test('a peer that does not read its answers is not given more than the bound, and is served on when it reads', async () => {
+test('unsent responses are bounded while a peer does not read, and requests resume when it does', async () => {
   const world = new World()
   const body = Buffer.alloc(100_000, 7)
   let handled = 0
@@ -300,7 +300,7 @@ test('a peer that does not read its answers is not given more than the bound, an
   assert.equal(memory.requestBytes, 0)
 })
 
-test('when memory for answers is short, a reader that stands still is cut off', async () => {
+test('a stalled reader is disconnected when response memory is exhausted', async () => {
   const world = new World()
   const memory = new MemoryBudget(1_000_000, 150_000)
   const body = Buffer.alloc(200_000, 7)
@@ -319,7 +319,7 @@ test('when memory for answers is short, a reader that stands still is cut off', 
   assert.equal(server.connectionCount, 1)
 })
 
-test('the request budget holds back large requests, not small ones, and everything is given back', async () => {
+test('the request budget blocks large requests but not small ones, and is released completely', async () => {
   const world = new World()
   const memory = new MemoryBudget(300_000, 1_000_000)
   const { resolvers, next } = deferred<{ responses: [] }>()
@@ -327,7 +327,7 @@ test('the request budget holds back large requests, not small ones, and everythi
   const clients = await Promise.all([1, 2, 3, 4, 5].map(() => world.client()))
   for (const client of clients) client.connection.write(produce(1, 200_000))
   await world.clock.settle()
-  assert.ok(resolvers.length < 5, `${resolvers.length} are in work`)
+  assert.ok(resolvers.length < 5, `${resolvers.length} are in flight`)
   assert.ok(memory.requestBytes < 700_000, `${memory.requestBytes} bytes`)
   const small = await world.client()
   small.listOffsets(1)
@@ -341,7 +341,7 @@ test('the request budget holds back large requests, not small ones, and everythi
   assert.equal(memory.requestBytes, 0)
 })
 
-test('what was counted for a connection is given back when it goes', async () => {
+test('the memory of a connection is released when it closes', async () => {
   const world = new World()
   const memory = new MemoryBudget()
   const { resolvers, next } = deferred<{ responses: [] }>()
@@ -359,7 +359,7 @@ test('what was counted for a connection is given back when it goes', async () =>
   assert.equal(memory.requestBytes, 0)
 })
 
-test('connections beyond max.connections and max.connections.per.ip are closed at once, by the limits of the moment', async () => {
+test('connections beyond max.connections and max.connections.per.ip are closed immediately, using the current limits', async () => {
   const world = new World()
   let connectionsPerIpMax = 2
   const connectionLimits = () => ({ ...defaultLimits, connectionsPerIpMax })
@@ -378,7 +378,7 @@ test('connections beyond max.connections and max.connections.per.ip are closed a
   assert.equal(server.connectionCount, 3)
 })
 
-test('lines about bad connections are bounded in number', async () => {
+test('log lines about bad connections are rate-limited', async () => {
   const world = new World()
   await world.serve({})
   for (let at = 0; at < 50; at += 1) (await world.client()).connection.write([int32(-1)])
@@ -387,7 +387,7 @@ test('lines about bad connections are bounded in number', async () => {
   assert.match(world.lines.at(-1)?.message ?? '', /30 more lines/)
 })
 
-test('a closing listener lets the answers of requests in work leave, and takes nothing new', async () => {
+test('a closing listener responds to in-flight requests and accepts no new ones', async () => {
   const world = new World()
   const { resolvers, next } = deferred<{ topics: [] }>()
   const server = await world.serve({ listOffsets: next })
@@ -409,7 +409,7 @@ test('a closing listener lets the answers of requests in work leave, and takes n
   await assert.rejects(Promise.all([world.network.dial('b', 9092, { timeoutMs: 10 }), world.clock.advance(20)]), { code: 'ECONNREFUSED' })
 })
 
-test('a closing listener waits no longer than its grace', async () => {
+test('a closing listener waits no longer than its grace period', async () => {
   const world = new World()
   const server = await world.serve({ listOffsets: () => new Promise<never>(() => {}) })
   const client = await world.client()
@@ -422,7 +422,7 @@ test('a closing listener waits no longer than its grace', async () => {
   assert.notEqual(client.closed, undefined)
 })
 
-test('a handler learns that its connection has gone, once', async () => {
+test('a handler is notified once when its connection closes', async () => {
   const world = new World()
   let closes = 0
   await world.serve({

@@ -15,16 +15,16 @@ export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log' | 'connectionB
 
 export interface ServeOptions {
   readonly host: string
-  /** 0: any that is free. */
+  /** 0 selects a free port. */
   readonly port: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
   /** Other brokers connect here. They always do on a controller listener. */
   readonly isInterBroker?: boolean
   readonly limits?: Partial<ServerLimits>
-  /** Asked at each new connection, where they may change while the listener is open; otherwise `limits` has them. */
+  /** For limits that can change while the listener is open; called for each new connection. Defaults to `limits`. */
   readonly connectionLimits?: () => ConnectionLimits
-  /** Shared by the listeners of a process; one of its own when left out. */
+  /** Shared by the listeners of a process. By default, the listener has its own. */
   readonly memory?: MemoryBudget
   readonly metrics?: RequestMetrics
   readonly containedErrors?: ContainedErrors
@@ -35,23 +35,25 @@ export interface Server {
   readonly listenerName: string
   readonly host: string
   readonly port: number
-  /** Connections now open. */
+  /** The number of open connections. */
   readonly connectionCount: number
   /**
-   * Takes no more connections or requests, lets the answers of requests in work leave, then closes what is still open after `graceMs`.
-   * Idempotent.
+   * Stops accepting connections and requests, sends the responses to in-flight requests, and closes the remaining connections after
+   * `graceMs`. Idempotent.
    */
   close(options: { readonly graceMs: Millis }): Promise<void>
 }
 
-/** Opens a listener. Rejects with NetworkError when the address cannot be had. */
+/** Opens a listener. Rejects with NetworkError if the address cannot be bound. */
 export async function serve(ports: ServerPorts, options: ServeOptions, handlers: HandlerTable): Promise<Server> {
   const server = new ListeningServer(ports, options, handlers)
   await server.open()
   return server
 }
 
-/** Lines about connections in one second; more are counted, so that nobody fills the disk by sending garbage. */
+/**
+ * The limit on connection log lines per check, normally a second. Further lines are only counted, so garbage requests cannot fill the disk.
+ */
 const reportsPerCheckMax = 20
 const checkEveryMsMax: Millis = 1_000
 const checkEveryMsMin: Millis = 10
@@ -170,7 +172,7 @@ class ListeningServer implements Server, ConnectionHost {
     for (const connection of this.connections) connection.check(now)
     if (this.reports > reportsPerCheckMax) {
       const unsaid = this.reports - reportsPerCheckMax
-      this.ports.log.write('warn', 'reports-suppressed', `${unsaid} more lines about connections on ${this.listenerName} were left out.`)
+      this.ports.log.write('warn', 'reports-suppressed', `Suppressed ${unsaid} more lines about connections on ${this.listenerName}.`)
     }
     this.reports = 0
   }
@@ -181,7 +183,7 @@ class ListeningServer implements Server, ConnectionHost {
   }
 
   private async closeAll(graceMs: Millis): Promise<void> {
-    // Said before the first await: nothing more is taken from now on.
+    // This runs before the first await, so no connection is accepted after `close` returns.
     const stopped = this.listener?.close()
     const empty = new Promise<void>((resolve) => {
       this.onEmpty = resolve

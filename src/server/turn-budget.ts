@@ -1,16 +1,17 @@
 import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
-/** Who is woken is read again, up to some hundred KB, before there is a request to be timed. */
+/** The charge for waking a connection, which may read a few hundred KB before it has a request to time. */
 const wakingMs: Millis = 0.25
 
 /**
- * The time that a listener gives to clients' requests in one turn of the event loop. Without it a turn is as long as all that all of them have sent, and heartbeats and
- * replication, which need several turns for each step, are too late (decision 0025).
+ * Limits the time that a listener spends on client requests in one event-loop iteration. Without it, an iteration lasts as long as all
+ * received requests take, which delays heartbeats and replication: each of their steps needs several iterations (decision 0025).
  *
  * Invariants:
- *  1. While it is spent a renewal is due, and comes in another turn. That is asked for when half is spent: under a light load it is there before anybody has to wait.
- *  2. Who waits is served before who comes later.
+ *  1. While the budget is spent, a renewal is scheduled for a later iteration. It is scheduled when half is spent, so under light load
+ *     no connection has to wait.
+ *  2. Waiting connections are served before newly arriving ones.
  */
 export class TurnBudget {
   private readonly clock: Pick<Clock, 'after'>
@@ -35,7 +36,7 @@ export class TurnBudget {
     this.clock.after(0, () => this.renew())
   }
 
-  /** For who has found it spent: calls `run` once when there is time again. Who waits already keeps its place. */
+  /** Calls `run` once when the budget has been renewed. A callback that is already waiting keeps its position. */
   onTime(run: () => void): void {
     this.waiting.add(run)
   }
