@@ -10,7 +10,7 @@ import { ManualClock } from '../sim/manual-clock.ts'
 import { MemoryNetwork } from '../sim/memory-network.ts'
 import { ClusterClient } from './cluster-client.ts'
 
-/** Two brokers that agree on who leads the one partition there is, and note the sequences of what is produced to the leader. */
+/** Two brokers with one partition. They record the sequence numbers of the batches that the leader accepts. */
 class Cluster {
   readonly clock = new ManualClock()
   readonly network = new MemoryNetwork(this.clock)
@@ -18,7 +18,7 @@ class Cluster {
   leader = 1
   nextProducerId = 7
   readonly sequences: string[] = []
-  /** What the leader answers to the next batches, before it begins to take them. */
+  /** The errors that the leader returns for the next batches, before it accepts any. */
   readonly errors: number[] = []
   created = 0
 
@@ -65,7 +65,7 @@ const at = { topic: 't', partition: 0 }
 const record = { key: null, value: Buffer.from('v') }
 const options = { timeoutMs: 2_000 }
 
-test('a produce follows the leader, one batch after the other, with the sequences of one producer', async () => {
+test('produce follows the leader, sending one batch at a time with consecutive sequence numbers', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   const first = client.produce(at, [record, record], options)
@@ -78,7 +78,7 @@ test('a produce follows the leader, one batch after the other, with the sequence
   assert.deepEqual(cluster.sequences, ['1:8/0', '2:8/2', '2:8/3'])
 })
 
-test('a leader that dies is replaced by the one that the others name', async () => {
+test('after the leader dies, the client finds the new leader through the other brokers', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   const first = client.produce(at, [record], options)
@@ -92,7 +92,7 @@ test('a leader that dies is replaced by the one that the others name', async () 
   assert.deepEqual(cluster.sequences, ['1:8/0', '2:8/1'])
 })
 
-test('an error that does not pass is told, and the producer begins anew', async () => {
+test('a non-retriable error is returned, and the client gets a new producer id', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   cluster.errors.push(ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.MESSAGE_TOO_LARGE)
@@ -105,7 +105,7 @@ test('an error that does not pass is told, and the producer begins anew', async 
   assert.deepEqual(cluster.sequences, ['1:9/0'])
 })
 
-test('errors that pass are retried no longer than the time given', async () => {
+test('retriable errors are retried only until the timeout', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   cluster.errors.push(...Array.from({ length: 100 }, () => ErrorCode.NOT_ENOUGH_REPLICAS))
@@ -114,7 +114,7 @@ test('errors that pass are retried no longer than the time given', async () => {
   await refused
 })
 
-test('a topic that is there already is an error the first time', async () => {
+test('creating an existing topic fails on the first attempt', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   const refused = assert.rejects(client.createTopics([{ name: 't', partitions: 1, replicationFactor: 1 }], options), {

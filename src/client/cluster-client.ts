@@ -12,7 +12,7 @@ import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
 import { Peer, PeerError, type RequestOptions } from './peer.ts'
 
-/** A broker's answer is an error that asking again does not mend, or has not mended within the time. */
+/** A broker returned an error that is not retriable, or that persisted until the timeout. */
 export class ApiError extends Error {
   override readonly name = 'ApiError'
   readonly error: ErrorName
@@ -28,10 +28,10 @@ export interface Endpoint {
 }
 
 export interface ClusterClientOptions {
-  /** Some brokers of the cluster; the others are learned from them. */
+  /** Some brokers of the cluster. The others are discovered through them. */
   readonly bootstrap: readonly Endpoint[]
   readonly clientId: string
-  /** Between two attempts; 50 when left out. */
+  /** The delay between attempts; default 50. */
   readonly retryBackoffMs?: Millis
 }
 
@@ -48,18 +48,18 @@ export interface Fetched {
   readonly records: readonly DecodedRecord[]
 }
 
-/** The versions from 13 on name topics by their ids only. */
+/** Versions 13 and later identify topics only by id. */
 const produceByNameMax = 12
 const fetchByNameMax = 12
 const retryBackoffMs: Millis = 50
-/** A broker that says nothing for this long is asked again, or another one is. */
+/** The timeout of one attempt, after which the request is retried on the same broker or another. */
 const attemptMsMax: Millis = 5_000
 const fetchBytesMax = 10 * 1024 * 1024
 
 interface Producer {
   readonly id: number
   readonly epoch: number
-  /** The next sequence, by partition. */
+  /** The next sequence number, by partition. */
   readonly sequences: Map<string, number>
 }
 
@@ -69,9 +69,9 @@ interface Connected {
 }
 
 /**
- * A small client of a whole cluster, for the command line and for tests: it finds leaders, follows them when they move, and asks again until
- * its caller's time is over. What is produced is idempotent: each partition has at most one batch under way, and a batch that is sent again is
- * the same batch. Methods reject with ApiError or PeerError.
+ * A small cluster client for the command line and for tests. It finds leaders, follows leadership changes, and retries until the caller's
+ * timeout. It produces idempotently: each partition has at most one batch in flight, and a retry sends the same batch. Methods reject with
+ * ApiError or PeerError.
  */
 export class ClusterClient {
   private readonly ports: Pick<Ports, 'clock' | 'entropy' | 'network'>
@@ -88,7 +88,7 @@ export class ClusterClient {
     this.options = options
   }
 
-  /** Null: all topics. */
+  /** Null requests all topics. */
   async metadata(topics: readonly string[] | null, options: RequestOptions): Promise<MetadataResponse> {
     const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
     const answer = await this.retrying(options, (left) => this.askAny(apis.metadata, body, left))
@@ -96,7 +96,7 @@ export class ClusterClient {
     return answer
   }
 
-  /** Resolves when the controller has created all of them; a topic that is there already rejects with TOPIC_ALREADY_EXISTS. */
+  /** Resolves when the controller has created all topics. Rejects with TOPIC_ALREADY_EXISTS if one exists. */
   async createTopics(topics: readonly NewTopic[], options: RequestOptions): Promise<void> {
     const wanted = topics.map((topic) => ({
       name: topic.name,
@@ -111,14 +111,14 @@ export class ClusterClient {
       askedBefore = true
       const answer = await this.askAny(apis.createTopics, { topics: wanted, timeoutMs: Math.ceil(left.timeoutMs) }, left)
       for (const topic of answer.topics) {
-        // An attempt whose answer was lost may have created it.
+        // An earlier attempt whose response was lost may have created it.
         if (again && topic.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
         check(topic.errorCode, `create topic ${topic.name}`, topic.errorMessage)
       }
     })
   }
 
-  /** One batch with acks=all. Resolves with its first offset. */
+  /** Sends one batch with acks=all, and resolves with its base offset. */
   produce(at: TopicPartition, records: readonly NewRecord[], options: RequestOptions): Promise<Offset> {
     const key = partitionName(at.topic, at.partition)
     const before = this.underWay.get(key) ?? Promise.resolve()
@@ -142,7 +142,7 @@ export class ClusterClient {
     })
   }
 
-  /** The offset at a time; -1 stands for the end, -2 for the beginning. */
+  /** The offset for a timestamp; -1 means the latest offset and -2 the earliest. */
   async listOffset(at: TopicPartition, timestamp: number, options: RequestOptions): Promise<Offset> {
     const { topic, partition } = at
     const body = { replicaId: -1, topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }] }
@@ -175,7 +175,7 @@ export class ClusterClient {
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `produce to ${key}`, found?.errorMessage ?? null)
       return found?.baseOffset ?? -1
     }).catch((error: unknown) => {
-      // Whether the batch is in the log is not known: the sequence cannot be used on. A new producer id begins anew.
+      // The batch may or may not be in the log, so the sequence cannot continue. Start over with a new producer id.
       this.producer = null
       throw error
     })
@@ -215,7 +215,7 @@ export class ClusterClient {
     if (known === undefined)
       this.learn(await this.askAny(apis.metadata, { topics: [{ name: at.topic }], allowAutoTopicCreation: false }, options))
     const leader = known ?? this.leaderEndpoint(key)
-    if (leader === undefined) throw new ApiError(ErrorCode.LEADER_NOT_AVAILABLE, `ask the leader of ${key}`)
+    if (leader === undefined) throw new ApiError(ErrorCode.LEADER_NOT_AVAILABLE, `find the leader of ${key}`)
     return this.ask(leader, api, body, options, versionMax)
   }
 
@@ -223,7 +223,7 @@ export class ClusterClient {
     return this.brokers.get(this.leaders.get(key) ?? -1)
   }
 
-  /** Any broker that answers, beginning with the one that answered last. */
+  /** Sends to any broker, starting with the one that responded last and moving on after a failure. */
   private async askAny<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     body: Draft<Req>,
@@ -253,7 +253,7 @@ export class ClusterClient {
       const version = (await connected.versions).require(api, versionMax)
       return await connected.peer.request(api, version, body, options)
     } catch (error) {
-      // Whoever answers there next may be of another release.
+      // The next connection may reach another release.
       connected.versions = null
       throw error
     }
@@ -268,7 +268,7 @@ export class ClusterClient {
     return fresh
   }
 
-  /** Asks again after errors that may pass, with what is known of leaders forgotten, until the time is over. */
+  /** Retries after retriable errors until the timeout, clearing the cached leaders each time. */
   private async retrying<T>(options: RequestOptions, attempt: (left: RequestOptions) => Promise<T>): Promise<T> {
     const deadline = this.ports.clock.mono() + options.timeoutMs
     for (;;) {
@@ -293,7 +293,7 @@ function check(code: number, action: string, detail: string | null = null): void
   if (code !== ErrorCode.NONE) throw new ApiError(code, action, detail)
 }
 
-/** The records of whole batches; the last batch of an answer may be cut off, control batches are none of a reader's business. */
+/** The data records of all complete batches. Skips control batches, and a truncated last batch. */
 function dataRecords(bytes: Buffer): readonly DecodedRecord[] {
   const records: DecodedRecord[] = []
   for (const { at, header } of batchHeaders(bytes)) if (!header.isControl) records.push(...decodeRecords(bytes, at))

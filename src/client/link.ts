@@ -6,31 +6,31 @@ import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import { PeerError } from './peer-error.ts'
 
-/** A request on its way: encoded, with whoever waits for its answer. */
+/** An encoded request and its completion callbacks. */
 export interface Outstanding {
   readonly correlationId: number
   readonly frame: readonly Buffer[]
-  /** Of the monotonic clock. */
+  /** On the monotonic clock. */
   readonly deadline: Millis
-  /** False: there will be no answer; it is done when it has been handed to the connection. */
+  /** If false, there is no response, and the request completes when it is written to the connection. */
   readonly expectsAnswer: boolean
-  /** The frame is good until this returns. @throws MalformedError */
+  /** The frame is valid until this returns. @throws MalformedError */
   readonly onAnswer: (frame: BorrowedBytes) => void
   readonly onError: (error: PeerError) => void
 }
 
 export interface LinkEvents {
-  /** The first answer has come: the peer is in order. */
+  /** The first response has arrived, which shows that the peer works. */
   onFirstAnswer(): void
-  /** Once, and last. */
+  /** Called once, as the last event. */
   onLost(code: string | null): void
 }
 
 const noAnswer = Buffer.alloc(0)
-/** Between two pieces of an answer that is arriving. */
+/** The longest allowed pause within a partly received response. */
 const arrivalPauseMsMax: Millis = 1_000
 
-/** One established connection: requests out, one write for each turn; answers back, in order. */
+/** One established connection. Requests are sent with one write per event-loop iteration, and responses arrive in request order. */
 export class Link {
   private readonly clock: Clock
   private readonly connection: Connection
@@ -42,7 +42,7 @@ export class Link {
   private awaitsDrain = false
   private answered = false
   private lost = false
-  /** No request is overdue before: an answer is arriving, however long it takes over a slow line. */
+  /** No request times out before this time. It is extended while a response keeps arriving, however slow the link is. */
   private patientUntil: Millis = -Infinity
 
   constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents) {
@@ -58,7 +58,7 @@ export class Link {
     })
   }
 
-  /** Requests without an answer. */
+  /** The number of requests that have no response yet. */
   get waiting(): number {
     return this.inFlight.length + this.outgoing.length
   }
@@ -69,19 +69,19 @@ export class Link {
   }
 
   send(request: Outstanding): void {
-    assert(!this.lost, 'nothing is sent over a lost connection')
+    assert(!this.lost, 'cannot send on a lost connection')
     this.outgoing.push(request)
     if (this.flushDue || this.awaitsDrain) return
     this.flushDue = true
     this.clock.endOfIteration(() => this.flush())
   }
 
-  /** A request that is overdue holds up all behind it: the connection is given up. */
+  /** An overdue request blocks all later ones, so the connection is closed. */
   checkDeadlines(now: Millis): void {
-    if (this.earliestDeadline <= now) this.giveUp('ETIMEDOUT', 'no answer in time', now)
+    if (this.earliestDeadline <= now) this.giveUp('ETIMEDOUT', 'the request timed out', now)
   }
 
-  /** Ends it at once; what waits is rejected. */
+  /** Closes the connection immediately, and rejects all pending requests. */
   close(): void {
     this.connection.destroy()
     this.lose(null, 'ESHUTDOWN', 'the peer was closed')
@@ -121,10 +121,10 @@ export class Link {
 
   private take(frame: BorrowedBytes): void {
     const request = this.inFlight[0]
-    if (request === undefined || frame.length < 4) throw new MalformedError('an answer to no request')
+    if (request === undefined || frame.length < 4) throw new MalformedError('received a response without a pending request')
     const correlationId = frame.readInt32BE(0)
     if (correlationId !== request.correlationId)
-      throw new MalformedError(`an answer to ${correlationId}, expected was ${request.correlationId}`)
+      throw new MalformedError(`received a response with correlation id ${correlationId}, expected ${request.correlationId}`)
     request.onAnswer(frame)
     this.inFlight.shift()
     if (!this.answered) {
@@ -140,7 +140,7 @@ export class Link {
     else this.lose(code, code, message, ...[...inFlight, ...this.outgoing].filter((it) => it.deadline <= now))
   }
 
-  /** `blamed` fail with the code itself, the others because their connection is gone. */
+  /** The `blamed` requests fail with `blame`; the others fail because the connection closed. */
   private lose(code: string | null, blame: PeerError['code'], message: string, ...blamed: readonly (Outstanding | undefined)[]): void {
     if (this.lost) return
     this.lost = true

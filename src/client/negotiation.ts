@@ -5,7 +5,7 @@ import { readResponse } from '../protocol/frames.ts'
 import { PeerError } from './peer-error.ts'
 import type { Peer, RequestOptions } from './peer.ts'
 
-/** What a foreign peer serves, as its ApiVersions answer says. */
+/** The API versions that a peer supports, according to its ApiVersions response. */
 export class PeerVersions {
   private readonly ranges: ReadonlyMap<number, { readonly minVersion: number; readonly maxVersion: number }>
 
@@ -13,7 +13,7 @@ export class PeerVersions {
     this.ranges = new Map(apiKeys.map((it) => [it.apiKey, it]))
   }
 
-  /** The highest version that both sides know, at most `max`; undefined when there is none. */
+  /** The highest version that both sides support, up to `max`; undefined if there is none. */
   best(api: Api, max = api.versionMax): number | undefined {
     const theirs = this.ranges.get(api.key)
     if (theirs === undefined) return undefined
@@ -21,29 +21,28 @@ export class PeerVersions {
     return version >= Math.max(api.versionMin, theirs.minVersion) ? version : undefined
   }
 
-  /** As `best`. @throws PeerError EUNSUPPORTED */
+  /** Like `best`, but throws if there is none. @throws PeerError EUNSUPPORTED */
   require(api: Api, max = api.versionMax): number {
     const version = this.best(api, max)
     if (version === undefined)
-      throw new PeerError('EUNSUPPORTED', `the peer does not serve ${api.name} in a version from ${api.versionMin} to ${max}`)
+      throw new PeerError('EUNSUPPORTED', `the peer does not support ${api.name} in any version from ${api.versionMin} to ${max}`)
     return version
   }
 }
 
-/** The answer's header is a correlation id only, whatever the version; the error code comes first in every version of the body. */
+/** In every version, the response header is only a correlation id, and the body starts with the error code. */
 const errorCodeAt = 4
 const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0' }
 
-/** Asks a peer for its versions, first in our newest way, then as the oldest of brokers understands (KIP-511). Rejects with PeerError. */
+/** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
 export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {
   const newest = await newestAnswer(peer, options)
   const answer = newest ?? (await peer.request(apis.apiVersions, 0, {}, options))
-  if (answer.errorCode !== ErrorCode.NONE)
-    throw new PeerError('EUNSUPPORTED', `ApiVersions was answered with ${errorName(answer.errorCode)}`)
+  if (answer.errorCode !== ErrorCode.NONE) throw new PeerError('EUNSUPPORTED', `ApiVersions failed with ${errorName(answer.errorCode)}`)
   return new PeerVersions(answer.apiKeys)
 }
 
-/** Null when the peer does not know this version: it then answers in version 0, whatever was asked. */
+/** Null if the peer does not support the latest version. It then responds in version 0. */
 async function newestAnswer(peer: Peer, options: RequestOptions) {
   const version = apis.apiVersions.versionMax
   const frame = await peer.requestFrame(apis.apiVersions, version, software, options)

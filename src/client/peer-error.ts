@@ -1,20 +1,20 @@
-/** Why a request has no answer. */
+/** The reason that a request got no response. */
 export type PeerErrorCode =
-  /** Nothing listens there: positive proof from the peer's kernel. The request was not sent. */
+  /** The peer's kernel confirmed that nothing listens on the port. The request was not sent. */
   | 'ECONNREFUSED'
-  /** No connection within the time, or another failure of dialling. The request was not sent. */
+  /** Connecting timed out or failed in another way. The request was not sent. */
   | 'EUNREACHABLE'
-  /** The connection ended (FIN or RST) before the answer came: the request may or may not have been carried out. */
+  /** The connection ended (FIN or RST) before the response. The request may or may not have been executed. */
   | 'ECLOSED'
-  /** No answer within the request's time; the connection is given up with all that is on it. */
+  /** The request timed out. The connection is closed, which fails its other requests too. */
   | 'ETIMEDOUT'
-  /** The answer is not what it claims to be; the connection is given up. */
+  /** The response is malformed. The connection is closed. */
   | 'EMALFORMED'
   /** `close()` was called. */
   | 'ESHUTDOWN'
-  /** `requestsWaitingMax` requests are on their way already. The request was not sent. */
+  /** `requestsWaitingMax` requests are already pending. The request was not sent. */
   | 'EBUSY'
-  /** The peer does not serve this API in a version that we know (only after `negotiate`). */
+  /** The peer supports no version of this API that we do. Only `negotiate` and its result throw this. */
   | 'EUNSUPPORTED'
 
 export class PeerError extends Error {

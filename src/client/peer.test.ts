@@ -11,7 +11,7 @@ import { negotiate } from './negotiation.ts'
 import { Peer, PeerError, type PeerOptions } from './peer.ts'
 import { probe } from './probe.ts'
 
-/** A broker that keeps what it is asked and answers when it is told. */
+/** A fake broker that records its requests and responds through a replaceable function. */
 class Broker {
   readonly asked: { readonly key: number; readonly version: number; readonly id: number }[] = []
   connection: Connection | null = null
@@ -71,18 +71,18 @@ class World {
 const ask = (peer: Peer, timeoutMs = 1_000) => peer.request(apis.listOffsets, 7, { replicaId: -1, topics: [] }, { timeoutMs })
 const outcome = (asked: Promise<unknown>): Promise<string> =>
   asked.then(
-    () => 'answered',
+    () => 'responded',
     (error: unknown) => (error instanceof PeerError ? error.code : String(error)),
   )
 
-test('requests are pipelined over one connection that is made when it is needed', async () => {
+test('requests are pipelined over one connection, which is opened on demand', async () => {
   const world = new World()
   await world.listen()
   const peer = world.peer()
   assert.equal(peer.connected, false)
   const asked = [ask(peer), ask(peer), ask(peer)].map(outcome)
   await world.clock.settle()
-  assert.deepEqual(await Promise.all(asked), ['answered', 'answered', 'answered'])
+  assert.deepEqual(await Promise.all(asked), ['responded', 'responded', 'responded'])
   assert.deepEqual(
     world.broker.asked.map((it) => it.id),
     [0, 1, 2],
@@ -91,7 +91,7 @@ test('requests are pipelined over one connection that is made when it is needed'
   assert.equal(peer.waiting, 0)
 })
 
-test('a refused connection rejects what waits at once, and the next attempt comes after a pause that grows', async () => {
+test('a refused connection rejects pending requests immediately, and reconnects back off', async () => {
   const world = new World()
   const peer = world.peer({ reconnectBackoffMs: 100, reconnectBackoffMaxMs: 1_000 })
   const first = outcome(ask(peer))
@@ -106,10 +106,10 @@ test('a refused connection rejects what waits at once, and the next attempt come
   await world.listen()
   const third = outcome(ask(peer, 10_000))
   await world.clock.advance(260)
-  assert.equal(await third, 'answered')
+  assert.equal(await third, 'responded')
 })
 
-test('a request that gets no answer in its time fails with ETIMEDOUT, and takes the connection and those behind it along', async () => {
+test('a request that times out fails with ETIMEDOUT, closes the connection and fails the later requests', async () => {
   const world = new World()
   await world.listen()
   world.broker.answer = () => null
@@ -122,7 +122,7 @@ test('a request that gets no answer in its time fails with ETIMEDOUT, and takes 
   assert.equal(peer.connected, false)
 })
 
-test('who stood still reads what has come meanwhile before it gives a request up', async () => {
+test('after a local stall, the peer reads the responses that have arrived before it times out a request', async () => {
   const world = new World()
   await world.listen()
   world.broker.answer = () => null
@@ -143,13 +143,13 @@ test('who stood still reads what has come meanwhile before it gives a request up
   await clock.advance(500)
   stood = stoodStillMs
   await clock.advance(501)
-  // In the kernel's hands since before the deadline
+  // This response reached the kernel before the deadline.
   world.broker.connection?.write(writeResponse(apis.listOffsets, 7, 0, { topics: [] }))
   await clock.advance(20)
-  assert.deepEqual([await late, await lost], ['answered', 'ETIMEDOUT'])
+  assert.deepEqual([await late, await lost], ['responded', 'ETIMEDOUT'])
 })
 
-test('an answer that is arriving is waited for, as long as it goes on arriving', async () => {
+test('a request does not time out while its response keeps arriving', async () => {
   for (const pieces of [40, 5]) {
     const world = new World()
     const answer = Buffer.alloc(4000)
@@ -166,12 +166,12 @@ test('an answer that is arriving is waited for, as long as it goes on arriving',
     const frame = peer.requestFrame(apis.listOffsets, 7, { replicaId: -1, topics: [] }, { timeoutMs: 1_000 })
     const asked = outcome(frame)
     await world.clock.advance(30_000)
-    assert.equal(await asked, pieces === 40 ? 'answered' : 'ETIMEDOUT')
+    assert.equal(await asked, pieces === 40 ? 'responded' : 'ETIMEDOUT')
     peer.close()
   }
 })
 
-test('a frozen peer: an attempt to connect that hangs ends with the time of the request', async () => {
+test('a request to a frozen peer times out while the connection attempt hangs', async () => {
   const world = new World()
   await world.listen()
   world.network.freeze('b', 9092)
@@ -184,17 +184,17 @@ test('a frozen peer: an attempt to connect that hangs ends with the time of the 
   assert.equal(await later, 'EUNREACHABLE')
 })
 
-test('a peer that was away for long is found within a second of its return', async () => {
+test('a peer is reached within about a second of its return, however long it was away', async () => {
   for (const awayMs of [1_100, 3_300, 7_400, 16_000]) {
     const world = new World()
     await world.listen()
     world.network.freeze('b', 9092)
     const peer = world.peer()
-    // As heartbeats: one after the other, each with a time of its own.
+    // Like heartbeats: sequential requests, each with its own timeout.
     const answers: number[] = []
     void (async () => {
       while (answers.length === 0) {
-        if ((await outcome(ask(peer, 700))) === 'answered') answers.push(world.clock.mono())
+        if ((await outcome(ask(peer, 700))) === 'responded') answers.push(world.clock.mono())
       }
     })()
     const step = async (ms: number): Promise<void> => {
@@ -207,13 +207,13 @@ test('a peer that was away for long is found within a second of its return', asy
     const [answeredAt] = answers
     assert.ok(
       answeredAt !== undefined && answeredAt - backAt <= 1_700,
-      `away for ${awayMs} ms, answered at ${answeredAt}, back at ${backAt}`,
+      `away for ${awayMs} ms, responded at ${answeredAt}, back at ${backAt}`,
     )
     peer.close()
   }
 })
 
-test('a connection that ends rejects what is on it, tells so, and the next request makes a new one', async () => {
+test('a closed connection rejects its requests and is reported, and the next request reconnects', async () => {
   const world = new World()
   await world.listen()
   world.broker.answer = () => null
@@ -227,13 +227,13 @@ test('a connection that ends rejects what is on it, tells so, and the next reque
   world.broker.answer = (id) => writeResponse(apis.listOffsets, 7, id, { topics: [] })
   const next = outcome(ask(peer))
   await world.clock.settle()
-  assert.equal(await next, 'answered')
+  assert.equal(await next, 'responded')
   world.broker.connection?.end()
   await world.clock.settle()
   assert.equal(world.story.at(-1), 'closed null')
 })
 
-test('an answer that is not what it claims to be closes the connection', async () => {
+test('a malformed response closes the connection', async () => {
   const answers: readonly ((id: number) => Buffer)[] = [
     (id) => Buffer.concat(writeResponse(apis.listOffsets, 7, id + 1, { topics: [] })),
     (id) => Buffer.concat([...writeResponse(apis.listOffsets, 7, id, { topics: [] })]).fill(0x7f, 8),
@@ -252,7 +252,7 @@ test('an answer that is not what it claims to be closes the connection', async (
   }
 })
 
-test('a request without an answer does not disturb the order of the others', async () => {
+test('a request without a response does not disturb the order of the others', async () => {
   const world = new World()
   await world.listen()
   world.broker.answer = (id, _version, key) => (key === 0 ? null : writeResponse(apis.listOffsets, 7, id, { topics: [] }))
@@ -261,10 +261,10 @@ test('a request without an answer does not disturb the order of the others', asy
   const asked = outcome(ask(peer))
   await world.clock.settle()
   await sent
-  assert.equal(await asked, 'answered')
+  assert.equal(await asked, 'responded')
 })
 
-test('closing rejects what waits, and all that comes after', async () => {
+test('close rejects pending and later requests', async () => {
   const world = new World()
   await world.listen()
   world.broker.answer = () => null
@@ -281,7 +281,7 @@ test('closing rejects what waits, and all that comes after', async () => {
   assert.equal(world.story.filter((it) => it.startsWith('closed')).length, 0)
 })
 
-test('more requests than requestsWaitingMax are refused', async () => {
+test('requests beyond requestsWaitingMax are rejected', async () => {
   const world = new World()
   const peer = world.peer({ requestsWaitingMax: 2 })
   const asked = [ask(peer), ask(peer), ask(peer)].map(outcome)
@@ -313,7 +313,7 @@ test('negotiation falls back to version 0 and finds the highest common version',
   assert.throws(() => versions.require(apis.produce), { code: 'EUNSUPPORTED' })
 })
 
-test('a probe tells refused from silent', async () => {
+test('a probe distinguishes a refused connection from silence', async () => {
   const world = new World()
   const ask = async () => {
     const asked = probe(world.network, 'b', 9092, 100)

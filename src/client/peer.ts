@@ -17,53 +17,56 @@ export interface PeerOptions {
   readonly port: number
   /** Sent in each request's header. */
   readonly clientId: string
-  /** For a connection to be made; 1,000 when left out. */
+  /** The connection timeout; default 1,000. */
   readonly dialTimeoutMs?: Millis
-  /** After a failed attempt, the pause before the next; doubles up to the maximum, with a fifth of chance. 10 and 500 when left out. */
+  /** The backoff after a failed attempt. It doubles up to the maximum, with 20% jitter. The defaults are 10 and 500. */
   readonly reconnectBackoffMs?: Millis
   readonly reconnectBackoffMaxMs?: Millis
-  /** Requests without an answer; 1,000 when left out. */
+  /** The limit on requests without a response; default 1,000. */
   readonly requestsWaitingMax?: number
-  /** A longer answer counts as malformed; 1 GiB when left out. */
+  /** A larger response counts as malformed; default 1 GiB. */
   readonly responseBytesMax?: number
   readonly onConnected?: () => void
   /**
-   * An established connection has ended: `code` null for FIN, otherwise the operating system's, or ETIMEDOUT or EMALFORMED when we gave it
-   * up. Called before the requests on it are rejected. Not called for `close()`.
+   * Called when an established connection ends, before its requests are rejected, but not for `close()`. `code` is null for FIN, a system
+   * error code, or ETIMEDOUT or EMALFORMED if this side closed the connection.
    */
   readonly onClosed?: (code: string | null) => void
-  /** An attempt to connect has failed; `code` is the operating system's (`ECONNREFUSED`, `ETIMEDOUT`, …). Called before what waited is rejected. */
+  /**
+   * Called when a connection attempt fails, before the pending requests are rejected. `code` is the system's (`ECONNREFUSED`, `ETIMEDOUT`,
+   * …).
+   */
   readonly onDialFailed?: (code: string) => void
 }
 
 export interface RequestOptions {
-  /** From now until the answer, dialling included. */
+  /** The time until the response, including the time to connect. */
   readonly timeoutMs: Millis
 }
 
 /**
- * A kernel repeats what opens a connection after 1, 3 and 7 s: who waits for it is silent for seconds after a network has come back. An attempt that is
- * given up before the first repetition and made anew finds it within a second.
+ * The kernel retransmits SYN after 1, 3 and 7 s, so a long attempt can stay idle for seconds after the network has recovered. Starting a
+ * new attempt before the first retransmission reconnects within a second.
  */
 const dialTimeoutMs: Millis = 1_000
 const reconnectBackoffMs: Millis = 10
 const reconnectBackoffMaxMs: Millis = 500
 const requestsWaitingMax = 1_000
-/** That a deadline has passed may be heard so much later, when that spares the thread a waking: most requests are answered long before. */
+/** The slack of the deadline timer. It saves wake-ups, because most requests complete long before their deadline. */
 const deadlineLatenessMsMax: Millis = 50
-/** A deadline that is looked at so much later still: the thread itself stood still. It then reads for so long before it blames anybody. */
+/** A deadline check that is this late means that the local thread stalled. It then reads for a moment before timing out any request. */
 const stoodStillMsMin: Millis = 150
 const readAgainMs: Millis = 5
 const responseBytesMax = 1_073_741_824
 const correlationIdMax = 0x7fff_ffff
 
 /**
- * One remote node, over one connection that is made when it is needed and made again when it is lost. Requests are pipelined and answered
- * in order: what must not wait behind a long poll needs a Peer of its own. A request that has been sent is never sent a second time: its
- * failure is the caller's to judge.
+ * One remote node, reached over one connection that is opened on demand and reopened after a loss. Requests are pipelined and responses
+ * arrive in order, so a request that must not wait behind a long poll needs its own Peer. A sent request is never resent; the caller
+ * decides whether to retry.
  *
- * idle → dialling (a request came; after a failure not before the backoff is over) → connected → idle (lost). From all of them → closed.
- * When an attempt to connect fails, all that waits for it is rejected at once; what is asked after that waits for the next attempt.
+ * idle → dialling (on a request, after any backoff) → connected → idle (connection lost). Any state → closed.
+ * A failed connection attempt rejects all pending requests immediately. Later requests wait for the next attempt.
  */
 export class Peer {
   readonly host: string
@@ -76,7 +79,7 @@ export class Peer {
   private readonly connecting: { readonly resolve: () => void; readonly reject: (error: PeerError) => void; readonly deadline: Millis }[] =
     []
   private nextCorrelationId = 0
-  /** Attempts in a row that led to no answer. */
+  /** Consecutive connection attempts that produced no response. */
   private failures = 0
   private dialNotBefore: Millis = 0
   private dialTimer: Timer | null = null
@@ -94,12 +97,12 @@ export class Peer {
     return this.state === 'connected'
   }
 
-  /** Requests that wait for an answer, those not yet sent included. */
+  /** The number of requests without a response, including unsent ones. */
   get waiting(): number {
     return this.queued.length + (this.link?.waiting ?? 0)
   }
 
-  /** Rejects with PeerError. Buffers in the answer are views of its frame, and the caller's to keep. */
+  /** Rejects with PeerError. The caller may keep the buffers in the response. */
   request<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     version: number,
@@ -109,7 +112,7 @@ export class Peer {
     return this.ask(api, version, body, options, true, (frame) => readResponse(api, version, copyBytes(frame)).body)
   }
 
-  /** As `request`, for answers that are large: `take` sees the answer where it was received, and keeps none of its buffers. */
+  /** Like `request`, without copying the response. `take` receives it in the receive buffer, and must not keep its bytes. */
   requestInTurn<Req extends Schema, Res extends Schema, T>(
     api: Api<Req, Res>,
     version: number,
@@ -120,17 +123,17 @@ export class Peer {
     return this.ask(api, version, body, options, true, (frame) => take(readResponseInPlace(api, version, frame)))
   }
 
-  /** As `request`, but gives the answer's frame as it came, header included, without its size. */
+  /** Like `request`, but returns the raw response frame, with its header and without its size prefix. */
   requestFrame<Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>, options: RequestOptions): Promise<Buffer> {
     return this.ask(api, version, body, options, true, (frame) => copyBytes(frame))
   }
 
-  /** A request that has no answer (Produce with acks=0). Resolves when it has been handed to the connection. */
+  /** Sends a request that has no response (Produce with acks=0). Resolves when it is written to the connection. */
   send<Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>, options: RequestOptions): Promise<void> {
     return this.ask(api, version, body, options, false, () => undefined)
   }
 
-  /** Makes the connection if it is not there. Rejects with PeerError. */
+  /** Connects, unless already connected. Rejects with PeerError. */
   connect(options: RequestOptions): Promise<void> {
     if (this.state === 'connected') return Promise.resolve()
     if (this.state === 'closed') return Promise.reject(this.error('ESHUTDOWN', 'the peer was closed'))
@@ -142,7 +145,7 @@ export class Peer {
     })
   }
 
-  /** Ends the connection now and rejects what waits with ESHUTDOWN. Idempotent. */
+  /** Closes the connection immediately, and rejects pending requests with ESHUTDOWN. Idempotent. */
   close(): void {
     if (this.state === 'closed') return
     this.state = 'closed'
@@ -165,7 +168,7 @@ export class Peer {
     return new Promise((resolve, reject) => {
       if (this.state === 'closed') throw this.error('ESHUTDOWN', 'the peer was closed')
       if (this.waiting >= (this.options.requestsWaitingMax ?? requestsWaitingMax))
-        throw this.error('EBUSY', 'too many requests wait for an answer')
+        throw this.error('EBUSY', 'too many requests are waiting for a response')
       const correlationId = this.nextCorrelationId
       this.nextCorrelationId = correlationId === correlationIdMax ? 0 : correlationId + 1
       this.submit({
@@ -240,7 +243,7 @@ export class Peer {
     if (this.link !== link) return
     this.link = null
     this.state = 'idle'
-    // A connection that was lost after it had served may be made again at once; one that never gave an answer counts as a failure.
+    // Reconnect immediately if the connection had delivered a response. Otherwise it counts as a failed attempt.
     if (this.failures > 0) this.backOff()
     this.failures = Math.max(1, this.failures)
     this.options.onClosed?.(code)
@@ -261,7 +264,7 @@ export class Peer {
     for (const { reject } of this.connecting.splice(0)) reject(this.error(code, message))
   }
 
-  /** One timer for all requests, at the earliest deadline that was ever asked for: it is moved on when it fires, not when requests end. */
+  /** One timer serves all requests, set to the earliest deadline. It is rescheduled when it fires, not when requests complete. */
   private watchDeadline(deadline: Millis): void {
     if (deadline >= this.deadlineAt) return
     this.deadlineTimer?.cancel()
@@ -272,7 +275,7 @@ export class Peer {
   private checkDeadlines(): void {
     const now = this.ports.clock.mono()
     if (now - this.deadlineAt > stoodStillMsMin) {
-      // Nothing was read meanwhile: an answer that has come in time is still to be seen
+      // Nothing was read during the stall, so a response that arrived in time may still be unread.
       this.deadlineAt = now
       this.deadlineTimer = this.ports.clock.after(readAgainMs, () => this.checkDeadlines())
       return
@@ -280,11 +283,11 @@ export class Peer {
     this.deadlineAt = NEVER
     const overdue = this.queued.filter((it) => it.deadline <= now)
     this.queued = this.queued.filter((it) => it.deadline > now)
-    for (const request of overdue) request.onError(new PeerError('ETIMEDOUT', 'no connection in time'))
+    for (const request of overdue) request.onError(new PeerError('ETIMEDOUT', 'timed out while connecting'))
     const late = this.connecting.filter((it) => it.deadline <= now)
     for (const it of late) {
       this.connecting.splice(this.connecting.indexOf(it), 1)
-      it.reject(this.error('ETIMEDOUT', 'no connection in time'))
+      it.reject(this.error('ETIMEDOUT', 'timed out while connecting'))
     }
     this.link?.checkDeadlines(now)
     this.watchDeadline(this.earliestDeadline())

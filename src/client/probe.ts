@@ -2,12 +2,12 @@ import { type Network, NetworkError } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
 /**
- * Whether anything listens at an address. 'refused' is positive proof from the host's kernel that nothing does (ECONNREFUSED);
- * 'unknown' proves nothing: a lost packet, a frozen host, no route.
+ * Whether anything listens at an address. 'refused' (ECONNREFUSED) proves that nothing does. 'unknown' proves nothing: the cause may be a
+ * lost packet, a frozen host or a missing route.
  */
 export type Probe = 'listening' | 'refused' | 'unknown'
 
-/** Dials and hangs up. Never rejects. */
+/** Connects and disconnects. Network errors become the result. */
 export async function probe(network: Network, host: string, port: number, timeoutMs: Millis): Promise<Probe> {
   try {
     const connection = await network.dial(host, port, { timeoutMs })
