@@ -4,16 +4,16 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import type { Failure } from './failures.ts'
 
-/** What the controller's thread is given. */
+/** The `workerData` of the controller thread. */
 export interface ThreadStart {
   readonly config: ServerConfig
-  /** Of the metadata log directory. */
+  /** The identity of the metadata log directory. */
   readonly identity: DirectoryIdentity
   /** `DescriptorBudget.counters` of the process. */
   readonly descriptorCounters: Int32Array
 }
 
-/** What the controller's thread tells the main thread. */
+/** Messages from the controller thread to the main thread. */
 export type FromController =
   | {
       readonly kind: 'log'

@@ -9,10 +9,10 @@ import { collectNowAndThen } from './system/collecting.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { nodePorts } from './system/ports.ts'
 
-/** Entry of the controller's thread: it has an event loop of its own, so that elections and heartbeats never wait behind data. */
+/** The entry point of the controller thread. It has its own event loop, so elections and heartbeats never wait behind client traffic. */
 const parent = parentPort
-assert(parent !== null, 'the controller runs in a thread')
-// What the other thread of this process posts is not checked: it is the same program.
+assert(parent !== null, 'the controller must run in a worker thread')
+// Messages between the threads are not validated, because both run the same program.
 const start = workerData as ThreadStart
 const say = (message: FromController): void => parent.postMessage(message)
 const log: Log = { write: (level, event, message, fields) => say({ kind: 'log', level, event, message, fields: fields ?? {} }) }

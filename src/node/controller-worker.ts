@@ -4,10 +4,10 @@ import { StartProblem } from './exit-codes.ts'
 import type { NodePart } from './parts.ts'
 import type { NodePorts } from './system/ports.ts'
 
-/** Megabytes. The controller's heap holds the cluster's metadata; a small young generation keeps an idle node small. */
+/** The controller's heap holds the cluster metadata. A small young generation keeps an idle node small. */
 const heapLimits = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: 512 }
 
-/** The controller in its thread, seen from the main thread. */
+/** The main thread's handle to the controller thread. */
 export class ControllerWorker implements NodePart {
   private readonly ports: Pick<NodePorts, 'log' | 'disk'>
   private readonly data: ThreadStart
@@ -17,7 +17,7 @@ export class ControllerWorker implements NodePart {
   private onFailed: (error: Error) => void
   private stopping = false
 
-  /** `onFailed`: the thread died, or could not go on, after it had started. */
+  /** `onFailed` is called if the thread dies or fails after it has started. */
   constructor(ports: Pick<NodePorts, 'log' | 'disk'>, data: ThreadStart, onFailed: (error: Error) => void) {
     this.ports = ports
     this.data = data
@@ -42,7 +42,7 @@ export class ControllerWorker implements NodePart {
       worker.on('error', (error) => this.onFailed(error))
       worker.on('exit', () => {
         this.onStopped()
-        if (!this.stopping) this.onFailed(new Error('the controller thread ended by itself'))
+        if (!this.stopping) this.onFailed(new Error('The controller thread exited unexpectedly.'))
       })
     })
   }

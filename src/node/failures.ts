@@ -1,13 +1,13 @@
 import { DiskError, NetworkError } from '../base/ports.ts'
 import { type ExitCode, exitCodes, StartProblem } from './exit-codes.ts'
 
-/** Why a node could not start or go on, in a form that passes between threads. */
+/** The reason that a node failed, in a form that can be sent between threads. */
 export interface Failure {
   readonly exitCode: ExitCode
   readonly message: string
 }
 
-/** Errors of the cluster and of the ensemble, by name: what throws them is loaded only where it is needed. */
+/** Errors whose message is a complete explanation. They are matched by name, because their modules are loaded lazily. */
 const saysAll: ReadonlySet<string> = new Set([
   'RegistrationRefusedError',
   'ForeignEnsembleError',
@@ -18,49 +18,48 @@ const saysAll: ReadonlySet<string> = new Set([
   'ZnodeError',
 ])
 
-/** What a person is told, and the status with which the process ends. */
+/** Maps an error to the message for the operator and the exit status. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof StartProblem) return { exitCode: error.exitCode, message: error.message }
-  // Of broker/directories.ts, which is loaded only where there is a broker; its message says what to do.
+  // Matched by name, because the broker's modules are loaded only on a broker.
   if (error instanceof Error && error.name === 'DirectoryProblem') return { exitCode: exitCodes.directory, message: error.message }
   if (error instanceof NetworkError) return { exitCode: exitCodes.port, message: networkAdvice(error) }
   if (error instanceof DiskError) return { exitCode: exitCodes.directory, message: diskAdvice(error) }
-  if (error instanceof Error && error.name === 'DirectoryProblem') return { exitCode: exitCodes.directory, message: error.message }
-  // What the cluster refuses is no bug of ours: the message says all, a stack would hide it.
+  // These errors are not bugs, and a stack trace would bury their message.
   if (error instanceof Error && saysAll.has(error.name)) return { exitCode: exitCodes.failed, message: error.message }
   return { exitCode: exitCodes.failed, message: error instanceof Error ? (error.stack ?? error.message) : String(error) }
 }
 
-/** Messages of Network.listen begin with `listen host:port`. */
+/** The error messages of Network.listen begin with `listen host:port`. */
 function networkAdvice(error: NetworkError): string {
   const [, address = 'the address', port = ''] = /^listen (\S*:(\d+)):/.exec(error.message) ?? []
   switch (error.code) {
     case 'EADDRINUSE':
-      return `Port ${port} is in use. Stop what listens there (ss -ltnp 'sport = :${port}' names it), or give this node another port in 'listeners'.`
+      return `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or choose another port in 'listeners'.`
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
-      return `${address} is not an address of this machine. Correct 'listeners' (an empty host stands for all addresses).`
+      return `${address} is not an address of this machine. Correct 'listeners' (an empty host binds to all interfaces).`
     case 'EACCES':
-      return `Port ${port} may not be taken by this user (ports below 1024 need rights). Choose another one in 'listeners'.`
+      return `This user may not listen on port ${port} (ports below 1024 require privileges). Choose another port in 'listeners'.`
     default:
-      return `The network failed: ${error.message}.`
+      return `Network error: ${error.message}.`
   }
 }
 
 function diskAdvice(error: DiskError): string {
   switch (error.code) {
     case 'EAGAIN':
-      return `${error.path} is held by another process. Stop that one, or give this node other log.dirs.`
+      return `${error.path} is locked by another process. Stop that process, or change this node's log.dirs.`
     case 'ENOSPC':
-      return `The disk that holds ${error.path} is full. Free some space, then start again: nothing acknowledged was lost.`
+      return `The disk that holds ${error.path} is full. Free disk space and restart the node. No acknowledged data was lost.`
     case 'EACCES':
     case 'EPERM':
     case 'EROFS':
-      return `${error.path} may not be written by this user (${error.code}). Correct its rights, or 'log.dirs'.`
+      return `This user cannot write to ${error.path} (${error.code}). Fix its permissions, or change 'log.dirs'.`
     case 'EMFILE':
     case 'ENFILE':
-      return `No more files can be opened (${error.code}). Raise the limit (ulimit -n) and start again.`
+      return `Too many open files (${error.code}). Raise the limit (ulimit -n) and restart the node.`
     default:
-      return `The disk failed: ${error.message}.`
+      return `Disk error: ${error.message}.`
   }
 }

@@ -8,28 +8,28 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
 export const metaPropertiesName = 'meta.properties'
 const lockName = '.lock'
 
-/** All directories that a node keeps data in, each once, the metadata log's first. */
+/** All data directories of a node, without duplicates, starting with the metadata log directory. */
 export function directoriesOf(config: ServerConfig): readonly string[] {
   return [...new Set([config.metadataLogDir, ...config.logDirs])]
 }
 
-/** Null when the directory is not formatted (or not there). @throws StartProblem when it cannot be read or understood */
+/** Null if the directory is missing or not formatted. @throws StartProblem if meta.properties cannot be read or parsed */
 export function readIdentity(disk: Disk, directory: string): DirectoryIdentity | null {
   const path = join(directory, metaPropertiesName)
   try {
     return disk.exists(path) ? parseMetaProperties(disk.readSmall(path).toString('utf8')) : null
   } catch (error) {
     if (!(error instanceof CheckpointError) && !(error instanceof DiskError)) throw error
-    throw new StartProblem(exitCodes.directory, `${path} cannot be used: ${error.message}.`)
+    throw new StartProblem(exitCodes.directory, `Cannot use ${path}: ${error.message}.`)
   }
 }
 
-/** What `meta.properties` says, by directory. */
+/** The content of `meta.properties`, by directory. */
 export type Identities = ReadonlyMap<string, DirectoryIdentity>
 
 /**
- * Reads the identity of each directory of a node: all must be of one cluster and of this node. One whose disk does not work is passed over, as the broker starts without it
- * (`openDirectories`); not the metadata log's. @throws StartProblem
+ * Reads each directory's identity, and checks that all belong to one cluster and to this node. A directory on a failed disk is skipped,
+ * because the broker can start without it; the metadata log directory is never skipped. @throws StartProblem
  */
 export function checkDirectories(disk: Disk, config: ServerConfig, propertiesPath: string): Identities {
   const identities = new Map<string, DirectoryIdentity>()
@@ -40,14 +40,14 @@ export function checkDirectories(disk: Disk, config: ServerConfig, propertiesPat
     if (identity.nodeId !== config.nodeId) {
       throw new StartProblem(
         exitCodes.directory,
-        `${directory} belongs to node ${identity.nodeId}, but ${propertiesPath} says node.id=${config.nodeId}. Correct node.id or log.dirs.`,
+        `${directory} belongs to node ${identity.nodeId}, but ${propertiesPath} sets node.id=${config.nodeId}. Correct node.id or log.dirs.`,
       )
     }
     for (const [other, { clusterId, directoryId }] of identities) {
       if (clusterId !== identity.clusterId) {
         throw new StartProblem(
           exitCodes.directory,
-          `${directory} belongs to cluster ${identity.clusterId}, but ${other} to cluster ${clusterId}. Take the one that is foreign out of log.dirs.`,
+          `${directory} belongs to cluster ${identity.clusterId}, but ${other} belongs to cluster ${clusterId}. Remove the wrong one from log.dirs.`,
         )
       }
       if (directoryId === identity.directoryId) {
@@ -64,8 +64,9 @@ export function checkDirectories(disk: Disk, config: ServerConfig, propertiesPat
 }
 
 /**
- * A node that is started with the configuration of the other way to agree would find metadata that are old, or none: replicas in an old ISR may lead without
- * what was acknowledged since. Where a move was broken off, the metadata log directory has not changed sides or all have. @throws StartProblem
+ * Rejects a ZooKeeper configuration for KRaft data, and the reverse. The node would find stale metadata or none, and a replica from a stale
+ * ISR could become leader without acknowledged records. After an interrupted migration to ZooKeeper, the metadata log directory decides the
+ * mode. @throws StartProblem
  */
 function refuseOtherQuorum(config: ServerConfig, identities: Identities, propertiesPath: string): void {
   const looked = config.zookeeper === null ? [...identities.values()] : [identities.get(config.metadataLogDir)]
@@ -74,8 +75,8 @@ function refuseOtherQuorum(config: ServerConfig, identities: Identities, propert
   const [is, wants, direction] = isOverZooKeeper ? ['ZooKeeper', 'KRaft', 'from-zookeeper'] : ['KRaft', 'ZooKeeper', 'to-zookeeper']
   throw new StartProblem(
     exitCodes.directory,
-    `Node ${config.nodeId} is of a cluster that agrees through ${is}, but ${propertiesPath} is for ${wants}. ` +
-      `Take the other configuration, or move the cluster with 'odradek migrate ${direction}'.`,
+    `Node ${config.nodeId} belongs to a ${is} cluster, but ${propertiesPath} is configured for ${wants}. ` +
+      `Use the ${is} configuration, or migrate the cluster with 'odradek migrate ${direction}'.`,
   )
 }
 
@@ -91,11 +92,11 @@ function isOnDeadDisk(disk: Disk, directory: string): boolean {
 function notFormatted(directory: string, propertiesPath: string): string {
   return (
     `${directory} is not formatted. Prepare it with: odradek storage format --cluster-id <id> --config ${propertiesPath} --ignore-formatted ` +
-    "(the id is the same on all nodes; 'odradek storage random-uuid' makes a new one)."
+    "(use the same id on all nodes; 'odradek storage random-uuid' generates one)."
   )
 }
 
-/** Takes the locks of all directories of a node before anything is read or written in them. @throws StartProblem */
+/** Locks all directories of a node. Call it before reading or writing their logs. @throws StartProblem */
 export function lockDirectories(lock: (path: string) => void, config: ServerConfig): void {
   for (const directory of directoriesOf(config)) {
     try {
@@ -105,14 +106,14 @@ export function lockDirectories(lock: (path: string) => void, config: ServerConf
       throw new StartProblem(
         exitCodes.directory,
         error.code === 'EAGAIN'
-          ? `${directory} is in use by another process (it holds the lock on ${lockName}). Stop that one, or give this node other log.dirs.`
+          ? `${directory} is in use by another process (it holds the lock on ${lockName}). Stop that process, or change this node's log.dirs.`
           : `${directory} cannot be locked: ${error.message}. It must be writable by this user.`,
       )
     }
   }
 }
 
-/** As `lockDirectories`, but for those that `checkDirectories` passes over; a disk that cannot be written to any more shows here. @throws StartProblem */
+/** Like `lockDirectories`, but skips log directories on failed disks, including disks that only fail on writes. @throws StartProblem */
 export function lockWorkingDirectories(lock: (path: string) => void, config: ServerConfig): void {
   const lockIfItWorks = (path: string): void => {
     try {
@@ -124,13 +125,13 @@ export function lockWorkingDirectories(lock: (path: string) => void, config: Ser
   lockDirectories(lockIfItWorks, config)
 }
 
-/** A start with many partitions to open and next to nothing to read in each, for all were closed in order. */
+/** Whether this start opens many partitions after a clean shutdown, so that each of them needs almost no reading. */
 export function isOfManyClosed(disk: Disk, { logDirs }: ServerConfig): boolean {
   try {
     const names = logDirs.map((directory) => disk.list(directory))
     return names.every((it) => it.includes(cleanShutdownName)) && names.flat().length >= manyPartitions
   } catch (error) {
-    // Opening the directory tells why
+    // The error is reported when the broker opens the directory.
     if (error instanceof DiskError) return false
     throw error
   }

@@ -16,12 +16,12 @@ import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { holdOptimizing } from './system/optimizing.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
 
-/** An orderly stop that has not come to its end by then is broken off. */
+/** A graceful shutdown is abandoned after this time. */
 const stopMsMax: Millis = 20_000
 /** Below this limit, Node.js and its threads leave too few descriptors to open a log. */
 const descriptorLimitMin = 64
 
-/** One node of a cluster in this process, with the roles that its configuration names. */
+/** Runs one node in this process, with the roles in its configuration. */
 export class NodeRun {
   private readonly ports: NodePorts
   private readonly config: ServerConfig
@@ -31,7 +31,7 @@ export class NodeRun {
   private controller: NodePart | null = null
   private stopping: Promise<boolean> | null = null
 
-  /** `onFailed`: a part that had started cannot go on. */
+  /** `onFailed` is called if the broker or the controller fails after it has started. */
   constructor(log: Log, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
     this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config.socketListenBacklogSize)
     this.config = config
@@ -39,7 +39,7 @@ export class NodeRun {
     this.onFailed = onFailed
   }
 
-  /** Resolves when all roles serve. Rejects with StartProblem, NetworkError, DiskError. */
+  /** Resolves when all roles are serving. Rejects with StartProblem, NetworkError, DiskError. */
   async start(): Promise<void> {
     const { config, ports } = this
     const { descriptors } = ports.disk
@@ -50,20 +50,20 @@ export class NodeRun {
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
     collectNowAndThen(ports.clock, () => largeFrames.hasUncounted)
     const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing() : null
-    // Side by side: the broker waits for the cluster's metadata in any case.
+    // Start both concurrently. The broker waits for the cluster metadata anyway.
     const starting = [this.startController(identities), this.startBroker()]
     try {
       await Promise.all(starting)
-      // Loading code and logs blocks the event loop, which harms nobody before the node is in service.
+      // Loading code and logs blocks the event loop, which is harmless before the node is in service.
       watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
     } finally {
       optimize?.()
-      // A part that still starts when another has failed must not fail unheard.
+      // If one role fails, a later failure of the other must not become an unhandled rejection.
       for (const part of starting) part.catch(() => {})
     }
   }
 
-  /** The broker hands its partitions over while the controller still runs. False: it took too long and was broken off. */
+  /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false on timeout. */
   stop(): Promise<boolean> {
     this.stopping ??= this.stopInOrder()
     return this.stopping

@@ -8,13 +8,13 @@ import type { NodePorts } from './system/ports.ts'
 
 /** A broker or a controller. */
 export interface NodePart {
-  /** Resolves when it serves; rejects with NetworkError, DiskError or StartProblem when it cannot. */
+  /** Resolves when it is serving. Rejects with NetworkError, DiskError or StartProblem. */
   start(): Promise<void>
-  /** An orderly stop. Idempotent. */
+  /** Shuts down gracefully. Idempotent. */
   stop(): Promise<void>
 }
 
-// Loaded when needed: a node loads only the roles that it has, and each thread only its own.
+// The imports are lazy, so a node loads only the code of its roles, and each thread only its own.
 
 export async function makeController(ports: Ports, start: ThreadStart): Promise<NodePart> {
   const [{ ControllerNode }, { configRules }] = await Promise.all([
@@ -28,7 +28,7 @@ export async function makeController(ports: Ports, start: ThreadStart): Promise<
   return new ControllerNode(ports, { ...options, quorum: quorumFor(withEnsemble, start.config, zookeeper, start.identity.clusterId) })
 }
 
-/** `onFatal`: the broker cannot go on. @throws DirectoryProblem */
+/** `onFatal` is called if the broker cannot continue. @throws DirectoryProblem */
 export async function makeBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
   const [{ BrokerNode }, { DeputyWorker }] = await Promise.all([import('../broker/broker-node.ts'), import('./deputy/deputy-worker.ts')])
   const { zookeeper } = config
@@ -45,7 +45,7 @@ export async function makeBroker(ports: NodePorts, config: ServerConfig, onFatal
   return create({ ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
 }
 
-/** Rejects with StartProblem when what TLS needs cannot be read. */
+/** Adds a TLS dialer if the ensemble needs one. Rejects with StartProblem if a keystore or truststore cannot be read. */
 async function reachEnsemble(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
   if (tls === null) return ports
   const { TlsDialer } = await import('./system/tls-dialer.ts')

@@ -57,12 +57,12 @@ function start(t: TestContext, path: string) {
         if (what.test(output)) resolve()
       }
       look()
-      void ended.then(() => reject(new Error(`ended without ${what}:\n${output}`)))
+      void ended.then(() => reject(new Error(`exited without printing ${what}:\n${output}`)))
     })
   return { child, ended, says, output: () => output }
 }
 
-/** A topic is created, records are produced and read back, over the node's own wire. */
+/** Creates a topic, produces records and reads them back over the network. */
 async function useCluster(t: TestContext, port: number): Promise<void> {
   const client = new ClusterClient(systemPorts(quiet), { bootstrap: [{ host: '127.0.0.1', port }], clientId: 'test' })
   t.after(() => client.close())
@@ -84,7 +84,7 @@ async function useCluster(t: TestContext, port: number): Promise<void> {
   assert.deepEqual([await client.listOffset(at, -2, options), await client.listOffset(at, -1, options)], [0, 3])
 }
 
-test('a node starts, serves, keeps a second one out of its directory, and stops in order', async (t) => {
+test('a node starts, serves, locks a second node out of its directory, and shuts down cleanly', async (t) => {
   const { folder, path, port } = await node(t, true)
   const first = start(t, path)
   await first.says(/node-started/)
@@ -94,20 +94,20 @@ test('a node starts, serves, keeps a second one out of its directory, and stops 
   assert.match(second.output(), /in use by another process/)
   first.child.kill('SIGTERM')
   assert.equal(await first.ended, 0, first.output())
-  assert.match(first.output(), /Stopped in order/)
+  assert.match(first.output(), /Shutdown completed/)
   assert.equal(existsSync(join(folder, 'data', '.lock')), false)
 })
 
-test('a port in use ends a node with status 71 and a line that says what to do', async (t) => {
+test('a node exits with status 71 and advice if its port is in use', async (t) => {
   const { path, port } = await node(t, true)
   const squatter = createServer().listen(port, '127.0.0.1')
   t.after(() => squatter.close())
   const run = start(t, path)
   assert.equal(await run.ended, 71, run.output())
-  assert.match(run.output(), new RegExp(`Port ${port} is in use\\. Stop what listens there`))
+  assert.match(run.output(), new RegExp(`Port ${port} is in use\\. Stop the process`))
 })
 
-test('a directory that was never formatted ends a node with status 70, a wrong property with 64', async (t) => {
+test('a node exits with status 70 for an unformatted directory, and with 64 for an invalid property', async (t) => {
   const { path } = await node(t, false)
   const run = start(t, path)
   assert.equal(await run.ended, 70)

@@ -7,11 +7,11 @@ import { NodeRun } from './node-run.ts'
 import { loadServerConfig } from './server-properties.ts'
 
 /**
- * Runs one node by its `server.properties` until it is told to stop; `overrides` are `name=value` and go before the file. Never returns before
- * the process ends, whose exit status is one of `exitCodes`.
+ * Runs one node until it is stopped. `overrides` are `name=value` and take precedence over the file. Never returns: the process exits with
+ * one of `exitCodes`.
  *
- * Signals stop it as `StopRequests` decides, and so does the exit of the parent that asked for events. Whatever nobody
- * caught ends the process loudly: all that was acknowledged is with the operating system by then.
+ * `StopRequests` interprets signals and the exit of a parent that receives events over IPC. An uncaught error is logged and ends the
+ * process, which is safe because all acknowledged data has been written to the operating system.
  */
 export async function runServer(propertiesPath: string, overrides: readonly string[]): Promise<void> {
   const log = logLinesFromEnvironment()
@@ -22,7 +22,7 @@ export async function runServer(propertiesPath: string, overrides: readonly stri
     const run = new NodeRun(log, config, propertiesPath, (error) => fail(log, error))
     takeSignals(log, run)
     await run.start()
-    log.write('info', 'node-started', `Node ${config.nodeId} serves as ${config.processRoles.join(' and ')}.`, {
+    log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,
       sinceProcessStartMs: Math.round(performance.now()),
     })
@@ -43,18 +43,18 @@ function takeSignals(log: LogLines, run: NodeRun): void {
     onStop: (why) => {
       log.write('info', 'node-stopping', `Shutting down gracefully (${why}). Send the signal again to exit immediately.`)
       void run.stop().then((orderly) => {
-        if (orderly) log.write('info', 'node-stopped', 'Stopped in order.')
-        else log.write('error', 'node-stopped', 'The orderly stop took too long and was broken off.')
+        if (orderly) log.write('info', 'node-stopped', 'Shutdown completed.')
+        else log.write('error', 'node-stopped', 'The graceful shutdown timed out. Exiting.')
         process.exit(orderly ? exitCodes.ok : exitCodes.failed)
       })
     },
     onForce: (why) => {
-      log.write('warn', 'node-stopped', `Stopped at once (${why}).`)
+      log.write('warn', 'node-stopped', `Exiting immediately (${why}).`)
       process.exit(exitCodes.failed)
     },
     onHangupIgnored: () =>
       log.write('info', 'hangup-ignored', 'Ignoring SIGHUP: not attached to a terminal. Send SIGTERM to stop this node.'),
   })
   if (process.env['ODRADEK_EVENTS'] === 'ipc' && process.connected)
-    process.once('disconnect', () => requests.stop('the parent process has gone'))
+    process.once('disconnect', () => requests.stop('the parent process has exited'))
 }

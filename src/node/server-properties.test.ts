@@ -8,7 +8,7 @@ import { loadServerConfig } from './server-properties.ts'
 
 const quiet: Log = { write: () => {} }
 
-test("a listener without a host is bound everywhere and told by this machine's name; a controller's by its name among the voters", () => {
+test('a listener without a host binds to all interfaces and advertises the host name; a controller advertises its voter address', () => {
   const folder = mkdtempSync(join(tmpdir(), 'odradek-properties-'))
   const file = join(folder, 'server.properties')
   const lines = [

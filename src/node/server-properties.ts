@@ -6,7 +6,7 @@ import { parseServerConfig } from '../config/parse-server-config.ts'
 import type { ConfigProblem, PropertyEntry, ServerConfig } from '../config/server-config.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
-/** The entries of a properties file in Java's syntax, each with its line; repeated names are kept. */
+/** Parses a Java properties file into entries with line numbers. Duplicate names are kept. */
 export function readProperties(text: string): readonly PropertyEntry[] {
   const { nodes } = new Properties(text)
   return nodes.flatMap((node) =>
@@ -15,8 +15,8 @@ export function readProperties(text: string): readonly PropertyEntry[] {
 }
 
 /**
- * Reads and checks a `server.properties`; `overrides` are `name=value` and go before the file. Warnings go to the log. @throws StartProblem that
- * names all that is wrong, each with its line
+ * Reads and validates a `server.properties`, and logs its warnings. `overrides` are `name=value` and take precedence over the file.
+ * @throws StartProblem that lists every error with its line
  */
 export function loadServerConfig(path: string, overrides: readonly string[], log: Log): ServerConfig {
   const over = overrides.map((text): PropertyEntry => {
@@ -29,10 +29,10 @@ export function loadServerConfig(path: string, overrides: readonly string[], log
   warn(path, parsed.warnings, log)
   if ('config' in parsed) return withHostName(parsed.config, hostname())
   const lines = parsed.problems.map((it) => `  ${place(path, it)}: ${it.name} ${it.message}`)
-  throw new StartProblem(exitCodes.usage, [`The configuration of this node is wrong:`, ...lines].join('\n'))
+  throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...lines].join('\n'))
 }
 
-/** A listener without a host is bound to every address; others are told this machine's name for it, as Kafka does. */
+/** Like Kafka, advertises this machine's host name for a listener that has no host. */
 export function withHostName(config: ServerConfig, name: string): ServerConfig {
   const named = (listeners: ServerConfig['listeners']): ServerConfig['listeners'] =>
     listeners.map((it) => (it.host === '' ? { ...it, host: name } : it))
@@ -47,7 +47,7 @@ function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {
-    throw new StartProblem(exitCodes.usage, `The configuration cannot be read: ${error instanceof Error ? error.message : String(error)}.`)
+    throw new StartProblem(exitCodes.usage, `Cannot read the configuration: ${error instanceof Error ? error.message : String(error)}.`)
   }
 }
 
@@ -55,12 +55,12 @@ function place(path: string, problem: ConfigProblem): string {
   return problem.line === 0 ? path : `${path}:${problem.line}`
 }
 
-/** What is known from Kafka and has no effect here is told in one line, the rest one by one. */
+/** Logs all Kafka properties that have no effect in one line, and every other warning in its own line. */
 function warn(path: string, warnings: readonly ConfigProblem[], log: Log): void {
   const withoutEffect = warnings.filter((it) => it.message.includes('no effect'))
   if (withoutEffect.length > 0) {
     const names = withoutEffect.map((it) => (it.line === 0 ? it.name : `${it.name} (line ${it.line})`)).join(', ')
-    log.write('warn', 'properties-without-effect', `${path}: known from Kafka, but without effect here: ${names}.`)
+    log.write('warn', 'properties-without-effect', `${path}: these Kafka properties have no effect in Odradek: ${names}.`)
   }
   for (const it of warnings) {
     if (!withoutEffect.includes(it)) log.write('warn', 'property-warning', `${place(path, it)}: ${it.name} ${it.message}.`)

@@ -26,7 +26,7 @@ test('signals within milliseconds are one request, and a later one forces the ex
   assert.deepEqual(calls, ['stop: SIGTERM', 'force: SIGINT'])
 })
 
-test('a hangup or the exit of a parent never cuts a shutdown short, and does not count as the first signal', async () => {
+test('a hangup or the exit of a parent never aborts a shutdown, and does not count as the first signal', async () => {
   const { clock, calls, requests } = setUp(true)
   requests.onHangup()
   await clock.advance(1_000)
@@ -34,7 +34,7 @@ test('a hangup or the exit of a parent never cuts a shutdown short, and does not
   await clock.advance(1_000)
   requests.onHangup()
   requests.onLauncherExit()
-  requests.stop('the parent process has gone')
+  requests.stop('the parent process has exited')
   assert.deepEqual(calls, ['stop: SIGHUP'])
 })
 

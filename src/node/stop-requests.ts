@@ -17,7 +17,7 @@ export interface StopListener {
   onHangupIgnored(): void
 }
 
-/** Decides what signals and the exit of a parent process mean. Only a repeated request from the user cuts a shutdown short. */
+/** Interprets signals and the exit of a parent process. Only a repeated request from the user aborts a graceful shutdown. */
 export class StopRequests {
   private readonly clock: Clock
   private readonly listener: StopListener

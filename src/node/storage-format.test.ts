@@ -42,10 +42,10 @@ const problem = (run: () => unknown): StartProblem => {
     if (error instanceof StartProblem) return error
     throw error
   }
-  throw new Error('no problem')
+  throw new Error('expected a StartProblem')
 }
 
-test('formatting gives each directory its identity and the metadata directory its first records', (t) => {
+test('format writes meta.properties to each directory, and the bootstrap records to the metadata directory', (t) => {
   const { folder, path } = node(t)
   const config = loadServerConfig(path, [], log)
   const done = formatStorage(ports, config, { clusterId: 'MkU3OEVBNTcwNTJENDM2Qg', ignoreFormatted: false })
@@ -74,29 +74,29 @@ test('formatting gives each directory its identity and the metadata directory it
   assert.equal(describeStorage(ports.disk, config).ok, true)
 })
 
-test('a formatted directory is not formatted again, and only its own cluster may ignore that', (t) => {
+test('a formatted directory is not formatted again, and --ignore-formatted requires the same cluster id', (t) => {
   const { path } = node(t)
   const config = loadServerConfig(path, [], log)
   formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false })
   assert.match(problem(() => formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false })).message, /--ignore-formatted/)
   assert.match(problem(() => formatStorage(ports, config, { clusterId: 'two', ignoreFormatted: true })).message, /belongs to cluster one/)
   const again = formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: true })
-  assert.ok(again.every((it) => it.what === 'was formatted already'))
+  assert.ok(again.every((it) => it.what === 'already formatted'))
 })
 
-test('a release is found by its name, and an unknown one is named', (t) => {
+test('a release is found by name, and an unknown release is reported', (t) => {
   const { path } = node(t)
   const config = loadServerConfig(path, [], log)
   assert.match(
     problem(() => formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false, releaseVersion: '9.9' })).message,
-    /no release '9.9'/,
+    /Unknown release '9.9'/,
   )
   const done = formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false, releaseVersion: '3.9' })
   assert.equal(done[0]?.metadataVersion, '3.9-IV0')
-  assert.equal(readBootstrap(ports.disk, done[0]?.directory ?? '')?.length, 1, 'without the consumer protocol, which came with 4.0')
+  assert.equal(readBootstrap(ports.disk, done[0]?.directory ?? '')?.length, 1, 'no group.version: the consumer protocol came with 4.0')
 })
 
-test('directories that are not formatted, of another node, or copies of each other are refused with what to do', (t) => {
+test('unformatted directories, those of another node and copies are rejected with advice', (t) => {
   const { folder, path } = node(t)
   const config = loadServerConfig(path, [], log)
   assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /not formatted.*storage format/)
@@ -113,12 +113,12 @@ test('directories that are not formatted, of another node, or copies of each oth
   assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /belongs to cluster two/)
 })
 
-test('a node does not start with the configuration of the other way to agree', (t) => {
+test('a node rejects a ZooKeeper configuration for KRaft data, and the reverse', (t) => {
   const { path } = node(t)
   const kraft = loadServerConfig(path, [], log)
   const overZooKeeper = { ...kraft, zookeeper: { connect: 'zk', sessionTimeoutMs: 1, connectionTimeoutMs: 1, digest: null, tls: null } }
   formatStorage(ports, kraft, { clusterId: 'one', ignoreFormatted: false })
-  assert.match(problem(() => checkDirectories(ports.disk, overZooKeeper, path)).message, /agrees through KRaft.*migrate to-zookeeper/)
+  assert.match(problem(() => checkDirectories(ports.disk, overZooKeeper, path)).message, /belongs to a KRaft cluster.*migrate to-zookeeper/)
   const other = node(t)
   const [config, configOverZooKeeper] = [kraft, overZooKeeper].map((it) => ({
     ...it,
@@ -128,10 +128,10 @@ test('a node does not start with the configuration of the other way to agree', (
   assert.ok(config !== undefined && configOverZooKeeper !== undefined)
   formatStorage(ports, configOverZooKeeper, { clusterId: 'one', ignoreFormatted: false })
   assert.equal(checkDirectories(ports.disk, configOverZooKeeper, path).size, 1)
-  assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /agrees through ZooKeeper.*migrate from-zookeeper/)
+  assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /belongs to a ZooKeeper cluster.*migrate from-zookeeper/)
 })
 
-test('a directory that another process holds is refused with status 70', (t) => {
+test('a directory that another process has locked is rejected with status 70', (t) => {
   const { path } = node(t)
   const config = loadServerConfig(path, [], log)
   formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false })
@@ -141,7 +141,7 @@ test('a directory that another process holds is refused with status 70', (t) => 
   assert.match(message, /in use by another process/)
 })
 
-test('all that is wrong in a server.properties is named with its line, and the status is 64', (t) => {
+test('every error in server.properties is reported with its line, and the status is 64', (t) => {
   const { path } = node(t, 'num.partitions=many', '# fine', 'min.insync.replica=2')
   const { exitCode, message } = problem(() => loadServerConfig(path, [], log))
   assert.equal(exitCode, 64)
@@ -149,7 +149,7 @@ test('all that is wrong in a server.properties is named with its line, and the s
   assert.match(message, new RegExp(`${path}:10: min.insync.replica`))
 })
 
-test('what has no effect is warned about in one line, and an override goes before the file', (t) => {
+test('properties without effect share one warning, and an override takes precedence over the file', (t) => {
   const { path } = node(t, 'num.io.threads=8', 'socket.send.buffer.bytes=1024', 'num.partitions=3')
   lines.length = 0
   const config = loadServerConfig(path, ['num.partitions=5'], log)
@@ -158,7 +158,7 @@ test('what has no effect is warned about in one line, and an override goes befor
   assert.match(lines[0] ?? '', /num\.io\.threads \(line 8\), socket\.send\.buffer\.bytes \(line 9\)/)
 })
 
-test('properties are read in the syntax of Java, each with its line', () => {
+test('properties are parsed in Java syntax, with line numbers', () => {
   assert.deepEqual(readProperties('# c\na = 1\nb: x\\\n  y\n! c\na=2\n'), [
     { name: 'a', value: '1', line: 2 },
     { name: 'b', value: 'xy', line: 3 },
@@ -166,7 +166,7 @@ test('properties are read in the syntax of Java, each with its line', () => {
   ])
 })
 
-test('what is formatted is there after a loss of power, with the folders above it', (t) => {
+test('formatted directories and their parents survive a power loss', (t) => {
   const { path } = node(t)
   const given = loadServerConfig(path, [], log)
   const config = { ...given, logDirs: ['/srv/odradek/a', '/srv/odradek/b'], metadataLogDir: '/srv/odradek/a' }
@@ -178,7 +178,7 @@ test('what is formatted is there after a loss of power, with the folders above i
   }
 })
 
-test('a directory whose disk has died is passed over, but for the one of the metadata', (t) => {
+test('a directory on a failed disk is skipped, unless it holds the metadata log', (t) => {
   const { path } = node(t)
   const config = loadServerConfig(path, [], log)
   const [first = '', second = ''] = config.logDirs
@@ -199,7 +199,7 @@ test('a directory whose disk has died is passed over, but for the one of the met
   assert.match(problem(() => lockWorkingDirectories(works, config)).message, /cannot be locked/)
 })
 
-test('a start is one of many closed partitions when there are 200, and each log directory was closed in order', (t) => {
+test('a start counts as a large clean start with 200 partitions and a clean shutdown of every log directory', (t) => {
   const { path } = node(t)
   const config = loadServerConfig(path, [], log)
   const [first = '', second = ''] = config.logDirs

@@ -12,22 +12,22 @@ export type StoragePorts = Pick<Ports, 'clock' | 'disk' | 'entropy'>
 
 export interface FormatOptions {
   readonly clusterId: string
-  /** Directories that are formatted already (for the same cluster and node) are left alone instead of being an error. */
+  /** Skips directories that are already formatted for the same cluster and node, instead of failing. */
   readonly ignoreFormatted: boolean
-  /** A release such as `4.3-IV0` or `4.3`, or its level; the newest when left out. */
+  /** A release such as `4.3-IV0` or `4.3`, or its feature level. Defaults to the latest. */
   readonly releaseVersion?: string
 }
 
-/** What happened to one directory. */
+/** The result for one directory. */
 export interface FormattedDirectory {
   readonly directory: string
-  readonly what: 'formatted' | 'was formatted already'
+  readonly what: 'formatted' | 'already formatted'
   readonly metadataVersion: string
 }
 
 /**
- * As `kafka-storage format`: gives each log directory of a node its identity (`meta.properties`), and the metadata log directory the records that the
- * first controller begins with (`bootstrap.checkpoint`). Nothing is written unless all can be. @throws StartProblem
+ * Like `kafka-storage format`: writes `meta.properties` to each log directory, and the first controller's initial records
+ * (`bootstrap.checkpoint`) to the metadata log directory. Checks all directories before writing to any. @throws StartProblem
  */
 export function formatStorage(ports: StoragePorts, config: ServerConfig, options: FormatOptions): readonly FormattedDirectory[] {
   const { clock, disk, entropy } = ports
@@ -43,30 +43,30 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
     }
     const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: entropy.uuid() }
     const identity = config.zookeeper === null ? own : ({ ...own, quorum: 'zookeeper' } as const)
-    // Last: a directory with meta.properties is whole.
+    // Written last, so that a directory with meta.properties is complete.
     disk.replaceSmallSync(join(directory, metaPropertiesName), formatMetaProperties(identity))
-    // Or a loss of power takes the directory away under a node that has given its vote
+    // Otherwise a power loss could remove the directory of a node that has already voted.
     for (const path of made) disk.syncDirectoryNow(dirname(path))
   }
   return directories.map((directory) => ({
     directory,
-    what: fresh.includes(directory) ? 'formatted' : 'was formatted already',
+    what: fresh.includes(directory) ? 'formatted' : 'already formatted',
     metadataVersion: version.name,
   }))
 }
 
-/** The directory and those above it that are not there yet. */
+/** The directory and its ancestors, as far as they do not exist yet. */
 function missingOf(disk: StoragePorts['disk'], directory: string): readonly string[] {
   if (disk.exists(directory) || dirname(directory) === directory) return []
   return [...missingOf(disk, dirname(directory)), directory]
 }
 
-/** Kafka takes any text; clients and tools expect what `random-uuid` makes. */
+/** Kafka accepts any text, but clients and tools expect the format that `random-uuid` generates. */
 function checkClusterId(clusterId: string): void {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(clusterId)) {
     throw new StartProblem(
       exitCodes.usage,
-      `'${clusterId}' cannot be a cluster id: take what 'odradek storage random-uuid' prints, the same on all nodes.`,
+      `'${clusterId}' is not a valid cluster id. Generate one with 'odradek storage random-uuid', and use it on all nodes.`,
     )
   }
 }
@@ -80,7 +80,7 @@ function findVersion(text: string | undefined): { readonly level: number; readon
   const names = metadataVersions.map((it) => it.name)
   throw new StartProblem(
     exitCodes.usage,
-    `There is no release '${text ?? ''}': those from ${names[0] ?? ''} to ${names.at(-1) ?? ''} are known.`,
+    `Unknown release '${text ?? ''}'. Supported releases are ${names[0] ?? ''} to ${names.at(-1) ?? ''}.`,
   )
 }
 
@@ -90,25 +90,25 @@ function isFresh(disk: Ports['disk'], directory: string, config: ServerConfig, o
   if (identity.clusterId !== options.clusterId) {
     throw new StartProblem(
       exitCodes.directory,
-      `${directory} belongs to cluster ${identity.clusterId}, not to ${options.clusterId}. It was left as it is.`,
+      `${directory} belongs to cluster ${identity.clusterId}, not to ${options.clusterId}. It was not changed.`,
     )
   }
   if (identity.nodeId !== config.nodeId) {
     throw new StartProblem(
       exitCodes.directory,
-      `${directory} belongs to node ${identity.nodeId}, not to node ${config.nodeId}. It was left as it is.`,
+      `${directory} belongs to node ${identity.nodeId}, not to node ${config.nodeId}. It was not changed.`,
     )
   }
   if (!options.ignoreFormatted) {
     throw new StartProblem(
       exitCodes.directory,
-      `${directory} is formatted already. With --ignore-formatted it is left as it is, and the others are formatted.`,
+      `${directory} is already formatted. Use --ignore-formatted to skip it and format the others.`,
     )
   }
   return false
 }
 
-/** What each log directory of a node holds, as `kafka-storage info`: lines for a person, and whether all is well. */
+/** Like `kafka-storage info`: returns the output lines, and whether all directories are formatted for this node. */
 export function describeStorage(disk: Ports['disk'], config: ServerConfig): { readonly lines: readonly string[]; readonly ok: boolean } {
   const lines: string[] = []
   let ok = true
@@ -121,7 +121,7 @@ export function describeStorage(disk: Ports['disk'], config: ServerConfig): { re
         : `${directory}: cluster.id=${identity.clusterId} node.id=${identity.nodeId} directory.id=${identity.directoryId}`,
     )
     if (identity !== null && identity.nodeId !== config.nodeId)
-      lines.push(`  belongs to another node: this configuration says node.id=${config.nodeId}`)
+      lines.push(`  belongs to another node: this configuration sets node.id=${config.nodeId}`)
   }
   return { lines, ok }
 }

@@ -6,8 +6,8 @@ import { collectNowAndThen } from '../system/collecting.ts'
 import { SystemNetwork } from '../system/network.ts'
 import type { DeputyStart, ToDeputy } from './deputy-worker.ts'
 
-// Entry of the deputy's thread. It touches no file, and has no log: lines are written by the thread that it stands in for.
-assert(parentPort !== null, 'the deputy runs in a thread')
+// The entry point of the backup heartbeat thread. It touches no file and does not log, because the main thread writes the log lines.
+assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: DeputyStart = workerData
 const ports = { clock: new SystemClock(), network: new SystemNetwork({ write: () => {} }) }
 const deputy = new Deputy(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)

@@ -11,14 +11,17 @@ import { WriteLoad } from './write-load.ts'
 const restartBackoffMs: Millis = 10_000
 
 export interface DeputyStart extends DeputyTimes {
-  /** `diskActivity.calls` of the broker's thread. */
+  /** `diskActivity.calls` of the broker thread. */
   readonly diskCalls: Int32Array
 }
 
-/** Null: stand down. */
+/** Null deactivates the backup heartbeat. */
 export type ToDeputy = Brief | null
 
-/** The deputy in its thread, seen from the broker's. The thread begins with the first heavy load, sleeps while there is none, and ends with the process. */
+/**
+ * The broker's handle to the backup heartbeat thread, which keeps the broker's session alive while the broker is blocked on a busy disk
+ * (decision 0027). The thread starts with the first heavy write load, idles without one, and ends with the process.
+ */
 export class DeputyWorker {
   private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
   private readonly config: ServerConfig
@@ -62,7 +65,7 @@ export class DeputyWorker {
     return worker
   }
 
-  /** The system may have no thread or file descriptor to give. A broker can do without this thread until the next attempt. */
+  /** The system may be out of threads or file descriptors. The broker runs without this thread until the next attempt. */
   private onFailed(error: unknown): void {
     this.worker = null
     this.isBriefed = false
@@ -70,7 +73,7 @@ export class DeputyWorker {
     this.ports.log.write(
       'warn',
       'deputy-failed',
-      `No thread sends heartbeats while this broker waits for its disk (${String(error)}): a busy disk may have it fenced. Check the limits on threads, memory and open files. The broker will try to start the thread again.`,
+      `The backup heartbeat thread failed (${String(error)}), so this broker may be fenced while it waits for a busy disk. Check the limits on threads, memory and open files. The broker will try to start the thread again.`,
     )
   }
 }

@@ -1,15 +1,15 @@
 import type { Millis } from '../../base/units.ts'
 
-/** About a megabyte a second. The span is how long Linux lets what was written wait for its disk (`vm.dirty_expire_centisecs`). */
+/** About 1 MB/s. The window is the time for which Linux may keep dirty pages (`vm.dirty_expire_centisecs`). */
 const heavyBytes = 32 * 1024 * 1024
 const spanMs: Millis = 30_000
 
-/** Whether so much has been written of late that it may be why a disk keeps somebody waiting. */
+/** Detects whether the broker has recently written enough for its own writes to explain a blocked disk call. */
 export class WriteLoad {
   private counted = { since: -Infinity, fromBytes: 0 }
   private heavyUntil: Millis = -Infinity
 
-  /** To be asked often. `bytesWritten`: since the process began. */
+  /** Call it frequently. `bytesWritten` is the total since the process started. */
   isHeavy(now: Millis, bytesWritten: number): boolean {
     const isReached = bytesWritten - this.counted.fromBytes >= heavyBytes
     if (isReached) this.heavyUntil = now + spanMs

@@ -7,16 +7,16 @@ import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 
 export interface EnsembleAddress {
-  /** As `zookeeper.connect`. */
+  /** In the format of `zookeeper.connect`. */
   readonly connect: string
-  /** `user:password`; null where the znodes are open to all. */
+  /** `user:password`; null if the znodes need no authentication. */
   readonly digest: string | null
 }
 
 const sessionTimeoutMs: Millis = 10_000
 const connectWithinMs: Millis = 20_000
 
-/** A session for the time of `use`. Rejects with StartProblem for what a person can mend, and with what `use` rejects with. */
+/** Keeps a session open while `use` runs. Rejects with StartProblem for ZooKeeper errors, and passes on the other errors of `use`. */
 export async function withEnsemble<T>(ports: ZooKeeperPorts, address: EnsembleAddress, use: (zk: ZooKeeper) => Promise<T>): Promise<T> {
   const { connect, digest } = address
   const isSensitive = (path: string): boolean => sensitivePaths.some((root) => path === root || path.startsWith(`${root}/`))
@@ -31,7 +31,7 @@ export async function withEnsemble<T>(ports: ZooKeeperPorts, address: EnsembleAd
   }
 }
 
-/** Whether the chroot is there: a client that is given one makes it. */
+/** Checks for the chroot from the root, because a client that connects with a chroot creates it. */
 export async function hasChroot(ports: ZooKeeperPorts, { connect, digest }: EnsembleAddress): Promise<boolean> {
   const { chroot } = parseConnectString(connect)
   if (chroot === '') return true
@@ -43,14 +43,14 @@ function connected(ports: ZooKeeperPorts, zk: ZooKeeper, connect: string): Promi
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new StartProblem(exitCodes.failed, why))
     const timer = ports.clock.after(connectWithinMs, () =>
-      fail(zk.connectProblem === null ? `No server of ZooKeeper answers at ${connect}.` : `${zk.connectProblem}.`),
+      fail(zk.connectProblem === null ? `No ZooKeeper server responds at ${connect}.` : `${zk.connectProblem}.`),
     )
     zk.start({
       onSession: (state) => {
         if (state === 'disconnected') return
         timer.cancel()
         if (state === 'connected') resolve()
-        else fail(`ZooKeeper at ${connect} refuses the session. Check --digest-file. ${zk.connectProblem ?? ''}`)
+        else fail(`ZooKeeper at ${connect} rejected the session. Check --digest-file. ${zk.connectProblem ?? ''}`)
       },
       onWatch: () => {},
     })
@@ -59,7 +59,7 @@ function connected(ports: ZooKeeperPorts, zk: ZooKeeper, connect: string): Promi
 
 function adviceFor(error: ZooKeeperError): string {
   const { code, path } = error
-  if (code === 'noAuth') return `ZooKeeper does not let ${path} be read or written: give the user who owns it with --digest-file.`
+  if (code === 'noAuth') return `ZooKeeper denied access to ${path}. Pass the credentials of its owner with --digest-file.`
   if (code === 'connectionLoss' || code === 'sessionExpired')
     return `The connection to ZooKeeper was lost (${path}). Run the command again.`
   return `ZooKeeper rejected a request: ${explain(error)}.`

@@ -33,7 +33,7 @@ const config = {
   metadataLogDir: 'a',
 } as unknown as ServerConfig
 
-/** Two directories of a broker of Kafka, and a third that is not there yet. */
+/** Two log directories of a Kafka broker. The third configured directory does not exist yet. */
 async function oldDisk(): Promise<MemoryDisk> {
   const disk = new MemoryDisk()
   for (const path of ['a', 'b']) {
@@ -58,7 +58,7 @@ function isWhole(disk: MemoryDisk): void {
   for (const path of ['a', 'b', 'c']) assert.equal(String(disk.readSmall(`${path}/.kafka_cleanshutdown`)), '{"version":0,"brokerEpoch":0}')
 }
 
-test('a node that dies anywhere, or loses power, is where it was or half-way; a repetition makes it whole', async () => {
+test('a crash or power loss at any step leaves the node unmigrated or partly migrated, and a second run completes it', async () => {
   const undisturbed = await oldDisk()
   const before = undisturbed.changes
   await goOver(undisturbed)

@@ -22,10 +22,10 @@ import { partitionProblems } from './partitions.ts'
 import { unenforcedIn } from './unenforced.ts'
 
 export interface MigrationOptions {
-  /** Of the node in the KRaft cluster. */
+  /** The node's KRaft configuration. */
   readonly config: ServerConfig
   readonly ensemble: EnsembleAddress
-  /** Nothing is written. */
+  /** A dry run: nothing is written. */
   readonly check: boolean
 }
 
@@ -34,33 +34,31 @@ export interface FromZooKeeperOptions extends MigrationOptions {
 }
 
 /**
- * Makes one node of a stopped cluster over ZooKeeper, ours or Kafka's, a node of a KRaft cluster. The ensemble is only read, and all is checked before
- * anything is written. `meta.properties` changes last: a node that dies before that is where it was. One that dies while those of several directories change
- * may start on neither side; a repetition makes all of it anew. Rejects with StartProblem and with what `readStoppedCluster` rejects with.
+ * Migrates one node of a stopped ZooKeeper-mode cluster (Odradek or Kafka) to KRaft. It only reads from the ensemble, and runs all checks
+ * before the first write. `meta.properties` changes last, so a crash before that leaves the node unmigrated. A crash between two
+ * directories may leave a node that starts in neither mode; a second run repeats the whole migration.
+ * Rejects with StartProblem and with the errors of `readStoppedCluster`.
  */
 export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions, say: (line: string) => void): Promise<void> {
   const { config, ensemble, check, acceptUnenforced } = options
   if (config.zookeeper !== null)
-    throw new StartProblem(
-      exitCodes.usage,
-      '--config is to name the configuration for KRaft: with process.roles, without zookeeper.connect.',
-    )
+    throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration: with process.roles and without zookeeper.connect.')
   const release = holdDirectories(ports.disk, config)
   try {
     const directories = directoriesFound(ports.disk, config)
-    if (isOfKraft(directories)) return say(`Node ${config.nodeId} is of a KRaft cluster already: there is nothing to do.`)
+    if (isOfKraft(directories)) return say(`Node ${config.nodeId} already belongs to a KRaft cluster. There is nothing to do.`)
     if (!(await hasChroot(ports, ensemble)))
-      throw new StartProblem(exitCodes.failed, `There is nothing at ${ensemble.connect}. Check --zookeeper, and its chroot.`)
+      throw new StartProblem(exitCodes.failed, `The chroot of ${ensemble.connect} does not exist. Check --zookeeper.`)
     const cluster = await withEnsemble(ports, ensemble, readStoppedCluster)
     describe(cluster, say)
     const obstacles = [...cluster.obstacles, ...obstaclesHere(ports, config, directories, cluster)]
     const unenforced = cluster.kind === 'Apache Kafka' ? unenforcedIn(cluster.records) : []
     tellUnenforced(unenforced, say)
     if (unenforced.length > 0 && !acceptUnenforced)
-      obstacles.push('What protected the cluster does so no more: --accept-unenforced goes on all the same.')
+      obstacles.push('The protections listed above will not be enforced. Pass --accept-unenforced to migrate anyway.')
     if (obstacles.length > 0)
       throw new StartProblem(exitCodes.failed, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)].join('\n'))
-    if (check) return say('This can be done. Nothing was changed.')
+    if (check) return say('The migration is possible. Nothing was changed.')
     await takeOver(ports, config, directories, cluster, say)
   } finally {
     release()
@@ -69,15 +67,15 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
 
 function describe({ kind, clusterId, records, position, leftOut }: StoppedCluster, say: (line: string) => void): void {
   const count = (type: string): number => records.filter((it) => it.type === type).length
-  say(`Cluster ${clusterId} of ${kind}: ${count('topic')} topics, ${count('partition')} partitions, ${count('config')} configurations.`)
-  say(`Its metadata become ${snapshotFileName(position)}: the same name on every node.`)
-  if (leftOut.length > 0) say('Not carried over, because KRaft has no place for it:')
+  say(`Cluster ${clusterId} (${kind}): ${count('topic')} topics, ${count('partition')} partitions, ${count('config')} configurations.`)
+  say(`Metadata snapshot: ${snapshotFileName(position)}. The name must be the same on every node.`)
+  if (leftOut.length > 0) say('Not migrated, because KRaft has no equivalent:')
   for (const it of leftOut) say(`  ${it}`)
 }
 
 function tellUnenforced(unenforced: readonly string[], say: (line: string) => void): void {
   if (unenforced.length === 0) return
-  say('Carried over, but not acted on:')
+  say('Migrated, but not enforced:')
   for (const it of unenforced) say(`  ${it}`)
 }
 
@@ -94,13 +92,13 @@ function obstaclesHere(
     ...foreign,
     ...unclean.map(
       ({ path }) =>
-        `${path} was not closed in order, and may lack what was acknowledged. Start the broker again with Kafka, and stop it with SIGTERM.`,
+        `${path} was not shut down cleanly and may lack acknowledged records. Start the broker again with Kafka, and stop it with SIGTERM.`,
     ),
     ...partitionProblems(disk, config.logDirs, records, { broker: config.nodeId, looksAtFormat: kind === 'Apache Kafka' }),
   ]
 }
 
-/** What is written, when all was checked. Rejects with DiskError. */
+/** Performs the writes of the migration, after all checks have passed. Rejects with DiskError. */
 export async function takeOver(
   ports: Ports,
   config: ServerConfig,
@@ -115,14 +113,14 @@ export async function takeOver(
     await writeMetadata(ports, join(config.metadataLogDir, `${metadataTopic}-0`), cluster)
   }
   if (cluster.kind === 'Apache Kafka') noteCleanStop(disk, directories)
-  say('Changing sides.')
+  say('Updating meta.properties.')
   const fresh = directories.filter((it) => it.side === 'new')
   const old = directories.filter((it) => it.side !== 'new')
-  // Kafka does not go back to directories of which one has changed, our nodes go by the metadata log's
+  // Kafka refuses to start once any directory has changed, while Odradek decides by the metadata log directory.
   const ordered = cluster.kind === 'Apache Kafka' ? old : old.reverse()
   moveTo('KRaft', ports, [...fresh, ...ordered], { clusterId: cluster.clusterId, nodeId: config.nodeId })
   say(
-    `Node ${config.nodeId} is of the KRaft cluster ${cluster.clusterId} now. When all nodes are, start them with their new configuration.`,
+    `Node ${config.nodeId} now belongs to the KRaft cluster ${cluster.clusterId}. After migrating all nodes, start them with their new configuration.`,
   )
 }
 
@@ -133,7 +131,7 @@ function makeDurably({ disk }: Pick<Ports, 'disk'>, path: string): void {
   disk.syncDirectoryNow(dirname(path))
 }
 
-/** Whatever is there is of an earlier life in KRaft, or of an earlier attempt. */
+/** Replaces the directory. Any content is left over from an earlier KRaft cluster or an earlier attempt. */
 async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, directory: string, cluster: StoppedCluster): Promise<void> {
   const { position, timestamp, records } = cluster
   disk.removeTree(directory)

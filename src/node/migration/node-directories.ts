@@ -16,14 +16,14 @@ import { directoriesOf, lockDirectories, metaPropertiesName, readIdentity } from
 
 const runningName = '.odradek_running'
 
-/** One log directory of a node, as `meta.properties` has it. `new`: it has none. */
+/** A log directory and its mode according to `meta.properties`; 'new' if that file is missing. */
 export type NodeDirectory = { readonly path: string } & (
   | { readonly side: 'new' }
   | { readonly side: 'Kafka over ZooKeeper'; readonly clusterId: string; readonly nodeId: NodeId }
   | { readonly side: 'ZooKeeper' | 'KRaft'; readonly clusterId: string; readonly nodeId: NodeId; readonly directoryId: Uuid }
 )
 
-/** The metadata log's first. @throws StartProblem */
+/** The metadata log directory comes first. @throws StartProblem */
 export function directoriesFound(disk: Disk, config: ServerConfig): readonly NodeDirectory[] {
   return directoriesOf(config).map((path) => {
     const earlier = earlierIdentity(disk, join(path, metaPropertiesName))
@@ -40,19 +40,21 @@ function earlierIdentity(disk: Disk, path: string) {
     return disk.exists(path) ? parseEarlierMetaProperties(disk.readSmall(path).toString()) : null
   } catch (error) {
     if (!(error instanceof CheckpointError)) throw error
-    throw new StartProblem(exitCodes.directory, `${path} cannot be used: ${error.message}.`)
+    throw new StartProblem(exitCodes.directory, `Cannot use ${path}: ${error.message}.`)
   }
 }
 
-/** Directories of another cluster, or of another node. */
+/** Returns one message for each directory that belongs to another cluster or node. */
 export function foreignAmong(directories: readonly NodeDirectory[], clusterId: string, nodeId: NodeId): readonly string[] {
   return directories.flatMap((it) => {
     if (it.side === 'new' || (it.clusterId === clusterId && it.nodeId === nodeId)) return []
-    return [`${it.path} is of node ${it.nodeId} of cluster ${it.clusterId}, not of node ${nodeId} of cluster ${clusterId}. Check log.dirs.`]
+    return [
+      `${it.path} belongs to node ${it.nodeId} of cluster ${it.clusterId}, not to node ${nodeId} of cluster ${clusterId}. Check log.dirs.`,
+    ]
   })
 }
 
-/** Nobody may use the directories meanwhile. Returns what ends that. @throws StartProblem when somebody does */
+/** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */
 export function holdDirectories(disk: Disk, config: ServerConfig): () => void {
   const held: { release(): void }[] = []
   const release = (): void => {
@@ -67,15 +69,15 @@ export function holdDirectories(disk: Disk, config: ServerConfig): () => void {
   return release
 }
 
-/** Whether the node is of a KRaft cluster, and wholly: one that was broken off in between has not run since. */
+/** Whether all formatted directories are in KRaft mode. A node whose migration was interrupted has not run since. */
 export function isOfKraft(directories: readonly NodeDirectory[]): boolean {
   return directories[0]?.side === 'KRaft' && directories.every((it) => it.side === 'KRaft' || it.side === 'new')
 }
 
-/** What `meta.properties` was before: whoever calls a move off, before any node was started on the other side, puts it back. */
+/** A backup of `meta.properties`. Restoring it undoes a migration, as long as no node has started in the new mode. */
 const earlierName = `${metaPropertiesName}.before`
 
-/** These directories are of a node on that side now, one after the other. Ids of directories stay. Throws DiskError. */
+/** Rewrites `meta.properties` for the new mode, one directory at a time, keeping the directory ids. Throws DiskError. */
 export function moveTo(
   side: 'KRaft' | 'ZooKeeper',
   { disk, entropy }: { readonly disk: Disk; readonly entropy: Entropy },
@@ -93,12 +95,15 @@ export function moveTo(
   }
 }
 
-/** The broker that stopped in order has everything, and says so when it registers: under the epoch that it has in the metadata. Throws DiskError. */
+/**
+ * Writes the clean shutdown marker with the broker epoch of the migrated metadata, so the broker registers as having lost nothing. Throws
+ * DiskError.
+ */
 export function noteCleanStop(disk: Disk, directories: readonly NodeDirectory[]): void {
   for (const { path } of directories) disk.replaceSmallSync(join(path, cleanShutdownName), formatCleanShutdown(MIGRATED_BROKER_EPOCH))
 }
 
-/** The highest epoch under which the broker of these directories has registered, as far as they say; -1 when they do not. Throws DiskError. */
+/** The highest broker epoch in the directories' marker files; -1 if there is none. Throws DiskError. */
 export function lastBrokerEpoch(disk: Disk, directories: readonly NodeDirectory[]): Offset {
   const marks = directories.flatMap(({ path }) => [cleanShutdownName, runningName].map((name) => join(path, name)))
   return Math.max(-1, ...marks.filter((path) => disk.exists(path)).map((path) => parseCleanShutdown(disk.readSmall(path).toString())))

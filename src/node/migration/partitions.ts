@@ -6,14 +6,15 @@ import { parsePartitionName } from '../../log/directory-names.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import { MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
 
-/** A sentence names so many partitions; of the others it says how many they are. */
+/** A message lists this many partitions by name, and counts the rest. */
 const namedMax = 5
 
 /**
- * Holds the partitions that lie in the log directories of a broker against the metadata. What is wrong, one sentence each:
+ * Compares the partitions in a broker's log directories with the metadata, and returns one message per kind of problem:
  *
- *  - a replica that is said to be in sync and is not there, or of another topic of that name;
- *  - record batches older than magic 2 (before Kafka 0.11), which are not read here. The first batch of each segment is looked at: formats only went up.
+ * - An ISR member's replica is missing, or belongs to another topic of the same name.
+ * - Batches are older than magic 2 (Kafka 0.11), which is not supported. Checking each segment's first batch is enough, because the format
+ *   version never decreases.
  */
 export function partitionProblems(
   disk: Disk,
@@ -39,11 +40,11 @@ export function partitionProblems(
     }
   }
   return [
-    ...problem(wanted.keys(), 'are in sync here by the metadata, and not in log.dirs. Is a directory missing there?'),
-    ...problem(others, 'are of another topic than the one that has their name in the metadata.'),
+    ...problem(wanted.keys(), 'have this broker in their ISR, but are missing from log.dirs. Check that log.dirs is complete.'),
+    ...problem(others, 'have a topic id that differs from the metadata.'),
     ...problem(
       old,
-      'have records in a format from before Kafka 0.11, which is not read here. Copy these topics with Kafka, or let them expire.',
+      'contain records in a format from before Kafka 0.11, which is not supported. Copy these topics with Kafka, or let the records expire.',
     ),
   ]
 }
@@ -52,7 +53,7 @@ function problem(partitions: Iterable<string>, what: string): readonly string[] 
   const names = [...partitions]
   if (names.length === 0) return []
   const more = names.length > namedMax ? `, and ${names.length - namedMax} more` : ''
-  return [`Partitions ${what} These: ${names.slice(0, namedMax).join(', ')}${more}.`]
+  return [`Some partitions ${what} Affected: ${names.slice(0, namedMax).join(', ')}${more}.`]
 }
 
 function topicIdOf(disk: Disk, path: string): Uuid | null {
@@ -60,7 +61,7 @@ function topicIdOf(disk: Disk, path: string): Uuid | null {
     const file = join(path, 'partition.metadata')
     return disk.exists(file) ? parsePartitionMetadata(disk.readSmall(file).toString()) : null
   } catch (error) {
-    // It is made anew where it does not say anything
+    // The broker rewrites an unparsable file.
     if (error instanceof CheckpointError) return null
     throw error
   }

@@ -14,21 +14,22 @@ import { directoriesFound, foreignAmong, holdDirectories, lastBrokerEpoch, moveT
 const lookEveryMs: Millis = 250
 
 /**
- * Makes one node of a stopped KRaft cluster a node of a cluster over ZooKeeper. It runs on all nodes at the same time: the controllers among them agree on what is committed, the one that
- * is elected writes it into the ensemble in one commit, and then each node changes sides. A node that dies before is where it was; the command is repeated.
+ * Migrates one node of a stopped KRaft cluster to ZooKeeper mode. It runs on all nodes at the same time: the controllers elect a leader,
+ * the leader writes the committed metadata to the ensemble in one commit, and then each node rewrites its `meta.properties`. A crash before
+ * that leaves the node unmigrated, and the command can be run again.
  * Rejects with StartProblem, HandOverError, ForeignEnsembleError, ZnodeError, NetworkError, DiskError.
  */
 export async function toZooKeeper(ports: Ports, options: MigrationOptions, say: (line: string) => void): Promise<void> {
   const { config, ensemble, check } = options
   if (config.zookeeper !== null)
-    throw new StartProblem(exitCodes.usage, '--config is to name the configuration for KRaft: the one with which the node has run so far.')
+    throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration that the node has been running with.')
   const release = holdDirectories(ports.disk, config)
   try {
     const directories = directoriesFound(ports.disk, config)
     const [own] = directories
-    if (own?.side === 'ZooKeeper') return say(`Node ${config.nodeId} is of a cluster over ZooKeeper already: there is nothing to do.`)
+    if (own?.side === 'ZooKeeper') return say(`Node ${config.nodeId} already belongs to a ZooKeeper cluster. There is nothing to do.`)
     if (own?.side !== 'KRaft')
-      throw new StartProblem(exitCodes.directory, `${own?.path ?? ''} is not of a KRaft cluster. Nothing was changed.`)
+      throw new StartProblem(exitCodes.directory, `${own?.path ?? ''} does not belong to a KRaft cluster. Nothing was changed.`)
     const whose = { clusterId: own.clusterId, nodeId: own.nodeId, directoryId: own.directoryId }
     const obstacles = foreignAmong(directories, own.clusterId, config.nodeId)
     if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles].join('\n  '))
@@ -38,10 +39,10 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, say: 
       if (before === null) await handOver(ports, config, whose, zk, say)
       else await refuseIfGoneOn(ports, config, whose, directories, before)
     })
-    say('Changing sides.')
+    say('Updating meta.properties.')
     moveTo('ZooKeeper', ports, directories, whose)
     say(
-      `Node ${config.nodeId} is of a cluster over ZooKeeper now. When all nodes are, start them with zookeeper.connect=${ensemble.connect}.`,
+      `Node ${config.nodeId} now belongs to a ZooKeeper cluster. After migrating all nodes, start them with zookeeper.connect=${ensemble.connect}.`,
     )
   } finally {
     release()
@@ -54,12 +55,12 @@ async function tryOnly(
   { clusterId }: DirectoryIdentity,
   say: (line: string) => void,
 ): Promise<void> {
-  // A chroot that is not there is made later
+  // A missing chroot is fine: the migration creates it.
   if (await hasChroot(ports, ensemble)) await withEnsemble(ports, ensemble, (zk) => handedOverTo(zk, clusterId))
-  say('This can be done. Nothing was changed.')
+  say('The migration is possible. Nothing was changed.')
 }
 
-/** A voter knows it from its log, a broker from the epoch under which it has run last. */
+/** Throws if the cluster ran in KRaft mode after an earlier migration. A voter detects that from its log, a broker from its last epoch. */
 async function refuseIfGoneOn(
   ports: Ports,
   config: ServerConfig,
@@ -70,11 +71,11 @@ async function refuseIfGoneOn(
   const asVoter = config.processRoles.includes('controller') && (await hasGoneOn(ports, config, whose, handedOver.epoch))
   if (!asVoter && lastBrokerEpoch(ports.disk, directories) < handedOver.endOffset) return
   throw new HandOverError(
-    'The cluster was handed over before, and has gone on with KRaft since: what the ensemble has is old. Remove it, or give another chroot.',
+    'The ensemble holds stale metadata: the cluster has run in KRaft mode since it was migrated there. Remove the znodes, or use another chroot.',
   )
 }
 
-/** Resolves when the ensemble has the metadata, whoever wrote them. */
+/** Resolves when the ensemble has the metadata, whichever node wrote it. */
 async function handOver(
   ports: Ports,
   config: ServerConfig,
@@ -85,11 +86,11 @@ async function handOver(
   let ready: ClusterToWrite | null = null
   const onReady = (cluster: ClusterToWrite): void => {
     ready = cluster
-    say(`Writing the metadata up to offset ${cluster.endOffset} into ZooKeeper.`)
+    say(`Writing the metadata up to offset ${cluster.endOffset} to ZooKeeper.`)
   }
   const quorum = config.processRoles.includes('controller') ? new HandOver(ports, config, whose, onReady) : null
   await quorum?.start()
-  say('Waiting until most controllers take part: run this command on all nodes.')
+  say('Waiting for a majority of the controllers. Run this command on all nodes.')
   try {
     for (let done = false; !done;) {
       done = await attempt(async () => {
@@ -109,7 +110,7 @@ function writeIn(ports: Ports, config: ServerConfig, zk: ZooKeeper, cluster: Clu
   return writeCluster(ports.clock, zk, { id: config.nodeId, endpoint }, cluster)
 }
 
-/** A lost connection is no answer: the ensemble is asked again. */
+/** Returns false after a connection loss, so that the caller retries. */
 async function attempt(work: () => Promise<boolean>): Promise<boolean> {
   try {
     return await work()

@@ -1,13 +1,13 @@
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 
-/** What Kafka goes by and this release does not, by the record that says it. A kind that is enforced one day leaves this list. */
+/** The metadata records that Kafka enforces and this release does not. Remove an entry when its feature is implemented. */
 const unenforced = [
-  ['accessControlEntry', 'access control entries', 'everybody may do everything'],
-  ['userScramCredential', 'SCRAM credentials', 'nobody is asked who he is'],
-  ['clientQuota', 'quotas', 'nobody is slowed down'],
+  ['accessControlEntry', 'access control entries', 'all clients may perform all operations'],
+  ['userScramCredential', 'SCRAM credentials', 'clients are not authenticated'],
+  ['clientQuota', 'quotas', 'clients are not throttled'],
 ] as const
 
-/** What protected a cluster of Kafka and would not protect it here: one sentence each. */
+/** Returns one line for each kind of protection that the Kafka cluster uses and that would not be enforced here. */
 export function unenforcedIn(records: readonly MetadataRecord[]): readonly string[] {
   return unenforced.flatMap(([type, what, then]) => {
     const count = records.filter((it) => it.type === type).length

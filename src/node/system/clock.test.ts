@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SystemClock } from './clock.ts'
 
-test('a timer never fires before its time, whatever has kept the thread when it was set', async () => {
+test('a timer never fires early, even if the thread was busy when it was set', async () => {
   const clock = new SystemClock()
-  // The clock's timers do not keep a process alive
+  // The clock's timers do not keep the process alive.
   const awake = setInterval(() => {}, 1000)
   for (const delay of [0, 1, 2.5, 19.9, 20.1, 45]) {
     const busyUntil = clock.mono() + 5

@@ -3,11 +3,11 @@ import type { Millis, Timestamp } from '../../base/units.ts'
 import { Timers } from './timers.ts'
 
 /**
- * The operating system's clock and the event loop's turns.
+ * The operating system's clock, and the iterations of the event loop.
  *
- * A turn is one pass of the loop over what the kernel has ready: all sockets that have bytes are read, with the microtasks of each, then the
- * ends of turn run (setImmediate comes right after the kernel's events). What an end of turn sets going by promises is part of the turn too: the
- * queue is looked at again once the microtasks are done, before any more input. Timers that run at one time are a turn together.
+ * An iteration reads all ready sockets, running the microtasks of each, and then runs the `endOfIteration` callbacks (setImmediate follows
+ * the poll phase). Work that those callbacks start through promises belongs to the same iteration: the queue is drained again after the
+ * microtasks, before any further input. Timers that fire together also form one iteration.
  */
 export class SystemClock implements Clock {
   private queue: (() => void)[] = []
@@ -26,7 +26,7 @@ export class SystemClock implements Clock {
     return this.timers.after(delay, run, mayBeLateBy)
   }
 
-  /** Has `hear` called at each waking for a timer, with the milliseconds that it came too late. */
+  /** Calls `listener` at each timer wake-up, with the milliseconds by which it was late. */
   onLate(hear: (lateness: Millis) => void): void {
     this.timers.onLate = hear
   }
@@ -47,7 +47,7 @@ export class SystemClock implements Clock {
       this.armed = false
       return
     }
-    // Until the microtasks of this round are done, what is added waits for the next round and not for the next immediate.
+    // Callbacks added before this round's microtasks finish run in the next round, without waiting for another setImmediate.
     this.armed = true
     const runs = this.queue
     this.queue = []
@@ -56,7 +56,7 @@ export class SystemClock implements Clock {
   }
 
   private drainAfterMicrotasks(): void {
-    // A tick that is asked for by a microtask comes when all microtasks are done.
+    // A tick that a microtask schedules runs after all microtasks.
     queueMicrotask(() => process.nextTick(this.drain))
   }
 }

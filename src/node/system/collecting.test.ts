@@ -5,13 +5,13 @@ import { LargeFrames } from '../../protocol/large-frames.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { collectNowAndThen } from './collecting.ts'
 
-test('a thread that makes next to no garbage gets rid of it all the same, again and again, and without a warning', async () => {
+test('an almost idle thread collects its garbage periodically, without a warning', async () => {
   const clock = new ManualClock()
   collectNowAndThen(clock)
   const warnings: Error[] = []
   process.removeAllListeners('warning').on('warning', (warning) => warnings.push(warning))
   let collected = 0
-  // Only a full collection tells a registry
+  // Only a full collection notifies a registry.
   const registry = new FinalizationRegistry(() => (collected += 1))
   for (let round = 1; round <= 5; round += 1) {
     registry.register({}, round)
@@ -22,15 +22,15 @@ test('a thread that makes next to no garbage gets rid of it all the same, again 
     }
     assert.equal(collected, round)
   }
-  process.emitWarning('of somebody else')
+  process.emitWarning('an unrelated warning')
   await sleep(0)
   assert.deepEqual(
     warnings.map(({ message }) => message),
-    ['of somebody else'],
+    ['an unrelated warning'],
   )
 })
 
-test('the block of a large frame goes back to the system, also where none was there at first', async () => {
+test('the block of a large frame is freed, even if it is allocated after the first checks', async () => {
   const clock = new ManualClock()
   const frames = new LargeFrames()
   collectNowAndThen(clock, () => frames.hasUncounted)

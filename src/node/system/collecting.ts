@@ -5,18 +5,19 @@ import type { Millis } from '../../base/units.ts'
 const pauseMs: Millis = 120_000
 
 /**
- * Has V8 collect this thread's old garbage every two minutes. By itself it waits until there are some 8 MiB more, which takes a controller that stands by hours: to
- * whoever watches the process that looks like a leak. `isWorthIt` is for a busy thread: there V8 follows such collections with more of its own, and
- * what is resident swings by 15 MiB.
+ * Triggers a full garbage collection of this thread every two minutes. V8 on its own waits for about 8 MiB of growth, which takes a standby
+ * controller hours and looks like a leak. A busy thread passes `isWorthIt`, because there V8 follows each such collection with more of its
+ * own, and the resident size swings by 15 MiB.
  *
- * A measurement is the way to a collection in small steps that needs no flag. Node calls it experimental; where it is gone or fails, garbage only stays for longer.
+ * `vm.measureMemory` starts an incremental collection without a command-line flag. It is experimental; if it fails or is removed, garbage
+ * only stays longer.
  */
 export function collectNowAndThen(clock: Clock, isWorthIt = (): boolean => true): void {
   const again = (): void => collectNowAndThen(clock, isWorthIt)
   clock.after(pauseMs, () => (isWorthIt() ? void collect().then(again, again) : again()), pauseMs / 8)
 }
 
-/** Without Node's warning, which is nothing that an operator could act on, and would stand between lines of JSON. */
+/** Suppresses Node's experimental warning, which an operator cannot act on and which would break a log of JSON lines. */
 async function collect(): Promise<unknown> {
   const emitWarning: unknown = Reflect.get(process, 'emitWarning')
   process.emitWarning = () => {}

@@ -31,7 +31,7 @@ class SystemShortageDeps implements ShortageDeps {
     try {
       for (const fd of openNullDevice(count, path)) closeSync(fd)
     } catch (error) {
-      // A sandbox without a null device says nothing about descriptors.
+      // In a sandbox without a null device, the error does not indicate a descriptor shortage.
       if (isOutOfFiles(error)) throw error
     }
   }

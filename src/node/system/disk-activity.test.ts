@@ -29,7 +29,7 @@ async function useEverything(disk: SystemDisk, folder: string): Promise<void> {
   disk.removeTree(folder)
 }
 
-test('another thread can see every call to a disk that blocks this one, also amid work that is done in the pool', async (t) => {
+test('every blocking disk call is visible to other threads, including those within asynchronous operations', async (t) => {
   const folder = fs.mkdtempSync(join(tmpdir(), 'odradek-activity-'))
   const [seen, unseen] = [new Set<string>(), new Set<string>()]
   const blocking = Object.entries(fs).filter(([name]) => name.endsWith('Sync'))

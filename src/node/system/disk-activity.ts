@@ -1,6 +1,6 @@
-/** What this thread does with its disks in calls that block it. */
+/** Counters for this thread's blocking disk calls. */
 export const diskActivity = {
-  /** One number: in how many such calls it is now. Other threads may look. */
+  /** One element: the number of such calls in progress. Other threads may read it. */
   calls: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)),
   bytesWritten: 0,
 }

@@ -1,16 +1,16 @@
 import { DiskError } from '../../base/ports.ts'
 import { diskActivity } from './disk-activity.ts'
 
-/** What Node throws, as what the ports promise. */
+/** Converts an error of node:fs to the DiskError that the Disk port specifies. */
 export function diskError(error: unknown, action: string, path: string): Error {
   if (error instanceof DiskError) return error
   if (!(error instanceof Error)) return new DiskError('EUNKNOWN', path, action)
   const code = (error as NodeJS.ErrnoException).code
-  // An error without a code of the system is a bug of ours (a wrong argument), and no matter of the disk.
+  // An error without a system code is a bug, such as an invalid argument, and not a disk failure.
   return code === undefined || code.startsWith('ERR_') ? error : new DiskError(code, path, action)
 }
 
-/** For a call that blocks: it counts in `diskActivity` meanwhile. */
+/** Runs a blocking call, counts it in `diskActivity` and converts its errors. */
 export function wrapped<T>(action: string, path: string, run: () => T): T {
   Atomics.add(diskActivity.calls, 0, 1)
   try {

@@ -17,7 +17,7 @@ function folder(t: TestContext): string {
 
 const disk = new SystemDisk()
 
-test('a file holds what was written where it was written, by either way of writing and reading', async (t) => {
+test('synchronous and asynchronous reads and writes use the given positions', async (t) => {
   const file = disk.open(join(folder(t), 'f'), { create: true })
   file.write(0, [Buffer.from('hello '), Buffer.from('world')])
   await file.writeAsync(11, [Buffer.from('!'), Buffer.alloc(0), Buffer.from('?')])
@@ -35,7 +35,7 @@ test('a file holds what was written where it was written, by either way of writi
   file.close()
 })
 
-test('more buffers than the system takes in one call are all written', (t) => {
+test('a write of more buffers than one system call accepts is complete', (t) => {
   const file = disk.open(join(folder(t), 'f'), { create: true })
   const parts = Array.from({ length: 5_000 }, (_, at) => Buffer.from([at & 0xff]))
   file.write(0, parts)
@@ -45,7 +45,7 @@ test('more buffers than the system takes in one call are all written', (t) => {
   file.close()
 })
 
-test('failures are DiskErrors with the code of the system', (t) => {
+test('failures are DiskErrors with the system error code', (t) => {
   const path = folder(t)
   const code = (run: () => unknown): string => {
     try {
@@ -83,14 +83,14 @@ test('failures are DiskErrors with the code of the system', (t) => {
   )
 })
 
-test('a full disk is an ENOSPC', { skip: !readdirSync('/dev').includes('full') }, async () => {
+test('a full disk causes ENOSPC', { skip: !readdirSync('/dev').includes('full') }, async () => {
   const file = disk.open('/dev/full', { create: false })
   assert.throws(() => file.write(0, [Buffer.from('x')]), { name: 'DiskError', code: 'ENOSPC' })
   await assert.rejects(file.writeAsync(0, [Buffer.from('x')]), { name: 'DiskError', code: 'ENOSPC' })
   file.close()
 })
 
-test('a file that is closed while it is read keeps its number until the read is done', async (t) => {
+test('a file that is closed during a read keeps its descriptor until the read completes', async (t) => {
   const path = folder(t)
   const file = disk.open(join(path, 'a'), { create: true })
   file.write(0, [Buffer.alloc(100_000, 1)])
@@ -104,7 +104,7 @@ test('a file that is closed while it is read keeps its number until the read is 
   other.close()
 })
 
-test('a small file is replaced as a whole, and the newest content stays', async (t) => {
+test('a small file is replaced atomically, and the latest content wins', async (t) => {
   const path = folder(t)
   const target = join(path, 'small')
   const all = [1, 2, 3, 4, 5].map((n) => disk.replaceSmall(target, `async ${n}`))
@@ -139,12 +139,12 @@ test('a lock taken early has one user at a time, and outlasts that user', (t) =>
   disk.lock(path).release()
 })
 
-test('space is told in bytes', (t) => {
+test('space is reported in bytes', (t) => {
   const { free, total } = disk.space(folder(t))
   assert.ok(total > 0 && free >= 0 && free <= total)
 })
 
-test('a small file that a log writes while it is being replaced harms neither', async (t) => {
+test('writeSmall and a concurrent replaceSmall of the same file do not corrupt it', async (t) => {
   const path = join(folder(t), 'leader-epoch-checkpoint')
   writeSmall(disk, path, 'first')
   for (let n = 0; n < 50; n += 1) {
@@ -156,7 +156,7 @@ test('a small file that a log writes while it is being replaced harms neither', 
   }
 })
 
-/** Calls into the thread pool that have not come back to us. */
+/** The number of pending thread pool calls. */
 const underWay = (): number => process.getActiveResourcesInfo().filter((it) => it === 'FSReqCallback').length
 
 async function atRest(): Promise<void> {
@@ -164,7 +164,7 @@ async function atRest(): Promise<void> {
   while (underWay() > 0)
 }
 
-test('a file loses its name at once, and its blocks in a thread that nobody waits for', async (t) => {
+test('a file is unlinked immediately, and its blocks are freed in the thread pool', async (t) => {
   const directory = folder(t)
   const path = join(directory, 'f')
   const whileRead = (): void => {
@@ -186,7 +186,7 @@ test('a file loses its name at once, and its blocks in a thread that nobody wait
   }
 })
 
-test('files that wait to give their blocks back take few descriptors, and none in the end', async (t) => {
+test('deleted files hold a bounded number of descriptors, and release all of them', async (t) => {
   const path = join(folder(t), 'f')
   await atRest()
   const before = readdirSync('/dev/fd').length
@@ -199,7 +199,7 @@ test('files that wait to give their blocks back take few descriptors, and none i
   assert.ok(readdirSync('/dev/fd').length <= before)
 })
 
-test('a ballast that is given up leaves nothing to another thread: its room is needed at once', async (t) => {
+test('the ballast is freed synchronously, because its space is needed immediately', async (t) => {
   const path = folder(t)
   const bytes = 16 * 1024 * 1024
   writeFileSync(join(path, ballastFileName), Buffer.alloc(bytes))
@@ -208,7 +208,7 @@ test('a ballast that is given up leaves nothing to another thread: its room is n
   assert.deepEqual([readdirSync(path), underWay()], [[], 0])
 })
 
-test('a directory that is discarded goes in another thread, with all it holds and nothing that it links to', async (t) => {
+test('discardTree deletes recursively in the thread pool, without following links', async (t) => {
   const [path, other] = [folder(t), folder(t)]
   const doomed = join(path, 'd')
   disk.makeDirectory(join(doomed, 'e'))

@@ -30,12 +30,14 @@ import { openSlots, syncSlots } from './slots.ts'
 const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
 /**
- * The operating system's file system. What returns no Promise blocks: metadata calls take microseconds, and writes go to the page cache
- * (a thread-pool hop costs more than the call).
+ * The operating system's file system. Methods that return no Promise block, because metadata calls take microseconds and writes go to the
+ * page cache. A thread pool round trip would cost more than the call.
  */
 export class SystemDisk implements Disk {
   readonly descriptors: DescriptorShortage
-  /** The order in which replacements were asked for, by path, and the last that was carried out: an older one never undoes a newer one. */
+  /**
+   * Replacements are numbered in call order. `replaced` has the last completed number per path, so an older one never undoes a newer one.
+   */
   private asked = 0
   private readonly replaced = new Map<string, number>()
   /** The locks of `lockEarly` by absolute path, and whether a caller of `lock` is using each. */
@@ -47,7 +49,7 @@ export class SystemDisk implements Disk {
   private readonly directorySync: DirectorySync
   private readonly diskSpace: DiskSpace
 
-  /** `buffers`: those of the network that sends what is read. */
+  /** `buffers` is shared with the network that sends the data read from this disk. */
   constructor(buffers = new SendBuffers(), log = processWarnings, descriptors = systemDescriptors()) {
     this.descriptors = descriptors
     this.buffers = buffers
@@ -114,7 +116,7 @@ export class SystemDisk implements Disk {
     return this.opening('read', path, () => readFileSync(path))
   }
 
-  /** Replacements of one file are carried out one after the other. */
+  /** Replacements of the same file run sequentially. */
   replaceSmall(path: string, content: Buffer | string): Promise<void> {
     this.asked += 1
     const order = this.asked
@@ -152,7 +154,7 @@ export class SystemDisk implements Disk {
   replaceSmallSync(path: string, content: Buffer | string): void {
     this.asked += 1
     if (this.replacing.has(path)) this.replaced.set(path, this.asked)
-    // Not the name that a replacement under way may be using.
+    // An asynchronous replacement in progress may be using the usual temporary name.
     const temporary = `${path}.now.tmp`
     this.openingOrWaiting('replace', path, () => {
       const fd = openSync(temporary, 'w')
@@ -196,7 +198,7 @@ export class SystemDisk implements Disk {
     try {
       return this.openingOrWaiting('read', bootIdPath, () => readFileSync(bootIdPath, 'latin1')).trim()
     } catch {
-      // Not a Linux: every restart without a clean shutdown counts as one that may have lost something
+      // Outside Linux, every restart after an unclean shutdown counts as a possible loss of data.
       return null
     }
   }

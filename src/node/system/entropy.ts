@@ -17,7 +17,7 @@ export class SystemEntropy implements Entropy {
     return value
   }
 
-  /** A version 4 UUID in Kafka's text form, none that starts with '-', which command lines take for an option (Uuid.randomUuid). */
+  /** A version 4 UUID in Kafka's text form. Like Uuid.randomUuid, it never starts with '-', which would look like a command-line option. */
   uuid(): Uuid {
     for (;;) {
       const text = Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url')

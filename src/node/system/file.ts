@@ -6,7 +6,7 @@ import { diskError, wrapped } from './disk-errors.ts'
 import { closeLightly } from './letting-go.ts'
 import { syncSlots } from './slots.ts'
 
-/** A file descriptor. It is closed only when no call is under way on it, so that its number cannot come to mean another file meanwhile. */
+/** A file descriptor. Closing waits for pending calls, so that they never see the number reused for another file. */
 export class SystemFile implements File {
   readonly path: string
   private readonly fd: number
@@ -68,7 +68,7 @@ export class SystemFile implements File {
   }
 
   truncate(size: number): void {
-    // ext4 writes a file that was cut to nothing out in the call that closes it (auto_da_alloc), a new one too
+    // After a truncation to zero, even of a new file, ext4 flushes the file during close (auto_da_alloc).
     if (size === 0 && this.size() === 0) return
     wrapped('truncate', this.path, () => ftruncateSync(this.open(), size))
   }
@@ -103,7 +103,7 @@ export class SystemFile implements File {
     if (this.underWay === 0) this.closeNow()
   }
 
-  /** After a failed fsync the kernel may call pages clean that never reached the disk: a second fsync would lie. */
+  /** After a failed fsync the kernel may mark unwritten pages as clean, so a second fsync would falsely succeed. */
   private distrust(error: unknown): Error {
     this.syncFailure ??= diskError(error, 'fdatasync', this.path)
     return this.syncFailure
@@ -123,7 +123,7 @@ export class SystemFile implements File {
     wrapped('close', this.path, () => closeLightly(this.fd))
   }
 
-  /** What is left to write. The kernel writes less than it was asked to when the disk is full: the next try then says why. */
+  /** Returns the unwritten remainder. A full disk causes a short write, and the next write reports the error. */
   private after(buffers: readonly Buffer[], written: number): readonly Buffer[] {
     let left = written
     let at = 0

@@ -5,11 +5,12 @@ import { wrapped } from './disk-errors.ts'
 import { syncSlots } from './slots.ts'
 
 /**
- * A file gives its blocks back when its name and its last descriptor are gone, in the call that takes the last of them. That takes a second for a segment of 1 GiB; and as long for
- * a single block, where the file system tells a busy device of each (`discard`). So that call is made in the thread pool.
+ * The kernel frees a file's blocks in the call that removes its last name or closes its last descriptor. That takes a second for a 1 GiB
+ * segment, and as long for a single block if the file system sends `discard` to a busy device. This module moves that call to the thread
+ * pool.
  */
 
-/** Each file that waits takes a descriptor. Beyond so many only large ones do. */
+/** Each queued file holds a descriptor. Beyond this count, only large files are queued. */
 const waitingMax = 256
 const largeBytes = 4 * 1024 * 1024
 
@@ -22,7 +23,7 @@ export function limitDeletedFiles(count: number): void {
   descriptorsMax = count
 }
 
-/** `unname` takes the name from what is at `path`, by a removal or by a rename onto it; a descriptor holds the file meanwhile. Throws what `unname` throws. */
+/** `unname` deletes or renames over `path`, while a descriptor keeps the blocks allocated. Throws the errors of `unname`. */
 export function unnameLightly(path: string, unname: () => void): void {
   const held = hold(path)
   try {
@@ -32,7 +33,7 @@ export function unnameLightly(path: string, unname: () => void): void {
   }
 }
 
-/** Closes a descriptor, in the thread pool where it may be the last of a file without a name. */
+/** Closes a descriptor, in the thread pool if that may free the blocks of a deleted file. */
 export function closeLightly(fd: number): void {
   const { nlink, size } = fstatSync(fd)
   const max = size < largeBytes ? Math.min(waitingMax, descriptorsMax / 2) : descriptorsMax
@@ -41,7 +42,7 @@ export function closeLightly(fd: number): void {
   void inPool(() => closed(fd)).then(() => (waiting -= 1))
 }
 
-/** With all it holds; links are not followed. Rejects with what the system says, but for ENOENT. */
+/** Deletes recursively, without following links. Rejects with any system error except ENOENT. */
 export async function removeTreeLightly(path: string): Promise<void> {
   try {
     if (!(await lstat(path)).isDirectory()) return await inPool(() => unlink(path))
@@ -52,7 +53,7 @@ export async function removeTreeLightly(path: string): Promise<void> {
   }
 }
 
-/** One that nobody holds gives its blocks back while the directory above is locked, in which partitions are made and checkpoints renamed. */
+/** Keeps the directory open, or rmdir would free its blocks while locking the parent, which blocks partition creation and checkpoints. */
 async function removeEmpty(directory: string): Promise<void> {
   const held = wrapped('remove', directory, () => hold(directory))
   try {
@@ -62,17 +63,17 @@ async function removeEmpty(directory: string): Promise<void> {
   }
 }
 
-/** The other threads of the pool have syncs and reads to do that somebody waits for. */
+/** Uses one pool thread at a time, because requests are waiting for the syncs and reads on the others. */
 function inPool(work: () => Promise<void>): Promise<void> {
   return oneAtATime.run(() => syncSlots.run(work))
 }
 
-/** Of a file that is gone: an error would tell of nothing that anybody needs. */
+/** Ignores errors, because the file is already deleted. */
 function closed(fd: number): Promise<void> {
   return new Promise((resolve) => close(fd, () => resolve()))
 }
 
-/** Null: nothing is there, or no descriptor is to be had. Windows renames onto nothing that is open. */
+/** Null if the file is missing or no descriptor is free. Always null on Windows, which cannot rename over an open file. */
 function hold(path: string): number | null {
   if (process.platform === 'win32') return null
   try {

@@ -4,15 +4,15 @@ type Fields = Readonly<Record<string, string | number | boolean | null>>
 
 export interface LogLinesOptions {
   readonly format: 'text' | 'json'
-  /** What is less than this is left out. */
+  /** Lines below this level are dropped. */
   readonly level: LogLevel
-  /** A parent that asked for events gets each line from `info` on as `{ level, event, message, fields }` through its channel. */
+  /** Also sends each line of level `info` or above to the parent process over IPC, as `{ level, event, message, fields }`. */
   readonly toParent: boolean
 }
 
 const order: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 
-/** Lines on standard output: `[2026-01-31 12:00:00.123] WARN message (event)`, or one JSON object each. Survives a reader that has gone. */
+/** Writes `[2026-01-31 12:00:00.123] WARN message (event)`, or one JSON object per line, to standard output. Survives a closed pipe. */
 export class LogLines implements Log {
   private readonly options: LogLinesOptions
   private parentIsBehind = false
@@ -35,7 +35,7 @@ export class LogLines implements Log {
     if (this.options.toParent && order[level] >= order.info) this.tellParent(level, { level, event, message, fields })
   }
 
-  /** A parent that does not read must not make us keep what it does not take: until it has caught up only errors are sent. */
+  /** While the parent is not reading, only errors are sent, so that the IPC queue cannot grow without bound. */
   private tellParent(level: LogLevel, message: { readonly event: string } & Record<string, unknown>): void {
     if (process.send === undefined || !process.connected || (this.parentIsBehind && level !== 'error')) return
     const taken = process.send(message, undefined, undefined, () => (this.parentIsBehind = false))
@@ -43,7 +43,7 @@ export class LogLines implements Log {
   }
 }
 
-/** Text of others may hold line breaks: a line of the log is one line, but for the stack of a bug. */
+/** Escapes control characters, which text from clients may contain. Tabs and line feeds stay, for stack traces. */
 function oneLine(message: string): string {
   // eslint-disable-next-line no-control-regex
   return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)

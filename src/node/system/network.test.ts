@@ -17,7 +17,7 @@ const log: Log = { write: () => {} }
 const buffers = new SendBuffers()
 const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), network: new SystemNetwork(log, { buffers }), log }
 
-/** Two ends of one real connection, with what each has seen. */
+/** Both ends of a real connection, each recording its events. */
 async function pair(t: TestContext) {
   let taken: (end: End) => void
   const accepted = new Promise<End>((resolve) => (taken = resolve))
@@ -33,7 +33,7 @@ class End {
   readonly connection: Connection
   received = 0
   readonly digest = createHash('md5')
-  /** Where it wants what comes. */
+  /** The buffer that this end offers for the next read. */
   room: Buffer | null = null
   drains = 0
   private onEvent: () => void = () => {}
@@ -62,14 +62,14 @@ class End {
   }
 }
 
-test('an unread peer makes write say false, and drain comes once it reads', async (t) => {
+test('write returns false while the peer does not read, and drain follows when it does', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   const piece = Buffer.alloc(1 << 20)
   let sent = 0
   while (near.connection.write([piece])) {
     sent += 1
-    assert.ok(sent < 100, 'the kernel does not take everything')
+    assert.ok(sent < 100, 'the kernel buffer must fill up')
     await new Promise((resolve) => setImmediate(resolve))
   }
   assert.ok(near.connection.pendingBytes() > 0)
@@ -79,7 +79,7 @@ test('an unread peer makes write say false, and drain comes once it reads', asyn
   await far.until(() => far.received === (sent + 1) * piece.length)
 })
 
-test('what has left of a large write is not pending any more, although the rest of it waits', async (t) => {
+test('pendingBytes decreases while a large write is partly sent', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   await fill(near)
@@ -92,7 +92,7 @@ test('what has left of a large write is not pending any more, although the rest 
   assert.ok(after > 0 && after < before, `${before}, then ${after}`)
 })
 
-test('an orderly end delivers what was written, then closes both ends without a code', async (t) => {
+test('end delivers the written data, then closes both ends without an error code', async (t) => {
   const { near, far } = await pair(t)
   near.connection.write([Buffer.alloc(500_000)])
   near.connection.end()
@@ -103,7 +103,7 @@ test('an orderly end delivers what was written, then closes both ends without a 
   assert.equal(near.closed, null)
 })
 
-test('writing to a connection that is gone is no error', async (t) => {
+test('writing to a closed connection is not an error', async (t) => {
   const { near, far } = await pair(t)
   far.connection.destroy()
   await near.until(() => near.closed !== undefined)
@@ -112,7 +112,7 @@ test('writing to a connection that is gone is no error', async (t) => {
   near.connection.destroy()
 })
 
-test('a port in use and a port where nobody listens have the codes of the system', async (t) => {
+test('a port in use and a port without a listener fail with the system error codes', async (t) => {
   const listener = await ports.network.listen('127.0.0.1', 0, () => {})
   t.after(() => listener.close())
   await assert.rejects(
@@ -125,7 +125,7 @@ test('a port in use and a port where nobody listens have the codes of the system
   assert.equal(await probe(ports.network, '127.0.0.1', listener.port, 1_000), 'refused')
 })
 
-test('a server answers a pipelining peer over real sockets, large answers included', async (t) => {
+test('a server responds to a pipelining peer over real sockets, including large responses', async (t) => {
   const body = Buffer.alloc(3_000_000, 5)
   const handlers = handlerTable({
     listOffsets: () => Promise.resolve({ topics: [] }),
@@ -152,7 +152,7 @@ function stayAlive(t: TestContext): void {
   t.after(() => clearInterval(timer))
 }
 
-test('ends of turn run after the microtasks of a turn, with what they set going, before the next timer', async (t) => {
+test('endOfIteration callbacks, and the callbacks that they add, run after microtasks and before the next timer', async (t) => {
   stayAlive(t)
   const { clock } = ports
   const story: string[] = []
@@ -166,17 +166,17 @@ test('ends of turn run after the microtasks of a turn, with what they set going,
         story.push('end')
         void Promise.resolve()
           .then(() => undefined)
-          .then(() => clock.endOfIteration(() => story.push('end of what the end set going')))
+          .then(() => clock.endOfIteration(() => story.push('nested end')))
       })
       void Promise.resolve()
         .then(() => undefined)
         .then(() => story.push('microtask'))
     })
   })
-  assert.deepEqual(story, ['microtask', 'end', 'end of what the end set going', 'next'])
+  assert.deepEqual(story, ['microtask', 'end', 'nested end', 'next'])
 })
 
-test('a timer is never early, and a cancelled one never comes', async (t) => {
+test('a timer never fires early, and a cancelled timer never fires', async (t) => {
   stayAlive(t)
   const { clock } = ports
   const early: number[] = []
@@ -197,7 +197,7 @@ test('a timer is never early, and a cancelled one never comes', async (t) => {
   assert.equal(cancelled, 0)
 })
 
-/** Fills the kernel's buffers of a connection whose other end does not read, so that what is written next waits. @returns the bytes */
+/** Fills the kernel buffers of a connection whose peer is not reading, so that the next write waits. Returns the bytes written. */
 async function fill(end: End): Promise<number> {
   const piece = Buffer.alloc(1 << 20)
   let sent = 1
@@ -205,7 +205,7 @@ async function fill(end: End): Promise<number> {
   return sent * piece.length
 }
 
-/** By how much `left` falls in a turn of the event loop at most, until it is 0. */
+/** The largest decrease of `left` in one event-loop iteration, until it reaches 0. */
 async function mostInTurn(left: () => number): Promise<number> {
   let most = 0
   for (let before = left(); before > 0; before = left()) {
@@ -215,7 +215,7 @@ async function mostInTurn(left: () => number): Promise<number> {
   return most
 }
 
-test('who sends a lot gives way to the others after each mebibyte', async (t) => {
+test('at most 1 MiB is received from a fast sender per iteration', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   const sent = await fill(near)
@@ -223,19 +223,19 @@ test('who sends a lot gives way to the others after each mebibyte', async (t) =>
   near.connection.write(pieces)
   far.connection.resume()
   const most = await mostInTurn(() => sent + (15 << 20) - far.received)
-  assert.ok(most <= 1 << 20, `${most} bytes in one turn`)
+  assert.ok(most <= 1 << 20, `${most} bytes in one iteration`)
 })
 
-test('who has room for many megabytes gets a quarter of one in a turn', async (t) => {
+test('a receiver with a buffer of many MiB gets 256 KiB per iteration', async (t) => {
   const { near, far } = await pair(t)
   far.room = Buffer.alloc(8 << 20)
   near.connection.write([Buffer.alloc(8 << 20)])
   await far.until(() => far.received > 0)
   const most = await mostInTurn(() => (8 << 20) - far.received)
-  assert.ok(most <= 1 << 18, `${most} bytes in one turn`)
+  assert.ok(most <= 1 << 18, `${most} bytes in one iteration`)
 })
 
-test('a long write leaves a slice in each turn, and drain comes when all of it has', async (t) => {
+test('a long write sends one slice per iteration, and drain follows the last slice', async (t) => {
   const { near, far } = await pair(t)
   const lent = buffers.take(300_000)
   const bytes = 20_000_000 + lent.length
@@ -246,14 +246,14 @@ test('a long write leaves a slice in each turn, and drain comes when all of it h
     if (pending > 0) assert.deepEqual([near.drains, buffers.isOut(lent)], [0, true])
     return pending
   })
-  // The rest of one that the kernel had no room for, and the next
-  assert.ok(most <= 2 << 18, `${most} bytes in one turn`)
+  // The remainder of a slice that did not fit into the kernel buffer, plus the next slice.
+  assert.ok(most <= 2 << 18, `${most} bytes in one iteration`)
   await far.until(() => far.received === bytes)
   await near.until(() => near.drains === 1)
   assert.equal(buffers.isOut(lent), false)
 })
 
-test('what is written behind a long write comes behind it, and an orderly end behind both', async (t) => {
+test('later writes and the end of the stream stay in order behind a long write', async (t) => {
   const { near, far } = await pair(t)
   const writes = [[randomBytes(5), randomBytes(17_000_001), randomBytes(70_000)], [randomBytes(3)], [], [randomBytes(1 << 18)]]
   for (const pieces of writes) near.connection.write(pieces)
@@ -264,7 +264,7 @@ test('what is written behind a long write comes behind it, and an orderly end be
   assert.equal(far.digest.digest('hex'), createHash('md5').update(Buffer.concat(writes.flat())).digest('hex'))
 })
 
-test('nothing of a long write is pending on a connection that broke', async (t) => {
+test('a broken connection has no pending bytes from a long write', async (t) => {
   const { near, far } = await pair(t)
   near.connection.write([Buffer.alloc(50_000_000)])
   far.connection.destroy()
@@ -272,7 +272,7 @@ test('nothing of a long write is pending on a connection that broke', async (t) 
   assert.equal(near.connection.pendingBytes(), 0)
 })
 
-test('memory that was lent for sending comes back when the kernel has taken it, and not before', async (t) => {
+test('a send buffer returns to the pool only after the kernel has accepted it', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   const before = await fill(near)
@@ -286,7 +286,7 @@ test('memory that was lent for sending comes back when the kernel has taken it, 
   assert.equal(buffers.isOut(lent), false)
 })
 
-test('memory that was lent for sending does not come back from a connection that broke', async (t) => {
+test('a send buffer does not return to the pool from a broken connection', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   await fill(near)

@@ -10,11 +10,11 @@ import { type Receiver, SocketConnection } from './socket-connection.ts'
 const smallBytesMax = 1_024
 const outOfDescriptorsCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE'])
 const lookupFailedCodes: ReadonlySet<string> = new Set(['ENOTFOUND', 'EAI_AGAIN', 'EBUSY'])
-/** A peer whose machine has gone is noticed by the kernel in the end, also when nothing is sent. */
+/** TCP keep-alive eventually detects a dead peer machine, even on an idle connection. */
 const keepAliveAfterMs: Millis = 10_000
 /**
- * Of connections that this node has made. A machine that lost its power knows nothing of them when it is back, and tells only who says something: whoever waits
- * for an answer (a fetch that is held until there is something new) would wait for the end of its patience. A kernel that asks hears it at once.
+ * For outgoing connections. A machine that rebooted after a power loss resets a stale connection only when it receives a packet on it.
+ * Without early keep-alive probes, a caller waiting on a long-poll fetch would have to wait for its timeout.
  */
 export const dialledKeepAliveAfterMs: Millis = 1_000
 
@@ -26,7 +26,7 @@ export interface SystemNetworkOptions {
   readonly descriptors?: DescriptorShortage
 }
 
-/** TCP by node:net. All connections receive in one buffer (`Receiving`), and what they have sent is used again (`SendBuffers`). */
+/** TCP through node:net. All connections share one receive buffer (`SocketReader`), and sent buffers are reused (`SendBuffers`). */
 export class SystemNetwork implements Network {
   private readonly log: Log
   private readonly backlog: number
@@ -35,7 +35,7 @@ export class SystemNetwork implements Network {
   private readonly descriptors: DescriptorShortage | undefined
   private readonly receiving = new Receiving()
 
-  /** `buffers`: those of the disk whose reads are sent. */
+  /** `buffers` is shared with the disk whose data this network sends. */
   constructor(log: Log, { backlog = 511, buffers = new SendBuffers(), budget, descriptors }: SystemNetworkOptions = {}) {
     this.log = log
     this.backlog = backlog
@@ -75,7 +75,7 @@ export class SystemNetwork implements Network {
       const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveAfterMs, pauseOnConnect: true }
       const server = createServer(options, (socket) => {
         const { remoteAddress, remotePort } = socket
-        // It was reset before it was accepted.
+        // The peer reset the connection before it was accepted.
         if (remoteAddress === undefined || remotePort === undefined) return void socket.on('error', () => {}).destroy()
         const remote = { host: plainAddress(remoteAddress), port: remotePort }
         onConnection(new SystemConnection(this.receiving.adopt(socket), remote, this.receiving, this.buffers))
@@ -85,11 +85,11 @@ export class SystemNetwork implements Network {
         server.on('error', (error) => {
           const failure = this.maybeFreeDescriptors(networkError(error, `accept on port ${port}`))
           if (!outOfDescriptorsCodes.has(failure.code))
-            this.log.write('error', 'accept-failed', `Taking a connection on port ${port} failed: ${error.message}.`)
+            this.log.write('error', 'accept-failed', `Failed to accept a connection on port ${port}: ${error.message}.`)
         })
         const address = server.address()
         assert(address !== null && typeof address === 'object', 'a TCP server has an address')
-        // Does not wait for the connections that are open: they are not the listener's.
+        // Does not wait for open connections, which the listener does not own.
         const close = (): Promise<void> => {
           server.close()
           return Promise.resolve()
@@ -106,7 +106,7 @@ export class SystemNetwork implements Network {
   }
 }
 
-/** IPv4 through an IPv6 socket is shown as the IPv4 that it is. */
+/** Converts an IPv4-mapped IPv6 address to plain IPv4. */
 function plainAddress(address: string): string {
   return address.startsWith('::ffff:') ? address.slice(7) : address
 }
@@ -117,7 +117,7 @@ function networkError(error: Error, action: string): NetworkError {
   return new NetworkError(code, `${action}: ${error.message === '' ? code : error.message}`)
 }
 
-/** To copy a few small buffers costs less than to have each of them pass through a stream. */
+/** Concatenates runs of small buffers, which is cheaper than passing each through the stream. */
 function withSmallJoined(buffers: readonly Buffer[]): Buffer[] {
   const pieces: Buffer[] = []
   for (let at = 0; at < buffers.length;) {
@@ -148,7 +148,7 @@ class SystemConnection extends SocketConnection {
     this.receiving.start(this.socket, receiver)
   }
 
-  /** Memory of which a part could not be sent is left to the collector. */
+  /** A buffer that was not sent completely is left to the garbage collector. */
   protected writeOut(buffers: readonly Buffer[]): void {
     const pieces = withSmallJoined(buffers)
     const lent = pieces.filter((piece) => this.buffers.isOut(piece))

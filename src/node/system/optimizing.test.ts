@@ -5,17 +5,17 @@ import { setFlagsFromString } from 'node:v8'
 import { runInThisContext } from 'node:vm'
 import { holdOptimizing } from './optimizing.ts'
 
-/** A bit of what V8 says of a function (OptimizationStatus in its runtime.h). */
+/** A bit of V8's OptimizationStatus (runtime.h). */
 const compiledByTurboFan = 1 << 6
 
 setFlagsFromString('--allow-natives-syntax')
-// V8's own syntax, which no other parser takes
+// V8's native syntax, which the TypeScript parser rejects.
 const statusOf = runInThisContext('(f) => %GetOptimizationStatus(f)') as (f: unknown) => number
 
 const added = (a: number, b: number): number => (a * 31 + b) | 0
 const isCompiled = (): boolean => (statusOf(added) & compiledByTurboFan) !== 0
 
-/** Until it is compiled, or has been called for long enough. */
+/** Calls the function until it is optimized, or for the given number of rounds. */
 async function callOften(turns: number): Promise<void> {
   for (let turn = 0; turn < turns && !isCompiled(); turn++) {
     let sum = 0
@@ -25,7 +25,7 @@ async function callOften(turns: number): Promise<void> {
   }
 }
 
-test('what is called often is compiled to the best code only after all who hold V8 back have let it', async () => {
+test('a hot function is optimized only after every suspension has ended', async () => {
   const [one, optimize] = [holdOptimizing(60_000), holdOptimizing(60_000)]
   one()
   one()

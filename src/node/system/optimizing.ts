@@ -1,16 +1,16 @@
 import { setFlagsFromString } from 'node:v8'
 import type { Millis } from '../../base/units.ts'
 
-/** Who needs longer has so much to do that it is worth compiling. */
+/** Work that takes longer than this benefits from optimization. */
 const msMaxDefault: Millis = 3_000
 
-/** Who holds it back at the moment. */
+/** The active suspensions. */
 const holders = new Set<unknown>()
 
 /**
- * Holds V8's optimizing compiler back, in all threads of this process, until the returned function is called, or for `msMax`. A start, and the making of many
- * partitions, do some things a thousand times within two seconds and then hardly ever again; compiling them takes a third of its processor time, which others need where several nodes start on one machine.
- * What is still called often afterwards is compiled at once then (decision 0024).
+ * Suspends V8's optimizing compiler in all threads, until the returned function is called or `msMax` has passed. Start-up and bulk
+ * partition creation run some functions a thousand times in two seconds and rarely afterwards. Optimizing them takes a third of the CPU
+ * time, which matters when several nodes start on one machine. Functions that stay hot are optimized right afterwards (decision 0024).
  */
 export function holdOptimizing(msMax = msMaxDefault): () => void {
   const optimize = (): void => {

@@ -17,14 +17,14 @@ export interface NodePorts extends SystemPorts {
   readonly connectionBudget: DescriptorBudget
 }
 
-/** The operating system, for command-line tools. */
+/** The real ports for command-line tools. */
 export function systemPorts(log: Log): SystemPorts {
   const buffers = new SendBuffers()
   const network = new SystemNetwork(log, { buffers })
   return { clock: new SystemClock(), entropy: new SystemEntropy(), disk: new SystemDisk(buffers, log), network, log }
 }
 
-/** The operating system, for one thread of a node. `backlog`: connections that the system keeps waiting for each listener. */
+/** The real ports for one thread of a node. `backlog` is the listen backlog of each listener. */
 export function nodePorts(log: Log, budget: DescriptorBudget, backlog: number): NodePorts {
   const buffers = new SendBuffers()
   const descriptors = systemDescriptors({ log, budget })

@@ -1,35 +1,36 @@
 import { type OnReadOpts, Socket } from 'node:net'
 import type { Receiver } from './socket-connection.ts'
 
-/** Measured: from here on the system call no longer matters, and the buffer still fits a processor's own cache. */
+/** Measured: at this size the system call overhead is negligible, and the buffer still fits into the CPU cache. */
 const receiveBytes = 256 * 1024
-/** What is received where it belongs has no buffer that a cache should hold: the fewer calls the better. */
+/** Reads directly into a frame do not benefit from the cache, so they are larger, to save system calls. */
 const roomBytesMax = 3 * receiveBytes
-/** So much is received in one turn from connections that have more for us, over all of them: into fresh memory it takes two milliseconds. */
+/** The total that backlogged connections may read in one iteration. Reading it into fresh memory takes 2 ms. */
 const turnBytes = 1024 * 1024
-/** Who was given less room than this for the beginning of something large has not had a share of the turn. */
+/** A smaller read, such as the start of a large frame, does not end a connection's share of the iteration. */
 const shareBytesMin = 16 * 1024
-/** Who has room for more than this is in no hurry, and its memory may never have been touched: it gets `receiveBytes` in a turn. */
+/** A larger frame is not latency-sensitive, and its pages may be untouched. It gets `receiveBytes` per iteration. */
 const longRoomBytes = 4 * 1024 * 1024
 
 /**
- * Where the connections of a thread receive: all in the same buffer, one after the other, for each reads and is heard in one go. With a buffer of their
- * own for each event they take two to six times the processor time for it, most of that in V8's collector. Only the rest of something large is received where it
- * belongs (`roomForMore`).
+ * Reads all connections of a thread into one shared buffer, which is safe because each read is handled synchronously. A new buffer per read
+ * costs two to six times the CPU time, mostly in garbage collection. Only the remainder of a large frame is read directly into its
+ * destination (`nextReadBuffer`).
  *
- * Node offers this (`onread`) for sockets that connect. For one that was accepted a new socket is made around its handle, which is not part of Node's
- * documented interface: where that is not what we know, the socket stays as it is, and gives buffers of its own by `data` events.
+ * Node supports this (`onread`) only for outgoing sockets. An accepted socket's handle is therefore wrapped in a new socket, through an
+ * undocumented interface. If the handle looks unfamiliar, the socket stays as it is and delivers `data` events.
  *
- * Who sends a hundred megabytes does not hold up the others: a turn of the event loop would take eight from each connection.
+ * Reads per iteration are limited, so that a sender of 100 MB does not delay other connections. The event loop alone would read 8 MB from
+ * each.
  */
 export class Receiving {
   private readonly buffer = Buffer.allocUnsafeSlow(receiveBytes)
   private readonly receivers = new WeakMap<Socket, Receiver>()
   private bytesInTurn = 0
-  /** What they have for us comes in the next turn. */
+  /** Sockets that resume reading in the next iteration. */
   private waiting: Socket[] = []
 
-  /** For the options of a socket that connects. `socketOf`: that socket. */
+  /** The `onread` option for an outgoing socket. `socketOf` returns that socket. */
   optionsOf(socketOf: () => Socket | null): OnReadOpts {
     let place: Buffer = this.buffer
     let receiver: Receiver | undefined
@@ -62,11 +63,11 @@ export class Receiving {
     const { waiting } = this
     this.bytesInTurn = 0
     this.waiting = []
-    // Whoever was told to pause meanwhile is resumed by others
+    // A socket that its owner has paused in the meantime is resumed by that owner.
     for (const socket of waiting) if (!socket.isPaused()) socket.resume()
   }
 
-  /** A socket that receives here, around the connection of one that was accepted and has not read. */
+  /** Wraps an accepted socket that has not read yet in a socket that uses the shared buffer. */
   adopt(accepted: Socket): Socket {
     const handle: unknown = Reflect.get(accepted, '_handle')
     if (typeof handle !== 'object' || handle === null || !('readStart' in handle)) return accepted
@@ -78,7 +79,7 @@ export class Receiving {
     return socket
   }
 
-  /** Nothing is read before. The socket is one of `optionsOf` or `adopt`. */
+  /** Starts reading. The socket must come from `onReadOptions` or `adopt`. */
   start(socket: Socket, receiver: Receiver): void {
     this.receivers.set(socket, receiver)
     socket.on('data', (bytes: Buffer) => receiver.onData(bytes))

@@ -4,7 +4,7 @@ import { SendBuffers } from './send-buffers.ts'
 
 const mebibyte = 1024 * 1024
 
-test('memory that came back is given out again, and only then', () => {
+test('a buffer is reused only after it is released', () => {
   const buffers = new SendBuffers()
   const first = buffers.take(mebibyte - 5)
   const second = buffers.take(mebibyte - 5)
@@ -15,7 +15,7 @@ test('memory that came back is given out again, and only then', () => {
   assert.notEqual(buffers.take(mebibyte).buffer, first.buffer)
 })
 
-test('memory comes back once, however often it is said', () => {
+test('releasing a buffer twice returns it to the pool once', () => {
   const buffers = new SendBuffers()
   const sent = buffers.take(mebibyte)
   buffers.giveBack(sent)
@@ -23,7 +23,7 @@ test('memory comes back once, however often it is said', () => {
   assert.notEqual(buffers.take(mebibyte).buffer, buffers.take(mebibyte).buffer)
 })
 
-test('what was not given out is not taken back', () => {
+test('a foreign buffer is not added to the pool', () => {
   const buffers = new SendBuffers()
   const foreign = Buffer.alloc(mebibyte)
   assert.equal(buffers.isOut(foreign), false)
@@ -31,7 +31,7 @@ test('what was not given out is not taken back', () => {
   assert.notEqual(buffers.take(mebibyte).buffer, foreign.buffer)
 })
 
-test('who watches memory hears of each part of it that has left, and keeps it', () => {
+test('a watcher is notified of each sent part, and keeps its memory', () => {
   const buffers = new SendBuffers()
   const own = Buffer.alloc(mebibyte)
   let left = 0
@@ -42,7 +42,7 @@ test('who watches memory hears of each part of it that has left, and keeps it', 
   assert.notEqual(buffers.take(mebibyte).buffer, own.buffer)
 })
 
-test('small and very large buffers are ordinary ones', () => {
+test('small and very large buffers are not pooled', () => {
   const buffers = new SendBuffers()
   for (const bytes of [0, 61, 4 * 1024 - 1, 4 * mebibyte + 1]) {
     const buffer = buffers.take(bytes)
@@ -51,7 +51,7 @@ test('small and very large buffers are ordinary ones', () => {
   }
 })
 
-test('no more than 32 MiB are kept', () => {
+test('the pool keeps at most 32 MiB', () => {
   const buffers = new SendBuffers()
   const taken = Array.from({ length: 40 }, () => buffers.take(mebibyte))
   for (const buffer of taken) buffers.giveBack(buffer)

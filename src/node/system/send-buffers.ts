@@ -1,22 +1,22 @@
 import { BufferPool } from '../../base/buffer-pool.ts'
 
-/** A fetch asks for a mebibyte of a partition unless it is told otherwise, and the log reads a little beyond. */
+/** A fetch requests 1 MiB per partition by default, and the log reads slightly more. */
 const largestBytes = 4 * 1024 * 1024
-/** Kept for later, in each thread: what a few consumers have on their way at a time. */
+/** The pool size per thread: enough for the responses in flight to a few consumers. */
 const keptBytesMax = 32 * 1024 * 1024
 
 /**
- * Memory for what is read from a log to be sent (`Disk.bufferToSend`): what a connection has sent is given out again.
+ * The pool behind `Disk.bufferToSend`. A buffer is reused after a connection has sent it.
  *
- * Only what was given out comes back, and once; what nobody gives back (an answer that was never sent, a connection that broke) belongs to the
- * collector.
+ * Only buffers from this pool return to it, each at most once. The buffer of an unsent response or a broken connection is left to the
+ * garbage collector.
  */
 export class SendBuffers {
   private readonly pool = new BufferPool({ largestBytes, keptBytesMax })
-  /** Who hears that a part of that memory has been sent. */
+  /** The callback to run when a part of the memory has been sent. */
   private readonly out = new WeakMap<ArrayBufferLike, () => void>()
 
-  /** Its content is arbitrary. */
+  /** The content is uninitialized. */
   take(bytes: number): Buffer {
     const block = this.pool.take(bytes)
     if (!this.pool.keeps(bytes)) return block
@@ -27,17 +27,17 @@ export class SendBuffers {
     return block.subarray(0, bytes)
   }
 
-  /** As `Disk.watchSent`: that memory stays its owner's, who hears of each part that was given back. */
+  /** Implements `Disk.watchSent`. The caller keeps the memory, and is notified of each sent part. */
   watch(memory: Buffer, onSent: () => void): void {
     this.out.set(memory.buffer, onSent)
   }
 
-  /** Whether the memory of `buffer`, or of what it is a part of, is to come back. */
+  /** Whether `release` must be called after sending this buffer. */
   isOut(buffer: Buffer): boolean {
     return this.out.has(buffer.buffer)
   }
 
-  /** Nobody reads or writes the buffer any more. */
+  /** The caller must not read or write the buffer afterwards. */
   giveBack(buffer: Buffer): void {
     this.out.get(buffer.buffer)?.()
   }

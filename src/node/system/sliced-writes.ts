@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 
-/** A write of so many bytes is long. */
+/** Writes of this size or more are sliced. */
 export const longWriteBytes = 16 * 1024 * 1024
-/** A tenth of a millisecond, or two where the system has no memory at hand. */
+/** Takes 0.1 ms to write, or 2 ms if the kernel has to find fresh memory. */
 const sliceBytes = 256 * 1024
 
 interface Slice {
@@ -12,13 +12,13 @@ interface Slice {
 }
 
 /**
- * Gives a socket one slice in each turn of the event loop. A system call goes on for as long as the peer keeps up with it: one that takes a hundred megabytes on another
- * processor would have the thread until it has them all.
+ * Writes one slice to a socket per event-loop iteration. A write system call continues as long as the peer keeps up, so a fast peer on
+ * another CPU could otherwise block this thread for a whole 100 MB write.
  *
  * Invariants:
- *  1. Bytes leave in the order of `add`. Whoever has a short write while this `isBusy` adds it here, too.
- *  2. `onSent` is called when the kernel has all of that write.
- *  3. When the socket fails, or the peer ends it, the rest is not sent.
+ *  1. Bytes are sent in the order of `add`. While `isBusy`, short writes must be added here too.
+ *  2. `onSent` is called when the kernel has accepted the whole write.
+ *  3. If the socket fails or the peer closes it, the remainder is not sent.
  */
 export class SlicedWrites {
   private readonly socket: Socket
@@ -32,7 +32,7 @@ export class SlicedWrites {
     this.onIdle = onIdle
   }
 
-  /** Not given to the socket yet, and still to be. */
+  /** Bytes that have yet to be passed to the socket. */
   get heldBytes(): number {
     return this.socket.writable ? this.bytes : 0
   }
@@ -70,7 +70,7 @@ export class SlicedWrites {
   }
 }
 
-/** In one system call. `onSent`: the kernel has taken all of them; not called where it has not. */
+/** Writes the pieces in one system call. `onSent` is called only if the kernel accepts all of them. */
 export function writeTogether(socket: Socket, pieces: readonly Buffer[], onSent?: () => void): void {
   const last = pieces.length - 1
   const done =

@@ -1,8 +1,8 @@
 import { Slots } from '../../log/descriptors/slots.ts'
 
 /**
- * For syncs and removals that go through the thread pool. Node has four threads for files and for looking up the names of hosts: a slow disk with many logs to sync must leave one to the
- * others, or a broker that cannot dial a new controller is taken for dead, and the controller beside it cannot sync its log.
+ * Limits syncs and deletions in the thread pool. Node has four threads for file I/O and DNS lookups, and a slow disk with many logs to sync
+ * must leave one free. Otherwise the broker cannot connect to a new controller and is fenced, and the local controller cannot sync its log.
  */
 export const syncSlots = new Slots(3)
 

@@ -3,20 +3,20 @@ import { assert } from '../../base/assert.ts'
 import type { Connection, ConnectionEvents } from '../../base/ports.ts'
 import { longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
 
-/** Who hears what comes. */
+/** The part of ConnectionEvents that receives data. */
 export type Receiver = Pick<ConnectionEvents, 'onData' | 'roomForMore'>
 
-/** Bytes that were not sent from which `write` says false. */
+/** `write` returns false when this many bytes are unsent. */
 const unsentBytesMax = 65_536
 
-/** A connection over a socket of Node's; how bytes are taken in and written is up to its kinds. */
+/** A Connection over a Node socket. Subclasses implement reading and writing. */
 export abstract class SocketConnection implements Connection {
   readonly remoteHost: string
   readonly remotePort: number
   readonly localPort: number
   protected readonly socket: Socket
   private events: ConnectionEvents | null = null
-  /** From the first long write on. */
+  /** Created by the first long write. */
   private sliced: SlicedWrites | null = null
   private isEnding = false
   private code: string | null = null
@@ -39,15 +39,15 @@ export abstract class SocketConnection implements Connection {
   }
 
   write(buffers: readonly Buffer[]): boolean {
-    // A socket that is ending or gone takes nothing; its end is on its way.
+    // Drop writes to a socket that is closing or closed. Its close event will follow.
     if (this.isEnding || !this.socket.writable) return true
     this.writeOut(buffers)
-    // What the kernel took at once does not count, whatever the stream said meanwhile.
+    // Ignore the stream's own result, because bytes that the kernel accepted immediately do not count.
     this.awaitsDrain = this.socket.writableLength + this.heldBytes >= unsentBytesMax
     return !this.awaitsDrain
   }
 
-  /** For `writeOut`. `onSent`: the kernel has taken all of the pieces; not called where it has not. */
+  /** For `writeOut`. `onSent` is called only if the kernel accepts all pieces. */
   protected send(pieces: readonly Buffer[], onSent?: () => void): void {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
@@ -75,8 +75,8 @@ export abstract class SocketConnection implements Connection {
   }
 
   /**
-   * The stream counts a write until all of it has left. How much of it the kernel has taken is known to the handle only, which is not part of Node's documented interface;
-   * what the stream has not given to that yet comes on top.
+   * The stream counts a write as pending until all of it is sent. Only the undocumented handle knows how much the kernel has accepted.
+   * Bytes that the stream has not yet passed to the handle are added to that.
    */
   private pendingInSocket(): number {
     const { writableLength, bytesWritten } = this.socket
@@ -97,7 +97,7 @@ export abstract class SocketConnection implements Connection {
   end(): void {
     this.isEnding = true
     if (this.sliced?.isBusy !== true) this.socket.end()
-    // Whatever still comes is not looked at, but has to be read for the peer's end to be seen.
+    // Keep reading, or the peer's FIN would never be seen.
     this.socket.resume()
   }
 

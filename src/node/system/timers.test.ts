@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { Timers } from './timers.ts'
 
-/** Node's timers and clock, moved by hand; how often the thread would have woken. */
+/** Mocks Node's timers and clock, and counts the thread's wake-ups. */
 function byHand(t: { after(run: () => void): void }): { pass(ms: number): void; stall(ms: number): void; readonly wakings: number } {
   let now = 0
   let handle: { at: number; run: () => void } | null = null
@@ -40,7 +40,7 @@ function byHand(t: { after(run: () => void): void }): { pass(ms: number): void; 
   }
 }
 
-test('timers that are due at nearly the same time share a waking, and none is early', (t) => {
+test('timers that are due at nearly the same time share a wake-up, and none fires early', (t) => {
   const time = byHand(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
@@ -55,7 +55,7 @@ test('timers that are due at nearly the same time share a waking, and none is ea
   assert.equal(time.wakings, 1)
 })
 
-test('what may be late waits for another waking, and for no longer than it said', (t) => {
+test('a timer with slack waits for another wake-up, but no longer than its slack', (t) => {
   const time = byHand(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
@@ -72,7 +72,7 @@ test('what may be late waits for another waking, and for no longer than it said'
   assert.equal(fired.at(-1), 'alone')
 })
 
-test('a timer that is cancelled does not run, not even by another one of the same waking', (t) => {
+test('a cancelled timer does not fire, even if a timer of the same wake-up cancels it', (t) => {
   const time = byHand(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
@@ -87,7 +87,7 @@ test('a timer that is cancelled does not run, not even by another one of the sam
   assert.deepEqual(fired, ['first'])
 })
 
-test('where a timer throws, the others are still to come', (t) => {
+test('the remaining timers still fire after one throws', (t) => {
   const time = byHand(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
@@ -101,7 +101,7 @@ test('where a timer throws, the others are still to come', (t) => {
   assert.deepEqual(fired, ['same time', 'later'])
 })
 
-test('a waking that comes too late says by how much', (t) => {
+test('a late wake-up reports its lateness', (t) => {
   const time = byHand(t)
   const timers = new Timers(() => {})
   const late: number[] = []

@@ -1,23 +1,23 @@
 import type { Timer } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 
-/** The longest delay that setTimeout takes. */
+/** The longest delay that setTimeout accepts. */
 const delayMax: Millis = 0x7fff_ffff
-/** A timer may be late by this part of its delay, and by no more than `latenessMsMax`, when another one's waking then serves for both. */
+/** To share a wake-up, a timer may be late by this fraction of its delay, up to `latenessMsMax`. */
 const latenessPart = 1 / 32
 const latenessMsMax: Millis = 16
-/** Node's own timers are early by a part of a millisecond: what may be late by less than that has the thread wake twice. */
+/** Node's timers can fire a fraction of a millisecond early, so a smaller slack would wake the thread twice. */
 const latenessMsMin: Millis = 1
-/** Shorter delays are for going on in another turn, or for pacing: they are not to be late. */
+/** Shorter delays are used for yielding and throttling, and get no slack. */
 const exactBelowMs: Millis = 20
 
-/** How late a timer may be of which nothing is said. */
+/** The default slack of a timer. */
 function latenessOf(delay: Millis): Millis {
   return delay < exactBelowMs ? 0 : Math.min(latenessMsMax, Math.max(latenessMsMin, delay * latenessPart))
 }
 
 class Pending implements Timer {
-  /** `performance.now()`: not before, and if possible not after. */
+  /** The window in which the timer should fire, in `performance.now()` time. It never fires before `due`. */
   readonly due: Millis
   readonly latest: Millis
   run: (() => void) | null
@@ -38,19 +38,20 @@ class Pending implements Timer {
 }
 
 /**
- * All timers of a thread behind one of Node's. To wake a thread that rests costs far more than what it then has to do, and Node wakes it for each delay by itself, even for
- * timers that were cancelled. Here those that are due at nearly the same time share a waking; whoever has the same period then stays together.
+ * Multiplexes all timers of a thread onto one Node timer. Waking an idle thread costs far more than the work that follows, and Node wakes
+ * it separately for each delay, even for cancelled timers. Here, timers that are due at nearly the same time share a wake-up, so timers
+ * with the same period stay aligned.
  */
 export class Timers {
-  /** By `due`, those of the same time in the order in which they were set. */
+  /** Sorted by `due`, then by insertion order. */
   private pending: Pending[] = []
   private handle: NodeJS.Timeout | null = null
   private wakesAt: Millis = NEVER
   private readonly onFired: () => void
-  /** Hears of each waking by how much later it came than it was asked for: what had the thread then stood still for. */
+  /** Called at each wake-up with its lateness, which is the time for which the thread was stalled. */
   onLate: ((lateness: Millis) => void) | null = null
 
-  /** @param onFired is called when the timers of one waking have run */
+  /** @param onFired called after the timers of one wake-up have run */
   constructor(onFired: () => void) {
     this.onFired = onFired
   }
@@ -62,14 +63,14 @@ export class Timers {
     return entry
   }
 
-  /** For a timer that is cancelled. The thread may be woken at its time all the same: no other waking is asked for in its place. */
+  /** Removes a cancelled timer. Its wake-up is not rescheduled, so the thread may still wake at that time. */
   remove(entry: Pending): void {
     let place = this.placeOf(entry.due) - 1
     while (place >= 0 && this.pending[place] !== entry && this.pending[place]?.due === entry.due) place -= 1
     if (this.pending[place] === entry) this.pending.splice(place, 1)
   }
 
-  /** Behind all that are due at that time or before. */
+  /** The index after all timers that are due at or before `due`. */
   private placeOf(due: Millis): number {
     let from = 0
     let until = this.pending.length
@@ -103,7 +104,7 @@ export class Timers {
         run?.()
       }
     } finally {
-      // Where one throws, and the process goes on, the others are still to come
+      // If a timer throws and the process survives, the remaining timers must still fire.
       if (done < due.length) this.pending.unshift(...due.slice(done))
       this.wakeForNext()
     }

@@ -8,15 +8,17 @@ import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { dialledKeepAliveAfterMs } from './network.ts'
 import { type Receiver, SocketConnection } from './socket-connection.ts'
 
-/** Connections by TLS, to the ensemble. Why a server that is there was not believed, or hung up, is logged
- * once for each reason, as whoever dials only tries the next one. */
+/**
+ * Opens TLS connections to the ZooKeeper ensemble. It logs each kind of handshake failure once, because the caller silently tries the next
+ * server.
+ */
 export class TlsDialer implements Pick<Network, 'dial'> {
   private readonly log: Log
   private readonly context: SecureContext
   private readonly checksHosts: boolean
   private readonly told = new Set<string>()
 
-  /** @throws StartProblem when a store cannot be read */
+  /** @throws StartProblem if a keystore or truststore cannot be read */
   constructor(log: Log, tls: ZooKeeperTls) {
     this.log = log
     this.checksHosts = tls.checksHosts
@@ -29,7 +31,7 @@ export class TlsDialer implements Pick<Network, 'dial'> {
       port,
       secureContext: this.context,
       rejectUnauthorized: true,
-      // An address is no name that a server could be asked for
+      // SNI does not allow IP addresses.
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ...(this.checksHosts ? {} : { checkServerIdentity: () => undefined }),
     })
@@ -51,12 +53,12 @@ export class TlsDialer implements Pick<Network, 'dial'> {
     this.log.write(
       'error',
       'zookeeper-tls',
-      `No TLS with the ensemble: ${message} (${code}). Check zookeeper.ssl.* here and ssl.* of its servers`,
+      `TLS handshake with ZooKeeper failed: ${message} (${code}). Check zookeeper.ssl.* on this node and ssl.* on the ZooKeeper servers`,
     )
   }
 }
 
-/** Rejects with NetworkError, and the socket is gone. */
+/** On failure, destroys the socket and rejects with NetworkError. */
 function whenSecure(socket: TLSSocket, action: string, timeoutMs: Millis): Promise<void> {
   return new Promise((resolve, reject) => {
     const refuse = (code: string, why: string): void => {
@@ -76,7 +78,7 @@ function whenSecure(socket: TLSSocket, action: string, timeoutMs: Millis): Promi
   })
 }
 
-/** Little passes here, so nothing is done to save copies as on the connections to brokers and clients (network.ts). */
+/** ZooKeeper traffic is light, so this connection does not avoid copies as those in network.ts do. */
 class TlsConnection extends SocketConnection {
   protected startReading(receiver: Receiver): void {
     this.socket.on('data', (bytes) => receiver.onData(bytes))
@@ -107,8 +109,8 @@ function contextOf({ keystore, truststore, protocols }: ZooKeeperTls): SecureCon
 function read(store: TlsStore, kind: 'keystore' | 'truststore'): Buffer {
   try {
     const bytes = readFileSync(store.location)
-    // Of a file without any Node.js would say nothing, and believe nobody
-    if (kind === 'truststore' && !bytes.includes('-----BEGIN CERTIFICATE-----')) throw new Error('there is no certificate in it')
+    // Node would silently accept a file without certificates, and then reject every server.
+    if (kind === 'truststore' && !bytes.includes('-----BEGIN CERTIFICATE-----')) throw new Error('it contains no certificate')
     return bytes
   } catch (error) {
     throw problem(kind, store, error)
