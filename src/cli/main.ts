@@ -5,9 +5,9 @@ import { exitCodes } from '../node/exit-codes.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import type { FormatFlags } from './storage-command.ts'
 
-/** Sub-commands import what they need when they run: `odradek --help` loads nothing of the broker. */
+/** Subcommands import their code lazily, so `odradek --help` does not load the broker. */
 const program = new Command('odradek')
-  .description("A highly available message service that speaks Apache Kafka's protocol.")
+  .description('A highly available message broker that implements the Apache Kafka protocol.')
   .version('0.1.0')
   .showHelpAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
@@ -15,18 +15,19 @@ const program = new Command('odradek')
 function wholeNumber(low: number, high: number): (text: string) => number {
   return (text) => {
     const value = Number(text)
-    if (!Number.isInteger(value) || value < low || value > high) throw new InvalidArgumentError(`a whole number from ${low} to ${high}.`)
+    if (!Number.isInteger(value) || value < low || value > high)
+      throw new InvalidArgumentError(`Expected an integer from ${low} to ${high}.`)
     return value
   }
 }
 
 function oneOrThree(text: string): number {
-  if (text !== '1' && text !== '3') throw new InvalidArgumentError('1 or 3.')
+  if (text !== '1' && text !== '3') throw new InvalidArgumentError('Expected 1 or 3.')
   return Number(text)
 }
 
 function collect(text: string, before: readonly string[]): readonly string[] {
-  if (!/^[\w.]+=/.test(text)) throw new InvalidArgumentError('name=value.')
+  if (!/^[\w.]+=/.test(text)) throw new InvalidArgumentError('Expected name=value.')
   return [...before, text]
 }
 
@@ -36,21 +37,24 @@ function repeated(flags: string, description: string): Option {
 
 program
   .command('dev')
-  .description('run a highly available cluster on this machine, one process per node')
-  .option('--nodes <n>', 'how many nodes, each broker and controller', wholeNumber(1, 9), 3)
-  .option('--port <port>', "the first node's port; the others follow it", wholeNumber(1, 64_000), 9092)
-  .option('--data <folder>', 'where the data is kept', './data')
-  .option('--memory', 'keep the data in memory (a file system in memory, where there is one) and forget it at the end', false)
-  .option('--fresh', 'remove the data of an earlier run first', false)
+  .description('run a local cluster for development, one process per node')
+  .option('--nodes <n>', 'number of nodes; each is both broker and controller', wholeNumber(1, 9), 3)
+  .option('--port <port>', 'port of the first node; the other nodes use the following ports', wholeNumber(1, 64_000), 9092)
+  .option('--data <directory>', 'data directory', './data')
+  .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
+  .option('--fresh', 'delete the data of an earlier run before starting', false)
   .addOption(
     new Option(
       '--with-zookeeper [servers]',
-      'agree through a ZooKeeper ensemble that is started too, of 1 or 3 servers (3 when not said)',
+      'start a ZooKeeper ensemble of 1 or 3 servers (default: 3) and use it instead of KRaft',
     ).argParser(oneOrThree),
   )
-  .option('--zookeeper-home <folder>', 'where --with-zookeeper finds ZooKeeper; else ZOOKEEPER_HOME, then where packages put it')
-  .option('--zookeeper <host:port,…/chroot>', 'agree through the ZooKeeper ensemble that is there')
-  .addOption(repeated('--set <name=value>', "a property for every node, by Kafka's name (may be repeated)"))
+  .option(
+    '--zookeeper-home <directory>',
+    'ZooKeeper installation for --with-zookeeper (default: ZOOKEEPER_HOME, then the usual package locations)',
+  )
+  .option('--zookeeper <host:port,…/chroot>', 'use an existing ZooKeeper ensemble instead of KRaft')
+  .addOption(repeated('--set <name=value>', 'set a Kafka configuration property on every node (repeatable)'))
   .action(async (options: DevFlags) => {
     const { runDev } = await import('./dev/dev-command.ts')
     const { withZookeeper, ...others } = options
@@ -72,15 +76,15 @@ interface DevFlags {
 
 program
   .command('server')
-  .description('run one node by its server.properties')
-  .argument('<server.properties>', "the node's configuration, in Kafka's names")
-  .addOption(repeated('--override <name=value>', 'a property that goes before the file (may be repeated)'))
+  .description('run one node from a server.properties file')
+  .argument('<server.properties>', "configuration file, with Kafka's property names")
+  .addOption(repeated('--override <name=value>', 'override a property of the file (repeatable)'))
   .action(async (file: string, options: { readonly override: readonly string[] }) => {
     const { runServer } = await import('../node/server-main.ts')
     await runServer(file, options.override)
   })
 
-const storage = program.command('storage').description('log directories: format them, look at them')
+const storage = program.command('storage').description('format and inspect log directories')
 
 storage
   .command('random-uuid')
@@ -92,11 +96,11 @@ storage
 
 storage
   .command('format')
-  .description('prepare the log directories of a node for its first start')
-  .requiredOption('-t, --cluster-id <id>', 'the cluster id; the same on all nodes')
-  .requiredOption('-c, --config <server.properties>', "the node's configuration")
-  .option('-g, --ignore-formatted', 'leave directories alone that are formatted already', false)
-  .option('-r, --release-version <version>', 'the release whose metadata.version the cluster starts with')
+  .description("format a node's log directories before its first start")
+  .requiredOption('-t, --cluster-id <id>', 'cluster id; must be the same on all nodes')
+  .requiredOption('-c, --config <server.properties>', "the node's configuration file")
+  .option('-g, --ignore-formatted', 'skip directories that are already formatted', false)
+  .option('-r, --release-version <version>', 'release that sets the initial metadata.version, such as 4.3 (default: the latest)')
   .action(async (options: FormatFlags) => {
     const { format } = await import('./storage-command.ts')
     format(options)
@@ -104,38 +108,37 @@ storage
 
 storage
   .command('info')
-  .description('show what the log directories of a node hold')
-  .requiredOption('-c, --config <server.properties>', "the node's configuration")
+  .description("show the cluster, node and directory ids of a node's log directories")
+  .requiredOption('-c, --config <server.properties>', "the node's configuration file")
   .action(async (options: { readonly config: string }) => {
     const { info } = await import('./storage-command.ts')
     info(options.config)
   })
 
-const migrate = program.command('migrate').description('move a stopped cluster between ZooKeeper and KRaft, node by node')
+const migrate = program.command('migrate').description('migrate a stopped cluster between ZooKeeper and KRaft, node by node')
 
 function migration(name: string, description: string): Command {
   return migrate
     .command(name)
     .description(description)
-    .requiredOption('-c, --config <server.properties>', "the node's configuration for KRaft")
-    .requiredOption('-z, --zookeeper <host:port,…/chroot>', 'the ensemble, as in zookeeper.connect')
-    .option('--digest-file <file>', 'a file with user:password, where the znodes belong to a user')
-    .option('--check', 'say what would be done and what is in the way; change nothing', false)
+    .requiredOption('-c, --config <server.properties>', "the node's KRaft configuration file")
+    .requiredOption('-z, --zookeeper <host:port,…/chroot>', 'the ZooKeeper ensemble, in the format of zookeeper.connect')
+    .option('--digest-file <file>', 'file containing user:password, for znodes with digest ACLs')
+    .option('--check', 'dry run: report the planned migration and any obstacles without changing anything', false)
 }
 
-migration('from-zookeeper', 'make this node of a cluster over ZooKeeper (ours, or of Apache Kafka 3.x) a node of a KRaft cluster')
-  .option('--accept-unenforced', 'go on although access control, SCRAM users or quotas are carried over and not acted on', false)
+migration('from-zookeeper', 'migrate this node from ZooKeeper mode (Odradek or Apache Kafka 3.x) to KRaft')
+  .option('--accept-unenforced', 'proceed even though migrated ACLs, SCRAM credentials or quotas will not be enforced', false)
   .action(async (options: FromZooKeeperFlags) => {
     const { migrateFromZooKeeper } = await import('./migrate-command.ts')
     await migrateFromZooKeeper(options)
   })
 
-migration(
-  'to-zookeeper',
-  'make this node of a KRaft cluster a node of a cluster over ZooKeeper; to run on all nodes at the same time',
-).action(async (options: MigrateFlags) => {
-  const { migrateToZooKeeper } = await import('./migrate-command.ts')
-  await migrateToZooKeeper(options)
-})
+migration('to-zookeeper', 'migrate this node from KRaft to ZooKeeper mode; run it on all nodes at the same time').action(
+  async (options: MigrateFlags) => {
+    const { migrateToZooKeeper } = await import('./migrate-command.ts')
+    await migrateToZooKeeper(options)
+  },
+)
 
 await program.parseAsync()

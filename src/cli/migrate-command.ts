@@ -30,7 +30,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-/** Ends the process with a message that says what to do when it cannot. */
+/** On failure, prints the error and exits with its status. */
 async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: MigrationOptions) => Promise<void>): Promise<void> {
   const log = logLinesFromEnvironment()
   try {
@@ -47,6 +47,6 @@ function digestIn(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim()
   } catch (error) {
-    throw new StartProblem(exitCodes.usage, `--digest-file cannot be read: ${error instanceof Error ? error.message : String(error)}.`)
+    throw new StartProblem(exitCodes.usage, `Cannot read --digest-file: ${error instanceof Error ? error.message : String(error)}.`)
   }
 }

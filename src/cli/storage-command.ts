@@ -11,12 +11,12 @@ export interface FormatFlags {
   readonly releaseVersion?: string
 }
 
-/** A new cluster id, as `kafka-storage random-uuid`. */
+/** Prints a new cluster id, like `kafka-storage random-uuid`. */
 export function randomUuid(): void {
   process.stdout.write(`${systemPorts(logLinesFromEnvironment()).entropy.uuid()}\n`)
 }
 
-/** As `kafka-storage format`. Ends the process with a message that says what to do when it cannot. */
+/** Like `kafka-storage format`. On failure, prints the error and exits with its status. */
 export function format(flags: FormatFlags): void {
   attempt(() => {
     const log = logLinesFromEnvironment()
@@ -26,7 +26,7 @@ export function format(flags: FormatFlags): void {
       process.stdout.write(
         what === 'formatted'
           ? `Formatted ${directory} with metadata.version ${metadataVersion}.\n`
-          : `${directory} was formatted already.\n`,
+          : `${directory} is already formatted.\n`,
       )
     }
   })

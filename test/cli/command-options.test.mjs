@@ -1,4 +1,4 @@
-// Every command of the tree that takes options: `--help` tells which, and what it does not know is named.
+// Every script that takes options must list them with `--help` and reject unknown ones.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -23,14 +23,14 @@ function run(file, option) {
 }
 
 for (const file of commands) {
-  test(`${file} --help says what the head of the file says`, () => {
+  test(`${file} --help prints the header comment of the file`, () => {
     const { status, stdout } = run(file, '--help')
     assert.equal(status, 0)
     const [first = ''] = readFileSync(join(root, file), 'utf8').split('\n')
     assert.equal(stdout.split('\n')[0], first.replace('// ', ''))
   })
 
-  test(`${file} names an option that it does not know, and ends with 64`, () => {
+  test(`${file} reports an unknown option and exits with 64`, () => {
     const { status, stderr } = run(file, '--nonsense')
     assert.equal(status, 64)
     assert.match(stderr, /^Unknown option '--nonsense'/)

@@ -1,4 +1,4 @@
-// npm run demo holds what it shows, and leaves nothing behind.
+// `npm run demo` verifies its own result and leaves no process behind.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { DevProcess, processesOf } from './dev-process.mjs'
 const argv = [process.execPath, join(root, 'scripts', 'demo.mjs')]
 const env = { ODRADEK_DIST: dist }
 
-test('the demo counts nothing lost and nothing doubled, and says so by its exit status', async () => {
+test('the demo reports no lost or duplicated records, and exits with 0', async () => {
   const demo = new DevProcess(argv, { env })
   const { code } = await demo.ended
   assert.equal(code, 0, demo.output + demo.errors)
@@ -20,7 +20,7 @@ test('the demo counts nothing lost and nothing doubled, and says so by its exit 
   assert.deepEqual(processesOf('odradek-demo-'), [])
 })
 
-test('broken off in the middle it leaves no process behind', async () => {
+test('an interrupted demo leaves no process behind', async () => {
   const demo = new DevProcess(argv, { env })
   await demo.says(/Producing with kafkajs/)
   demo.child.kill('SIGINT')

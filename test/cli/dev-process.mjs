@@ -1,4 +1,4 @@
-// `odradek dev` (and whatever else has a bootstrap line) as a process of a test: with a terminal (script of util-linux) or without.
+// Runs `odradek dev` or another command as a child process of a test, optionally in a terminal (`script` of util-linux).
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -19,7 +19,7 @@ function isFree(port) {
   })
 }
 
-/** A first port such that those of three nodes, and of their controllers, are free. */
+/** Returns a base port for which the broker and controller ports of three nodes are free. */
 export async function freeDevPort() {
   for (;;) {
     const port = 10_000 + Math.floor(Math.random() * 2700)
@@ -28,7 +28,7 @@ export async function freeDevPort() {
   }
 }
 
-/** The command lines of all processes that name a folder (Linux). @param {string} folder */
+/** Lists the processes whose command line contains the path (Linux only). @param {string} folder */
 export function processesOf(folder) {
   return readdirSync('/proc')
     .filter((it) => /^\d+$/.test(it))
@@ -44,7 +44,7 @@ export function processesOf(folder) {
 
 /** @type {Set<DevProcess>} */
 const running = new Set()
-// A test that failed leaves its clusters, which would keep its file from ending
+// The clusters of a failed test would otherwise keep the test file from exiting.
 after(() => {
   for (const { child } of running) child.kill('SIGKILL')
 })
@@ -71,19 +71,19 @@ export class DevProcess {
     })
   }
 
-  /** @param {string[]} args of `odradek` */
+  /** @param {string[]} args the arguments for `odradek` */
   static odradek(args, options = {}) {
     return new DevProcess([process.execPath, main, ...args], options)
   }
 
-  /** Waits for a line; only what comes after the last one that was waited for counts. @param {RegExp} what */
+  /** Waits for matching output. Only output after the previous match counts. @param {RegExp} what */
   async says(what, timeoutMs = readyWithinMs) {
     let at = -1
     await until(
-      `it says ${what}`,
+      `the output matches ${what}`,
       () => {
         at = this.output.search(what)
-        if (at < 0 && this.hasEnded) throw new Error(`it has ended:\n${this.output}${this.errors}`)
+        if (at < 0 && this.hasEnded) throw new Error(`the process has exited:\n${this.output}${this.errors}`)
         return at >= 0
       },
       { timeoutMs },
@@ -93,7 +93,7 @@ export class DevProcess {
     return found
   }
 
-  /** Keys, one after the other. @param {string} keys */
+  /** Types the keys in order. @param {string} keys */
   press(keys) {
     this.child.stdin?.write(keys)
   }

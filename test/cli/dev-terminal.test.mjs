@@ -1,4 +1,4 @@
-// The cluster of `npm start` in a terminal: what a person sees and what the keys do.
+// `odradek dev` in a terminal: its output and its keyboard commands.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { onPath } from '../rig/peers.mjs'
@@ -6,7 +6,7 @@ import { removeFolder, temporaryFolder, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { DevProcess, freeDevPort, processesOf } from './dev-process.mjs'
 
-const skip = onPath('script') === undefined && 'there is no script(1) to make a terminal with (Debian: bsdutils)'
+const skip = onPath('script') === undefined && 'needs script(1) to create a terminal (Debian: bsdutils)'
 
 test('keys kill, pause, stop and restart nodes, show the status and quit', { skip }, async () => {
   const folder = temporaryFolder('keys')
@@ -24,25 +24,25 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   await dev.says(/active controller: node [23] \(epoch \d+\); brokers in service: 2, 3/)
   assert.match(status, /down/)
   dev.press('k1')
-  await dev.says(/node 1 is down already/)
+  await dev.says(/node 1 is already down/)
 
   dev.press('r1')
-  await dev.says(/node 1 starts/)
+  await dev.says(/node 1 is starting/)
   await dev.says(/broker 1 is in service/)
 
   dev.press('p2')
   await dev.says(/node 2 is paused \(SIGSTOP\)/)
   await dev.says(/broker 2 is fenced/)
   dev.press('p2')
-  await dev.says(/node 2 goes on/)
+  await dev.says(/node 2 is resumed/)
   await dev.says(/broker 2 is in service/)
 
   dev.press('t3')
-  await dev.says(/node 3 is stopping in order/)
+  await dev.says(/node 3 is shutting down/)
   await dev.says(/node 3 is down/)
   dev.press('r3r3')
   await dev.says(/broker 3 is in service/)
-  await until('all three are known', async () => (await ask(port, 'metadata', 12, { topics: [] })).brokers.length === 3)
+  await until('the metadata lists all three brokers', async () => (await ask(port, 'metadata', 12, { topics: [] })).brokers.length === 3)
 
   dev.press('k 1k 2')
   await until('both nodes are down', () => [1, 2].every((id) => dev.output.includes(`node ${id} is down. Restart`)))
@@ -58,7 +58,7 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   removeFolder(folder)
 })
 
-test('a paused node does not hold up the end, and Ctrl-C is a way to quit', { skip }, async () => {
+test('Ctrl-C quits, and a paused node does not delay the shutdown', { skip }, async () => {
   const folder = temporaryFolder('paused')
   const dev = DevProcess.odradek(['dev', '--data', folder, '--port', String(await freeDevPort())], { terminal: true })
   await dev.says(/keys: k 1 kill/)

@@ -84,7 +84,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
         assert.doesNotMatch(it.file('nohup.out'), /node-stopping|stopping all nodes/)
         process.kill(it.pid(), 'SIGTERM')
         await it.gone()
-        assert.match(it.file('nohup.out') + it.nodeLog(), /Stopped in order/)
+        assert.match(it.file('nohup.out') + it.nodeLog(), /Shutdown completed/)
       })
     }
 
@@ -105,7 +105,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
       npx.child.kill('SIGTERM')
       await it.gone()
       await npx.ended
-      assert.match(npx.output + it.nodeLog(), /Stopped in order/)
+      assert.match(npx.output + it.nodeLog(), /Shutdown completed/)
     })
 
     test('with its output pipe closed and two signals at once, it shuts down cleanly', async (t) => {
@@ -118,7 +118,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
       // Stopped meanwhile, the process gets both at once however loaded the machine is.
       for (const signal of /** @type {const} */ (['SIGSTOP', 'SIGTERM', 'SIGINT', 'SIGCONT'])) run.child.kill(signal)
       assert.deepEqual(await run.ended, { code: 0, signal: null })
-      if (command === 'dev') assert.match(it.nodeLog(), /Stopped in order/)
+      if (command === 'dev') assert.match(it.nodeLog(), /Shutdown completed/)
     })
   })
 }

@@ -3,7 +3,7 @@ import type { EnsembleMember } from '../ensemble/launcher.ts'
 import { parseConnectString, ZooKeeperSettingError } from '../../zookeeper/connect-string.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
-/** How the controllers of the cluster agree: among themselves, through an ensemble that is started with them, or through one that is there. */
+/** Where the cluster keeps its metadata: in a KRaft quorum, in a ZooKeeper ensemble that `dev` starts, or in an existing ensemble. */
 export type Agreement =
   | { readonly through: 'kraft' }
   | { readonly through: 'own-ensemble'; readonly members: readonly EnsembleMember[]; readonly home: string | undefined }
@@ -12,18 +12,18 @@ export type Agreement =
 export interface AgreementOptions {
   /** The first node's port. */
   readonly port: number
-  /** `zookeeper.connect` of an ensemble that is there. */
+  /** The `zookeeper.connect` string of an existing ensemble. */
   readonly zookeeper?: string
-  /** How many servers the ensemble that is started has: 1 or 3. */
+  /** The number of ZooKeeper servers to start: 1 or 3. */
   readonly withZookeeper?: number
-  /** Where the ensemble that is started finds its jars. */
+  /** The directory with the jars for those servers. */
   readonly zookeeperHome?: string
 }
 
-/** Where the servers of an ensemble that is started keep their data, below the cluster's folder. */
+/** The subdirectory of the data directory in which the started ZooKeeper servers keep their data. */
 export const ensembleFolder = 'zookeeper'
 
-/** The servers' ports are so far above the first node's; controllers are from 1,000 above it. */
+/** Offsets of the ZooKeeper ports from the first node's port. The controller ports start at offset 1,000. */
 const clientPortDistance = 1_050
 const quorumPortDistance = 1_060
 const electionPortDistance = 1_070
@@ -31,9 +31,8 @@ const electionPortDistance = 1_070
 /** @throws LayoutProblem */
 export function agreementOf({ port, zookeeper, withZookeeper, zookeeperHome }: AgreementOptions): Agreement {
   if (zookeeper !== undefined && withZookeeper !== undefined)
-    throw usage('--zookeeper joins an ensemble that is there, --with-zookeeper starts one: give one of them.')
-  if (zookeeperHome !== undefined && withZookeeper === undefined)
-    throw usage('--zookeeper-home says where --with-zookeeper finds ZooKeeper: give both of them.')
+    throw usage('--zookeeper joins an existing ensemble and --with-zookeeper starts a new one. Use only one of them.')
+  if (zookeeperHome !== undefined && withZookeeper === undefined) throw usage('--zookeeper-home requires --with-zookeeper.')
   if (withZookeeper !== undefined) return { through: 'own-ensemble', members: membersAbove(port, withZookeeper), home: zookeeperHome }
   if (zookeeper === undefined) return { through: 'kraft' }
   chrootOf(zookeeper)
@@ -61,11 +60,11 @@ function chrootOf(connect: string): string {
   }
 }
 
-export const kraftName = 'a KRaft quorum of its own'
+export const kraftName = 'a KRaft quorum'
 
 /**
- * What the data of a cluster remembers of it, in words: metadata lie where the cluster agrees. The servers of an ensemble may change their addresses,
- * so only the chroot counts.
+ * Describes the quorum for cluster.json, so that a later run cannot look for the metadata elsewhere. The ZooKeeper texts are stored on disk
+ * and must not change. An ensemble's addresses may change, so only its chroot counts.
  */
 export function agreementName(agreement: Agreement): string {
   switch (agreement.through) {
@@ -78,7 +77,7 @@ export function agreementName(agreement: Agreement): string {
   }
 }
 
-/** `zookeeper.connect` of the nodes; null with a KRaft quorum. */
+/** The nodes' `zookeeper.connect`; null with a KRaft quorum. */
 export function connectOf(agreement: Agreement): string | null {
   switch (agreement.through) {
     case 'kraft':
@@ -90,7 +89,7 @@ export function connectOf(agreement: Agreement): string | null {
   }
 }
 
-/** What belongs into every node's server.properties. */
+/** The quorum's lines for every node's server.properties. */
 export function agreementProperties(
   agreement: Agreement,
   all: readonly { readonly id: number; readonly controllerPort: number }[],
@@ -103,7 +102,7 @@ export function agreementProperties(
   ]
 }
 
-/** Of the ensemble that is started. */
+/** The ports of the ZooKeeper servers that `dev` starts. */
 export function agreementPorts(agreement: Agreement): readonly number[] {
   if (agreement.through !== 'own-ensemble') return []
   return agreement.members.flatMap((it) => [it.clientPort, it.quorumPort, it.electionPort])

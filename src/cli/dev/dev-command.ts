@@ -10,10 +10,10 @@ import { hasSignals, NodeProcess } from './node-process.ts'
 import { checkPortsAreFree } from './ports-free.ts'
 import { Story } from './story.ts'
 
-/** Nodes that do not stop within this are killed, so that nothing is ever left behind. */
+/** Nodes that take longer than this to stop are killed, so that no process is left behind. */
 const stopTimeoutMs = 30_000
 
-/** Runs the cluster until a person or a signal ends it; `program` is the file that the nodes run. */
+/** Runs the cluster until the quit key or a signal stops it. `program` is the CLI entry file that the nodes run. */
 export async function runDev(options: LayoutOptions, program: string): Promise<void> {
   const started = performance.now()
   const story = new Story((text) => writeOut(text), process.stdout.isTTY)
@@ -43,7 +43,7 @@ export async function runDev(options: LayoutOptions, program: string): Promise<v
 /** All that the nodes need to start. */
 interface Prepared {
   readonly layout: Layout
-  /** Only where one was started for them. */
+  /** Null unless `dev` started an ensemble. */
   readonly ensemble: ZooKeeperEnsemble | null
 }
 
@@ -54,8 +54,7 @@ async function prepare(options: LayoutOptions, story: Story, stopped: AbortSigna
     stopped,
     layOut: (check) => layOutAndFormat(options, check),
     onStarting: (what) => story.note(what),
-    onEnd: (server, logFile) =>
-      story.note(`server ${server} of the ZooKeeper ensemble ended by itself; the reason is at the end of ${logFile}`, 'red'),
+    onEnd: (server, logFile) => story.note(`ZooKeeper server ${server} exited unexpectedly; see ${logFile}`, 'red'),
   })
 }
 
@@ -73,7 +72,7 @@ async function layOutAndFormat(options: LayoutOptions, check: (layout: Layout) =
   }
 }
 
-/** Loaded only when it is needed: the nodes should be up as soon as can be. */
+/** Imported lazily, because most starts do not need it and it would delay the nodes. */
 async function prepareNodes(layout: Layout): Promise<void> {
   const { checkProperties, prepareStorage } = await import('./prepare-storage.ts')
   checkProperties(layout)
@@ -112,7 +111,7 @@ class DevCluster {
       (place) =>
         new NodeProcess(place, program, {
           onEvent: (node, event) => {
-            // nodes that are all told to stop miss one another: of no interest
+            // During shutdown the nodes report losing each other, which is expected.
             if (!this.ending || event.level === 'error') this.story.event(node.place.id, event)
             if (event.event === 'broker-ready') this.onReady(node.place.id)
           },
@@ -145,15 +144,15 @@ class DevCluster {
     const first = `127.0.0.1:${layout.places[0]?.port}`
     story.line('')
     story.line(story.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
-    story.line(`Data in ${layout.folder}${layout.forget ? ' (forgotten at the end)' : ''}; each node's own log is node-N/server.log there.`)
+    story.line(`Data in ${layout.folder}${layout.forget ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
     const connect = connectOf(layout.agreement)
-    if (connect !== null) story.line(`The controllers agree through ZooKeeper: zkCli.sh -server ${connect}`)
+    if (connect !== null) story.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
     story.line('')
     story.line(`  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`)
     story.line(`  consume   kcat -b ${first} -t greetings -C -o beginning`)
-    story.line(`  Java      props.put("bootstrap.servers", "${layout.bootstrap}");  // then KafkaProducer, KafkaConsumer, Admin as always`)
+    story.line(`  Java      props.put("bootstrap.servers", "${layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`)
     if (process.stdin.isTTY) story.line(`\n${keyHelp}`)
-    else story.line('\nSIGINT or SIGTERM stops all nodes in order.')
+    else story.line('\nSend SIGINT or SIGTERM to shut down all nodes.')
     story.line('')
   }
 
@@ -162,10 +161,10 @@ class DevCluster {
     if (this.ending) return
     if (this.restarting.has(node)) return
     if (wanted) this.story.note(`node ${node.place.id} is down. Restart it with r ${node.place.id}.`, 'yellow')
-    else this.story.note(`node ${node.place.id} ended by itself (${how}); the reason is at the end of ${node.place.logFile}`, 'red')
+    else this.story.note(`node ${node.place.id} exited unexpectedly (${how}); see ${node.place.logFile}`, 'red')
     if (!this.announced) {
       this.exitCode = exitCodes.failed
-      this.story.line('The cluster did not come up.')
+      this.story.line('The cluster failed to start.')
       void this.quit()
     }
   }
@@ -186,7 +185,7 @@ class DevCluster {
 
   private async act(action: 'kill' | 'pause' | 'stop' | 'restart', node: NodeProcess): Promise<void> {
     const { id } = node.place
-    if (action !== 'restart' && node.state === 'down') return this.story.note(`node ${id} is down already`)
+    if (action !== 'restart' && node.state === 'down') return this.story.note(`node ${id} is already down`)
     switch (action) {
       case 'kill':
         this.story.note(`kill -9 node ${id}`)
@@ -194,13 +193,13 @@ class DevCluster {
       case 'pause':
         if (!hasSignals()) return this.story.note('pausing a node is not supported on Windows')
         if (node.state === 'paused') {
-          this.story.note(`node ${id} goes on`)
+          this.story.note(`node ${id} is resumed (SIGCONT)`)
           return node.resume()
         }
         this.story.note(`node ${id} is paused (SIGSTOP)`)
         return node.pause()
       case 'stop':
-        this.story.note(`node ${id} is stopping in order (SIGTERM)`)
+        this.story.note(`node ${id} is shutting down (SIGTERM)`)
         return node.stop()
       case 'restart':
         return this.restart(node)
@@ -213,7 +212,7 @@ class DevCluster {
     await node.stop()
     this.restarting.delete(node)
     if (this.ending) return
-    this.story.note(`node ${node.place.id} starts`)
+    this.story.note(`node ${node.place.id} is starting`)
     node.start()
   }
 

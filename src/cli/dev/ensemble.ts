@@ -16,29 +16,29 @@ import { formatOf, type Layout, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 const quiet: Log = { write: () => {} }
-/** An ensemble that is there answers at once. */
+/** A running ensemble responds well within this time. */
 const answerWithinMs: Millis = 10_000
 const sessionTimeoutMs: Millis = 10_000
 
-/** What an ensemble has of this cluster, or of another one; nothing is written to it. */
+/** The cluster that an existing ensemble holds, which may be a different one. The check only reads. */
 interface HeldCluster {
   /** `zookeeper.connect` */
   readonly connect: string
-  /** Null: nothing yet. */
+  /** Null if the ensemble holds no cluster yet. */
   readonly clusterId: string | null
 }
 
 export interface EnsembleSteps {
   /** Aborted when the user stops the command. */
   readonly stopped: AbortSignal
-  /** Lays out the folder and formats it; `check` may refuse what is in it. */
+  /** Prepares and formats the data directory. `check` throws to reject its content. */
   layOut(check: (layout: Layout) => void): Promise<Layout>
   onStarting(what: string): void
-  /** A server has ended by itself. */
+  /** Called when a ZooKeeper server exits unexpectedly. */
   onEnd(server: number, logFile: string): void
 }
 
-/** A cluster over an ensemble that is there, or over one that is started first. Rejects with LayoutProblem, and leaves nothing behind. */
+/** Prepares a cluster on an existing ensemble, or starts an ensemble first. Rejects with LayoutProblem, after releasing everything. */
 export async function layOutOverZooKeeper(
   options: LayoutOptions,
   steps: EnsembleSteps,
@@ -57,12 +57,12 @@ export async function layOutOverZooKeeper(
   }
 }
 
-/** Null where no ensemble is joined. Rejects with LayoutProblem when nobody answers, or when what is there is no cluster of ours. */
+/** Null without --zookeeper. Rejects with LayoutProblem if no server responds, or if the ensemble holds an Apache Kafka cluster. */
 async function askEnsemble(agreement: Agreement): Promise<HeldCluster | null> {
   if (agreement.through !== 'ensemble') return null
   const { connect } = agreement
   const { chroot } = parseConnectString(connect)
-  // Without the chroot, which only the nodes make
+  // Connect without the chroot: a client would create it, and only the nodes should.
   const zk = new ZooKeeperClient(systemPorts(quiet), { connect: connect.split('/')[0] ?? '', sessionTimeoutMs })
   zk.start({ onSession: () => {}, onWatch: () => {} })
   try {
@@ -77,7 +77,7 @@ async function clusterIn(zk: ZooKeeper, chroot: string, connect: string): Promis
   const id = await textAt(zk, chroot + paths.clusterId)
   if (id === null || isOurs) return id === null ? null : clusterIdIn(id)
   throw new LayoutProblem(
-    `The ensemble at ${connect} holds a cluster of Apache Kafka. Give this one a chroot of its own: --zookeeper ${connect.split('/')[0]}${chroot}/odradek`,
+    `The ensemble at ${connect} holds an Apache Kafka cluster. Use a separate chroot: --zookeeper ${connect.split('/')[0]}${chroot}/odradek`,
   )
 }
 
@@ -98,41 +98,37 @@ async function answered<T>(answer: Promise<T>, connect: string): Promise<T> {
     if (first !== null) return first.value
   } catch (error) {
     if (!(error instanceof ZooKeeperError)) throw error
-    throw new LayoutProblem(`The ensemble at ${connect} does not answer as one does (${error.code}). Check its servers and --zookeeper.`)
+    throw new LayoutProblem(`A request to the ensemble at ${connect} failed (${error.code}). Check its servers and --zookeeper.`)
   } finally {
     over.abort()
   }
   answer.catch(() => {})
   throw new LayoutProblem(
-    `No server of the ensemble at ${connect} has answered within ${answerWithinMs / 1000} s. Check --zookeeper, start its servers, or let --with-zookeeper start some.`,
+    `No ZooKeeper server at ${connect} responded within ${answerWithinMs / 1000} s. Check --zookeeper, start the servers, or use --with-zookeeper.`,
   )
 }
 
-/** What lies in an ensemble is not forgotten with the folder. @throws LayoutProblem */
+/** --fresh and --memory discard the data directory, but would leave the cluster's znodes behind. @throws LayoutProblem */
 function checkForgetting(held: HeldCluster | null, options: { readonly fresh: boolean; readonly memory: boolean }): void {
   const id = held?.clusterId ?? null
   if (held === null || id === null || !(options.fresh || options.memory)) return
   const { chroot } = parseConnectString(held.connect)
   throw new LayoutProblem(
-    `The ensemble at ${held.connect} holds cluster ${id}, which ${options.fresh ? '--fresh' : '--memory'} does not remove. Remove it with zkCli (${
-      chroot === '' ? 'deleteall of /odradek, /brokers, /config and so on' : `deleteall ${chroot}`
-    }), or give another chroot.`,
+    `The ensemble at ${held.connect} holds cluster ${id}, which ${options.fresh ? '--fresh' : '--memory'} does not remove. Remove it with zkCli (${chroot === '' ? 'deleteall of /odradek, /brokers, /config and so on' : `deleteall ${chroot}`}), or use another chroot.`,
   )
 }
 
-/** The folder and the ensemble are halves of one cluster. @throws LayoutProblem */
+/** The data directory and the ensemble must belong to the same cluster. @throws LayoutProblem */
 function checkBelongs(held: HeldCluster | null, layout: Layout): void {
   if (held === null || held.clusterId === null) return
   const { clusterId } = formatOf(layout)
   if (clusterId === held.clusterId) return
   throw new LayoutProblem(
-    `The ensemble at ${held.connect} holds cluster ${held.clusterId}, ${layout.folder} holds ${
-      clusterId === null ? 'none yet' : `cluster ${clusterId}`
-    }. Name the folder of that cluster with --data, or give another chroot: host:port/chroot.`,
+    `The ensemble at ${held.connect} holds cluster ${held.clusterId}, but ${layout.folder} holds ${clusterId === null ? 'none yet' : `cluster ${clusterId}`}. Point --data at that cluster's directory, or use another chroot: host:port/chroot.`,
   )
 }
 
-/** Looks for it before anything is written. @throws LayoutProblem */
+/** Finds the ZooKeeper installation before anything is written. @throws LayoutProblem */
 function installOf(agreement: Agreement): ZooKeeperInstall | null {
   if (agreement.through !== 'own-ensemble') return null
   const found = findZooKeeperHere(agreement.home)
@@ -149,7 +145,7 @@ async function startEnsemble(layout: Layout, install: ZooKeeperInstall, steps: E
     install,
     onEnd: (at) => steps.onEnd(at + 1, join(folder, `server-${at + 1}`, 'out.log')),
   })
-  steps.onStarting(members.length === 1 ? 'starting one server of ZooKeeper' : `starting ${members.length} servers of ZooKeeper`)
+  steps.onStarting(members.length === 1 ? 'starting 1 ZooKeeper server' : `starting ${members.length} ZooKeeper servers`)
   const stop = (): void => void ensemble.stop()
   steps.stopped.addEventListener('abort', stop)
   try {
@@ -158,7 +154,7 @@ async function startEnsemble(layout: Layout, install: ZooKeeperInstall, steps: E
     return ensemble
   } catch (error) {
     await ensemble.stop()
-    const why = steps.stopped.aborted ? 'it was told to stop' : error instanceof Error ? error.message : String(error)
+    const why = steps.stopped.aborted ? 'the command was interrupted' : error instanceof Error ? error.message : String(error)
     throw new LayoutProblem(`ZooKeeper did not start: ${why}`, exitCodes.failed)
   } finally {
     steps.stopped.removeEventListener('abort', stop)

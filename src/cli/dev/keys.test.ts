@@ -10,7 +10,7 @@ function press(keys: string, nodes = 3): readonly KeyCommand[] {
     .filter((it) => it !== null)
 }
 
-test('a letter and the number of a node are a command', () => {
+test('a letter followed by a node number is a command', () => {
   assert.deepEqual(press('k1p2t3r1'), [
     { action: 'kill', node: 1 },
     { action: 'pause', node: 2 },
@@ -19,29 +19,29 @@ test('a letter and the number of a node are a command', () => {
   ])
 })
 
-test('blanks may separate the letter from the number, as in the help line', () => {
+test('whitespace may separate the letter from the number, as in the help line', () => {
   assert.deepEqual(press('k 1\rp  2\nt\t3 r 1'), press('k1p2t3r1'))
 })
 
-test('what concerns all nodes takes no number', () => {
+test('cluster-wide commands take no number', () => {
   assert.deepEqual(
     press('sh?q').map(({ action }) => action),
     ['status', 'help', 'help', 'quit'],
   )
 })
 
-test('numbers of nodes that are not there, and numbers without a letter, do nothing', () => {
+test('unknown node numbers and numbers without a letter are ignored', () => {
   assert.deepEqual(press('k4k0 12 9'), [])
   assert.deepEqual(press('k3', 2), [])
 })
 
-test('any other key forgets the letter', () => {
+test('any other key cancels the pending letter', () => {
   assert.deepEqual(press('kx1'), [])
   assert.deepEqual(press('kp1'), [{ action: 'pause', node: 1 }])
   assert.deepEqual(press('k11'), [{ action: 'kill', node: 1 }])
 })
 
-test('Ctrl-C and Ctrl-D quit, whatever came before', () => {
+test('Ctrl-C and Ctrl-D quit, even after a pending letter', () => {
   assert.deepEqual(press('k\u0003'), [{ action: 'quit', node: 0 }])
   assert.deepEqual(press('\u0004'), [{ action: 'quit', node: 0 }])
 })

@@ -1,6 +1,6 @@
 import type { ReadStream } from 'node:tty'
 
-/** One command of a person: what, and to which node (0 where it concerns all). */
+/** A keyboard command. `node` is 0 for cluster-wide commands. */
 export interface KeyCommand {
   readonly action: 'kill' | 'pause' | 'stop' | 'restart' | 'status' | 'help' | 'quit'
   readonly node: number
@@ -11,9 +11,9 @@ const alone: Readonly<Record<string, KeyCommand['action']>> = { s: 'status', h: 
 const controlC = '\u0003'
 const controlD = '\u0004'
 
-export const keyHelp = 'keys: k 1 kill · p 1 pause or resume · t 1 stop · r 1 restart (then the number of the node) · s status · q quit'
+export const keyHelp = 'keys: k 1 kill · p 1 pause or resume · t 1 stop · r 1 restart (1 is the node number) · s status · q quit'
 
-/** A letter, then for most the number of a node, with or without blanks between them. Anything else forgets the letter. */
+/** Parses a letter and, for most commands, a node number. Whitespace between them is ignored; any other key cancels the letter. */
 export class KeyReader {
   private pending: KeyCommand['action'] | null = null
   private readonly nodes: number
@@ -37,7 +37,7 @@ export class KeyReader {
   }
 }
 
-/** Takes single keys from a terminal until the returned function is called. */
+/** Reads single keys from a terminal until the returned function is called. */
 export function takeKeys(input: ReadStream, nodes: number, onCommand: (command: KeyCommand) => void): () => void {
   const reader = new KeyReader(nodes)
   const onData = (bytes: Buffer): void => {

@@ -1,6 +1,6 @@
 import { type ExitCode, exitCodes } from '../../node/exit-codes.ts'
 
-/** What a person has to mend; its message says how. */
+/** A setup error that the user has to fix. The message explains how. */
 export class LayoutProblem extends Error {
   override readonly name = 'LayoutProblem'
   readonly exitCode: ExitCode

@@ -28,7 +28,7 @@ function properties(file: string): ReadonlyMap<string, string> {
   )
 }
 
-test('three nodes are laid out at ports that follow one another, with copies on all and two of them needed', (t) => {
+test('three nodes get consecutive ports, replication factor 3 and min.insync.replicas=2', (t) => {
   const layout = layOut(options(folder(t)))
   assert.equal(layout.bootstrap, '127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094')
   assert.deepEqual(
@@ -44,7 +44,7 @@ test('three nodes are laid out at ports that follow one another, with copies on 
   layout.release()
 })
 
-test('one node has one copy; --set goes before what is written otherwise', (t) => {
+test('a single node gets replication factor 1, and --set overrides the generated properties', (t) => {
   const layout = layOut(options(folder(t), { nodes: 1, set: ['min.insync.replicas=1', 'num.partitions=7', 'min.insync.replicas=1'] }))
   const only = properties(layout.places[0]?.propertiesFile ?? '')
   assert.equal(only.get('default.replication.factor'), '1')
@@ -53,12 +53,12 @@ test('one node has one copy; --set goes before what is written otherwise', (t) =
   layout.release()
 })
 
-test('what dev decides itself is refused', (t) => {
+test('--set rejects the properties that dev manages', (t) => {
   const data = folder(t)
   assert.throws(() => layOut(options(data, { set: ['log.dirs=/elsewhere'] })), { name: 'LayoutProblem', exitCode: exitCodes.usage })
 })
 
-test('the folder is held until it is released', (t) => {
+test('the data directory is locked until it is released', (t) => {
   const data = folder(t)
   const first = layOut(options(data))
   assert.throws(() => layOut(options(data)), /Another 'odradek dev' is running/)
@@ -66,7 +66,7 @@ test('the folder is held until it is released', (t) => {
   layOut(options(data)).release()
 })
 
-test('a cluster of three is not started as one of five, but begins anew when told to', (t) => {
+test('a three-node cluster cannot be restarted with five nodes, except with --fresh', (t) => {
   const data = folder(t)
   layOut(options(data)).release()
   writeFileSync(join(data, 'node-3', 'kept'), '')
@@ -75,42 +75,42 @@ test('a cluster of three is not started as one of five, but begins anew when tol
   assert.ok(!existsSync(join(data, 'node-3', 'kept')))
 })
 
-test('--fresh takes a folder that is empty or not there', (t) => {
+test('--fresh accepts an empty or missing directory', (t) => {
   const data = folder(t)
   layOut(options(data, { fresh: true })).release()
   layOut(options(join(data, 'new', 'folder'), { fresh: true })).release()
 })
 
-test('--fresh never empties a folder that dev did not make', (t) => {
+test('--fresh never empties a directory that dev did not create', (t) => {
   const data = folder(t)
   writeFileSync(join(data, 'precious'), '')
-  assert.throws(() => layOut(options(data, { fresh: true })), /was not made by 'odradek dev'/)
+  assert.throws(() => layOut(options(data, { fresh: true })), /was not created by 'odradek dev'/)
   assert.ok(existsSync(join(data, 'precious')))
 })
 
-test('a shape that cannot be read is named, not guessed', (t) => {
+test('an unreadable cluster.json is reported', (t) => {
   const data = folder(t)
   for (const text of ['{"nodes"', '[]', 'null']) {
     writeFileSync(join(data, 'cluster.json'), text)
-    assert.throws(() => layOut(options(data)), /cluster\.json is not what 'odradek dev' writes/)
+    assert.throws(() => layOut(options(data)), /cluster\.json is invalid/)
   }
 })
 
-test('folders with a comma or of a single node are refused', (t) => {
+test('a path with a comma and the log directory of a single node are rejected', (t) => {
   const data = folder(t)
-  assert.throws(() => layOut(options(join(data, 'a,b'))), /has a comma in it/)
+  assert.throws(() => layOut(options(join(data, 'a,b'))), /contains a comma/)
   writeFileSync(join(data, 'meta.properties'), '')
   assert.throws(() => layOut(options(data)), /the log directory of one node/)
 })
 
-test('memory is forgotten when it is released', () => {
+test('the directory of --memory is deleted on release', () => {
   const layout = layOut(options('unused', { memory: true, nodes: 1 }))
   assert.ok(existsSync(layout.folder))
   layout.release()
   assert.ok(!existsSync(layout.folder))
 })
 
-test('all nodes get one cluster id, a node that is new gets that of the others, and two ids are refused', (t) => {
+test('all nodes get one cluster id, a new node adopts it, and conflicting ids are rejected', (t) => {
   const data = folder(t)
   const layout = layOut(options(data))
   t.after(() => layout.release())
@@ -124,10 +124,10 @@ test('all nodes get one cluster id, a node that is new gets that of the others, 
   assert.equal(idOf(2), first)
   mkdirSync(join(data, 'node-3', 'log'), { recursive: true })
   writeFileSync(join(data, 'node-3', 'log', 'meta.properties'), 'version=1\ncluster.id=other\nnode.id=3\n')
-  assert.throws(() => prepareStorage(layout), /node-3.log belongs to cluster other, .*node-2.log to cluster/)
+  assert.throws(() => prepareStorage(layout), /node-3.log belongs to cluster other, .*node-2.log belongs to cluster/)
 })
 
-test('a wrong property is told before anything starts', (t) => {
+test('an invalid property is reported before any node starts', (t) => {
   const layout = layOut(options(folder(t), { set: ['log.segment.bytes=many'] }))
   t.after(() => layout.release())
   assert.throws(
@@ -136,7 +136,7 @@ test('a wrong property is told before anything starts', (t) => {
   )
 })
 
-test('over ZooKeeper nodes have no voters; an ensemble that is started has ports of its own', (t) => {
+test('ZooKeeper mode configures no voters, and a started ensemble gets its own ports', (t) => {
   const joined = layOut(options(folder(t), { zookeeper: 'a:2181,b:2181/kafka' }))
   t.after(() => joined.release())
   const first = properties(joined.places[0]?.propertiesFile ?? '')
@@ -154,34 +154,31 @@ test('over ZooKeeper nodes have no voters; an ensemble that is started has ports
   assert.equal(new Set(ports).size, 3 * 2 + 3 * 3)
 })
 
-test('where a cluster agrees belongs to its data; the addresses of an ensemble may change, its chroot may not', (t) => {
+test('the quorum type and the chroot are fixed by the data; the addresses of the ensemble may change', (t) => {
   const data = folder(t)
   layOut(options(data)).release()
-  assert.throws(
-    () => layOut(options(data, { withZookeeper: 3 })),
-    /agrees through a KRaft quorum of its own, not through --with-zookeeper\./,
-  )
+  assert.throws(() => layOut(options(data, { withZookeeper: 3 })), /uses a KRaft quorum, not --with-zookeeper\./)
   mkdirSync(join(data, 'zookeeper', 'server-1'), { recursive: true })
   layOut(options(data, { zookeeper: 'a:2181/kafka', fresh: true })).release()
   assert.ok(!existsSync(join(data, 'zookeeper')))
   layOut(options(data, { zookeeper: 'b:2181,c:2182/kafka/' })).release()
   assert.throws(
     () => layOut(options(data, { zookeeper: 'a:2181' })),
-    /through --zookeeper with chroot \/kafka, not through --zookeeper with no chroot/,
+    /uses --zookeeper with chroot \/kafka, not --zookeeper with no chroot/,
   )
-  assert.throws(() => layOut(options(data)), /not through a KRaft quorum/)
+  assert.throws(() => layOut(options(data)), /not a KRaft quorum/)
   layOut(options(data, { withZookeeper: 1, fresh: true })).release()
-  assert.throws(() => layOut(options(data, { withZookeeper: 3 })), /through --with-zookeeper 1, not through --with-zookeeper\./)
+  assert.throws(() => layOut(options(data, { withZookeeper: 3 })), /uses --with-zookeeper 1, not --with-zookeeper\./)
 })
 
-test('options for ZooKeeper that contradict each other, or name no server, are refused before anything is written', (t) => {
+test('conflicting or malformed ZooKeeper options are rejected before anything is written', (t) => {
   const data = folder(t)
   const refused = (more: Partial<LayoutOptions>, message: RegExp): void =>
     assert.throws(() => layOut(options(data, more)), { name: 'LayoutProblem', exitCode: exitCodes.usage, message })
-  refused({ zookeeper: 'a:2181', withZookeeper: 3 }, /give one of them/)
-  refused({ zookeeperHome: '/opt/zookeeper' }, /give both of them/)
+  refused({ zookeeper: 'a:2181', withZookeeper: 3 }, /Use only one of them/)
+  refused({ zookeeperHome: '/opt/zookeeper' }, /requires --with-zookeeper/)
   refused({ zookeeper: 'a:2181:3' }, /^--zookeeper: 'a:2181:3' in .* expected is host:port/)
   refused({ zookeeper: 'a:2181/x//y' }, /^--zookeeper: the chroot of/)
-  refused({ set: ['zookeeper.connect=a:2181'] }, /'odradek dev' decides this one.*--zookeeper/)
+  refused({ set: ['zookeeper.connect=a:2181'] }, /'odradek dev' manages this property.*--zookeeper/)
   assert.ok(!existsSync(join(data, 'cluster.json')))
 })

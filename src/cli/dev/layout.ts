@@ -15,7 +15,7 @@ import {
 } from './agreement.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
-/** Controllers listen this far above their broker's port. */
+/** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
 
 export interface NodePlace {
@@ -29,12 +29,12 @@ export interface NodePlace {
 
 export interface Layout {
   readonly folder: string
-  /** The folder is removed when all nodes have stopped. */
+  /** Whether the data directory is deleted after all nodes have stopped. */
   readonly forget: boolean
   readonly places: readonly NodePlace[]
   readonly bootstrap: string
   readonly agreement: Agreement
-  /** Lets go of the folder, and removes it where it is to be forgotten; called when all nodes have stopped. */
+  /** Unlocks the data directory, and deletes it if it is temporary. Call it after all nodes have stopped. */
   release(): void
 }
 
@@ -47,7 +47,7 @@ export interface LayoutOptions extends AgreementOptions {
   readonly set: readonly string[]
 }
 
-/** Decides where things are, locks the folder and writes each node's server.properties; formats nothing and starts nothing. */
+/** Assigns ports and directories, locks the data directory and writes each node's server.properties. Formats and starts nothing. */
 export function layOut(options: LayoutOptions): Layout {
   refuseOwnProperties(options.set)
   const agreement = agreementOf(options)
@@ -86,23 +86,21 @@ function placeOf(folder: string, firstPort: number, at: number): NodePlace {
 function openFolder(data: string): string {
   const folder = resolve(data)
   if (folder.includes(','))
-    throw new LayoutProblem(
-      `${folder} has a comma in it, which log.dirs takes for the end of a folder's name. Name another one with --data.`,
-    )
+    throw new LayoutProblem(`${folder} contains a comma, which log.dirs treats as a separator. Choose another directory with --data.`)
   try {
     mkdirSync(folder, { recursive: true })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    throw new LayoutProblem(`${folder} cannot be made or used as a folder (${code}). Name another one with --data.`)
+    throw new LayoutProblem(`Cannot create or use the directory ${folder} (${code}). Choose another one with --data.`)
   }
   if (existsSync(join(folder, 'meta.properties')))
     throw new LayoutProblem(
-      `${folder} is the log directory of one node, not the data of a cluster made by 'odradek dev'. Name another folder with --data.`,
+      `${folder} is the log directory of one node, not a data directory of 'odradek dev'. Choose another directory with --data.`,
     )
   return folder
 }
 
-/** Before anything is written: two clusters must never share a folder, not even its server.properties. */
+/** Call it before writing anything: a second cluster must not even overwrite the server.properties files of a running one. */
 function lockFolder(folder: string): { release(): void } {
   try {
     return lockFile(join(folder, lockName))
@@ -110,21 +108,21 @@ function lockFolder(folder: string): { release(): void } {
     if (!(error instanceof DiskError)) throw error
     throw new LayoutProblem(
       error.code === 'EAGAIN'
-        ? `Another 'odradek dev' is running on ${folder}. Stop that one (q in its terminal), or name another folder with --data.`
-        : `${folder} cannot be written to (${error.code}). Mend its permissions, or name another folder with --data.`,
+        ? `Another 'odradek dev' is running on ${folder}. Stop it (q in its terminal), or choose another directory with --data.`
+        : `Cannot write to ${folder} (${error.code}). Fix its permissions, or choose another directory with --data.`,
     )
   }
 }
 
-/** What the nodes' log directories say of themselves. */
+/** The state of the nodes' log directories, according to their meta.properties. */
 export interface Format {
   /** Null when no node has one yet. */
   readonly clusterId: string | null
-  /** Every node's log directory has its identity. */
+  /** Whether every node's log directory is formatted. */
   readonly formatted: boolean
 }
 
-/** @throws LayoutProblem when they belong to different clusters. */
+/** @throws LayoutProblem if the log directories belong to different clusters */
 export function formatOf(layout: Layout): Format {
   let known: { readonly id: string; readonly where: string } | null = null
   let formatted = true
@@ -134,7 +132,7 @@ export function formatOf(layout: Layout): Format {
     formatted &&= id !== null
     if (id !== null && known !== null && known.id !== id) {
       throw new LayoutProblem(
-        `${where} belongs to cluster ${id}, ${known.where} to cluster ${known.id}: they cannot form one cluster. Take the folder away that does not belong here, begin anew with --fresh, or name another folder with --data.`,
+        `${where} belongs to cluster ${id}, but ${known.where} belongs to cluster ${known.id}. Remove the directory that does not belong here, start over with --fresh, or choose another directory with --data.`,
       )
     }
     if (id !== null) known = { id, where }
@@ -159,17 +157,17 @@ const lockName = 'cluster.lock'
 interface Shape {
   readonly nodes: number
   readonly port: number
-  /** `agreementName`; a KRaft quorum when left out. */
+  /** The result of `describeQuorum`; absent for a KRaft quorum. */
   readonly agreement?: string
 }
 
-/** Removes only what an earlier run made: a folder that is not ours is never emptied. */
+/** Removes only the files of an earlier run. A directory that `dev` did not create is never emptied. */
 function removeEarlierData(folder: string): void {
   const shape = readShape(folder)
   if (shape === null && readdirSync(folder).every((name) => name === lockName)) return
   if (shape === null) {
     throw new LayoutProblem(
-      `${folder} was not made by 'odradek dev' (it has no ${shapeFile}), so --fresh will not empty it. Name another folder with --data.`,
+      `${folder} was not created by 'odradek dev' (it has no ${shapeFile}), so --fresh will not empty it. Choose another directory with --data.`,
     )
   }
   for (let id = 1; id <= shape.nodes; id += 1) rmSync(join(folder, `node-${id}`), { recursive: true, force: true })
@@ -184,30 +182,30 @@ function readShape(folder: string): Shape | null {
     const shape = JSON.parse(readFileSync(file, 'utf8')) as Partial<Shape> | null
     if (Number.isInteger(shape?.nodes)) return shape as Shape
   } catch {
-    // told below
+    // Reported below.
   }
-  throw new LayoutProblem(`${file} is not what 'odradek dev' writes. Put {"nodes":N} there (N nodes), or name another folder with --data.`)
+  throw new LayoutProblem(`${file} is invalid. Replace its content with {"nodes":N} for N nodes, or choose another directory with --data.`)
 }
 
-/** The voters of the quorum are part of the data: a cluster of three cannot be started as a cluster of five; and so is where its metadata lie. */
+/** Checks and records the node count and the quorum type. The stored metadata fixes both: three voters cannot restart as five. */
 function claimShape(folder: string, options: LayoutOptions, agreement: string): void {
   const before = readShape(folder)
   if (before !== null && before.nodes !== options.nodes) {
     throw new LayoutProblem(
-      `${folder} holds a cluster of ${before.nodes} nodes. Start it with --nodes ${before.nodes}, begin anew with --fresh, or name another folder with --data.`,
+      `${folder} holds a cluster of ${before.nodes} nodes. Start it with --nodes ${before.nodes}, start over with --fresh, or choose another directory with --data.`,
     )
   }
   const agreed = before?.agreement ?? kraftName
   if (before !== null && agreed !== agreement) {
     throw new LayoutProblem(
-      `${folder} holds a cluster that agrees through ${agreed}, not through ${agreement}. Start it as before, begin anew with --fresh, or name another folder with --data.`,
+      `${folder} holds a cluster that uses ${agreed}, not ${agreement}. Start it with its original options, start over with --fresh, or choose another directory with --data.`,
     )
   }
   const shape: Shape = { nodes: options.nodes, port: options.port, ...(agreement === kraftName ? {} : { agreement }) }
   writeFileSync(join(folder, shapeFile), `${JSON.stringify(shape)}\n`)
 }
 
-/** What each node needs to find its own folder, ports and peers is decided here. */
+/** Properties that `dev` sets for each node, because they define its directory, ports and peers. */
 const ownProperties = [
   'process.roles',
   'node.id',
@@ -225,7 +223,7 @@ function refuseOwnProperties(set: readonly string[]): void {
   for (const name of set.map(nameOf)) {
     if (ownProperties.includes(name))
       throw new LayoutProblem(
-        `--set ${name}=…: 'odradek dev' decides this one for each node. Use --port, --nodes, --data and --zookeeper, or run nodes by themselves with 'odradek server'.`,
+        `--set ${name}=…: 'odradek dev' manages this property. Use --port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
         exitCodes.usage,
       )
   }
@@ -238,7 +236,7 @@ function nameOf(property: string): string {
 function properties(place: NodePlace, all: readonly NodePlace[], options: LayoutOptions, agreement: Agreement): string {
   const replicas = Math.min(3, options.nodes)
   const lines = [
-    "# Written by 'odradek dev' at each start; give further properties with --set name=value.",
+    "# Overwritten by 'odradek dev' at each start. Add properties with --set name=value.",
     `node.id=${place.id}`,
     ...agreementProperties(agreement, all),
     `listeners=PLAINTEXT://127.0.0.1:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,

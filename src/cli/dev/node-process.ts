@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import type { NodePlace } from './layout.ts'
 
-/** What a node says through its channel to the process that started it (see node/system/log-lines.ts). */
+/** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */
 export interface NodeEvent {
   readonly level: string
   readonly event: string
@@ -14,14 +14,14 @@ export type NodeState = 'starting' | 'running' | 'paused' | 'stopping' | 'down'
 
 export interface NodeProcessEvents {
   onEvent(node: NodeProcess, event: NodeEvent): void
-  /** `how` is the signal or the exit status; `wanted` when it was told to. */
+  /** `how` is the signal or the exit status. `wanted` is true if `dev` stopped or killed the node. */
   onExit(node: NodeProcess, end: { readonly how: string; readonly wanted: boolean }): void
 }
 
-/** Keeps the heap of a node small; what holds records lies outside of the heap. */
+/** Keeps a node's heap small. Record data is stored outside the heap. */
 const nodeFlags = ['--max-semi-space-size=2', '--max-old-space-size=512', '--disable-proto=throw']
 
-/** One node as an operating-system process. It stops by itself when this process is gone: its channel closes. */
+/** One node as a child process. It shuts down when this process dies, because its IPC channel closes. */
 export class NodeProcess {
   readonly place: NodePlace
   state: NodeState = 'down'
@@ -31,7 +31,7 @@ export class NodeProcess {
   private readonly program: string
   private readonly events: NodeProcessEvents
 
-  /** `program`: the file of the command line, bundled or not. */
+  /** `program` is the CLI entry file, bundled or not. */
   constructor(place: NodePlace, program: string, events: NodeProcessEvents) {
     this.place = place
     this.program = program
@@ -42,14 +42,14 @@ export class NodeProcess {
     return this.child?.pid
   }
 
-  /** Nothing while it runs. */
+  /** Does nothing if the node is running. */
   start(): void {
     if (this.child !== null) return
     const log = openSync(this.place.logFile, 'a')
     const child = spawn(process.execPath, [...nodeFlags, this.program, 'server', this.place.propertiesFile], {
       stdio: ['ignore', log, log, 'ipc'],
       env: { ...process.env, ODRADEK_EVENTS: 'ipc' },
-      // A group of its own: a Ctrl-C in the terminal reaches this process only, which then stops the nodes in order.
+      // In its own process group, the node does not receive the terminal's Ctrl-C. This process does, and shuts the nodes down.
       detached: true,
       windowsHide: true,
     })
@@ -70,7 +70,7 @@ export class NodeProcess {
         this.events.onExit(this, { how, wanted })
         resolve()
       }
-      // 'error' is also told of a signal that could not be sent: only a process that never was has no pid
+      // 'error' also fires when a signal cannot be sent. Only a failed spawn leaves the pid undefined.
       child.on('error', (error) => (child.pid === undefined ? ended(error.message) : undefined))
       child.once('exit', (code, signal) => ended(signal ?? `exit status ${code}`))
     })
@@ -94,7 +94,7 @@ export class NodeProcess {
     this.state = 'running'
   }
 
-  /** An orderly stop; resolves when the process is gone. */
+  /** Shuts the node down gracefully. Resolves when the process has exited. */
   async stop(): Promise<void> {
     if (this.child !== null) {
       const paused = this.state === 'paused'

@@ -10,7 +10,7 @@ function place(port: number, controllerPort: number): NodePlace {
   return { id: 1, port, controllerPort, folder: '', propertiesFile: '', logFile: '' }
 }
 
-test('a port that somebody listens on is named with what to do, one that is free passes', async () => {
+test('a port in use is reported with advice, and a free port passes', async () => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo

@@ -3,7 +3,7 @@ import { exitCodes } from '../../node/exit-codes.ts'
 import type { NodePlace } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
-/** Looks before anything is started, so that the message names the port and not a node's log file. */
+/** Runs before any node starts, so that the error names the port instead of pointing to a node's log file. */
 export async function checkPortsAreFree(places: readonly NodePlace[], others: readonly number[] = []): Promise<void> {
   const other = (places[0]?.port ?? 0) + 100
   for (const port of [...places.flatMap((it) => [it.port, it.controllerPort]), ...others]) {
@@ -11,8 +11,8 @@ export async function checkPortsAreFree(places: readonly NodePlace[], others: re
     if (code === null) continue
     throw new LayoutProblem(
       code === 'EADDRINUSE'
-        ? `Port ${port} is in use. Stop what listens there (ss -ltnp 'sport = :${port}' names it), or start at another port: --port ${other}.`
-        : `Port ${port} cannot be taken (${code}). Choose another one with --port.`,
+        ? `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or use other ports: --port ${other}.`
+        : `Cannot listen on port ${port} (${code}). Choose another one with --port.`,
       exitCodes.port,
     )
   }

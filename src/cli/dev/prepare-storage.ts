@@ -8,17 +8,17 @@ import { formatStorage } from '../../node/storage-format.ts'
 import { formatOf, type Layout } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
-/** The nodes say it themselves when they start; here only what keeps them from starting is of interest. */
+/** The nodes log their own warnings when they start. Only errors that prevent a start matter here. */
 const quiet: Log = { write: () => {} }
 
-/** Reads what the nodes will read, so that a wrong `--set` is told once and before anything is started. */
+/** Loads each node's configuration, so that an invalid `--set` is reported once, before any node starts. */
 export function checkProperties(layout: Layout): void {
   orLayoutProblem(() => {
     for (const place of layout.places) loadServerConfig(place.propertiesFile, [], quiet)
   })
 }
 
-/** Formats what is not formatted yet, all nodes with one cluster id: that of a node that has one, else a new one. */
+/** Formats the log directories that are not formatted yet. They get the cluster id of the formatted ones, or a new id. */
 export function prepareStorage(layout: Layout): void {
   const { clusterId: known } = formatOf(layout)
   const missing = layout.places.filter((place) => !existsSync(join(place.folder, 'log', 'meta.properties')))

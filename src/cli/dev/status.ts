@@ -10,7 +10,7 @@ import type { NodeProcess } from './node-process.ts'
 const askTimeoutMs = 1_000
 const noControllerLine = '  no active controller: an election is in progress, or the quorum is lost'
 
-/** A table of the nodes, and what the first that answers says of the cluster. */
+/** Returns a table of the nodes, followed by the cluster state as the first responding node reports it. */
 export async function statusLines(
   nodes: readonly NodeProcess[],
   layout: Layout,
@@ -25,10 +25,10 @@ export async function statusLines(
 
 async function ensembleLine(ensemble: ZooKeeperEnsemble): Promise<string> {
   const modes = await Promise.all(Array.from({ length: ensemble.size }, (_, at) => ensemble.mode(at)))
-  return `  ZooKeeper  ${modes.map((mode, at) => `server ${at + 1}: ${mode ?? 'does not serve'}`).join(', ')}`
+  return `  ZooKeeper  ${modes.map((mode, at) => `server ${at + 1}: ${mode ?? 'not serving'}`).join(', ')}`
 }
 
-/** VmRSS, where the system tells it. */
+/** VmRSS from /proc, or '?' if it is not available. */
 function residentMebibytes(pid: number): string {
   try {
     const kibibytes = /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
@@ -45,7 +45,7 @@ async function clusterLines(nodes: readonly NodeProcess[], layout: Layout): Prom
     const lines = await askNode(node.place.port, lost)
     if (lines !== null) return lines
   }
-  return [...(lost === null ? [] : [lost]), `  no node answers at ${layout.bootstrap}`]
+  return [...(lost === null ? [] : [lost]), `  no node responds at ${layout.bootstrap}`]
 }
 
 /** Counted from the processes, because a leader that has just lost its majority still reports itself as the leader. */
@@ -69,7 +69,7 @@ async function askNode(port: number, lostQuorum: string | null): Promise<readonl
     const partitions = metadata.topics.flatMap((topic) => topic.partitions)
     const behind = partitions.filter((it) => it.isrNodes.length < it.replicaNodes.length).length
     const leaderless = partitions.filter((it) => it.leaderId < 0).length
-    const topics = `${metadata.topics.length} topics, ${partitions.length} partitions: ${behind} not fully in sync, ${leaderless} without a leader`
+    const topics = `${metadata.topics.length} topics, ${partitions.length} partitions: ${behind} under-replicated, ${leaderless} without a leader`
     const controller = lostQuorum === null ? await activeController(peer) : null
     if (controller === null) return [lostQuorum ?? noControllerLine, `  last known: ${topics}`]
     const brokers = metadata.brokers.map((it) => it.nodeId).sort((a, b) => a - b)

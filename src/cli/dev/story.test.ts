@@ -15,7 +15,7 @@ function tell(painted: boolean, run: (story: Story) => void): string {
 
 const fields = {}
 
-test('events worth seeing become one line each, others none', () => {
+test('a selected event prints one line, and other events print nothing', () => {
   const text = tell(false, (story) => {
     story.event(2, { level: 'info', event: 'leaders-changed', message: 'a-0: leader 1 → 2 (epoch 1), 90 ms without a leader', fields })
     story.event(1, { level: 'info', event: 'quorum-leader', message: 'epoch 1: node 2 leads', fields })
@@ -23,7 +23,7 @@ test('events worth seeing become one line each, others none', () => {
   assert.match(text, /^\d\d:\d\d:\d\d\.\d{3} {2}node 2 {2}a-0: leader 1 → 2 \(epoch 1\), 90 ms without a leader\n$/)
 })
 
-test('warnings and errors are always worth seeing', () => {
+test('warnings and errors are always printed', () => {
   const text = tell(false, (story) => {
     story.event(1, { level: 'warn', event: 'any', message: 'one', fields })
     story.event(1, { level: 'error', event: 'other', message: 'two', fields })
@@ -31,7 +31,7 @@ test('warnings and errors are always worth seeing', () => {
   assert.equal(text.split('\n').length, 3)
 })
 
-test('without a terminal there is no paint, and the words are the same with it', () => {
+test('output has no color without a terminal, and the same text with one', () => {
   const run = (story: Story): void => {
     story.line(story.paint('bold', 'Ready'))
     story.line('plain')

@@ -3,7 +3,7 @@ import type { NodeEvent } from './node-process.ts'
 
 type Paint = Parameters<typeof styleText>[0]
 
-/** Events that a person watching the cluster wants to see, and how they are painted. All others stay in the nodes' log files. */
+/** The events that `dev` prints, with their colors. It also prints warnings and errors; the rest stays in the nodes' log files. */
 const worthSeeing: Readonly<Record<string, Paint>> = {
   'controller-elected': 'cyan',
   'broker-fenced': 'yellow',
@@ -16,7 +16,7 @@ const worthSeeing: Readonly<Record<string, Paint>> = {
   'log-recovered': 'yellow',
 }
 
-/** Plain lines without a terminal, painted ones with it; the same words in both. */
+/** Prints the output of `dev`: colored on a terminal, otherwise plain. */
 export class Story {
   private readonly write: (line: string) => void
   private readonly painted: boolean

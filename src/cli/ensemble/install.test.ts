@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { findZooKeeper, usualPlaces } from './install.ts'
 
-/** A machine: files by their path; a java on the PATH unless told otherwise. */
+/** Creates a directory with the given empty files, and a PATH that contains a `java`. */
 function machine(t: TestContext, files: readonly string[]): { readonly root: string; readonly PATH: string } {
   const root = mkdtempSync(join(tmpdir(), 'odradek-install-'))
   t.after(() => rmSync(root, { recursive: true, force: true }))
@@ -17,10 +17,10 @@ function machine(t: TestContext, files: readonly string[]): { readonly root: str
 }
 
 function problemOf(found: ReturnType<typeof findZooKeeper>): string {
-  return 'problem' in found ? found.problem : assert.fail('it was found')
+  return 'problem' in found ? found.problem : assert.fail('expected a problem, but ZooKeeper was found')
 }
 
-test("Debian's jar stands for all that its manifest names, a distribution's jars are all taken", (t) => {
+test("the class path is Debian's single jar, or all jars of a distribution", (t) => {
   const { root, PATH } = machine(t, [
     'debian/zookeeper.jar',
     'debian/other.jar',
@@ -34,7 +34,7 @@ test("Debian's jar stands for all that its manifest names, a distribution's jars
   assert.deepEqual(find('kafka'), { classPath: join(root, 'kafka', 'libs', '*') })
 })
 
-test('a folder that was named goes before ZOOKEEPER_HOME, and that before the usual places', (t) => {
+test('--zookeeper-home takes precedence over ZOOKEEPER_HOME, and that over the default locations', (t) => {
   const { root, PATH } = machine(t, ['a/zookeeper.jar', 'b/zookeeper.jar', 'c/zookeeper.jar'])
   const usual = [join(root, 'nowhere'), join(root, 'c')]
   const environment = { PATH, ZOOKEEPER_HOME: join(root, 'b') }
@@ -44,24 +44,24 @@ test('a folder that was named goes before ZOOKEEPER_HOME, and that before the us
   assert.equal(where(findZooKeeper({ environment: { PATH, ZOOKEEPER_HOME: '' }, usual })), join(root, 'c', 'zookeeper.jar'))
 })
 
-test('what was named and is none is refused, and nothing else is taken in its place', (t) => {
+test('an explicit directory without ZooKeeper is an error, with no fallback', (t) => {
   const { root, PATH } = machine(t, ['c/zookeeper.jar', 'empty/readme'])
   const usual = [join(root, 'c')]
   assert.match(
     problemOf(findZooKeeper({ home: join(root, 'empty'), environment: { PATH }, usual })),
-    /empty has no ZooKeeper in it.*Name the folder/,
+    /empty contains no ZooKeeper.*Choose the directory/,
   )
   assert.match(
     problemOf(findZooKeeper({ environment: { PATH, ZOOKEEPER_HOME: join(root, 'gone') }, usual })),
-    /gone has no ZooKeeper in it.*Correct ZOOKEEPER_HOME/,
+    /gone contains no ZooKeeper.*Correct ZOOKEEPER_HOME/,
   )
 })
 
-test('no ZooKeeper, one that is too old, and no java are told with what to do', (t) => {
+test('a missing or outdated ZooKeeper and a missing java are reported with advice', (t) => {
   const { root, PATH } = machine(t, ['old/lib/zookeeper-3.5.9.jar', 'c/zookeeper.jar', 'four/zookeeper-4.0.0.jar'])
   assert.match(
     problemOf(findZooKeeper({ environment: { PATH }, usual: [] })),
-    /no ZooKeeper on this machine\. Install it \(sudo apt-get .* zookeeper\)/,
+    /ZooKeeper was not found on this machine\. Install it \(sudo apt-get .* zookeeper\)/,
   )
   assert.match(
     problemOf(findZooKeeper({ home: join(root, 'old'), environment: { PATH }, usual: [] })),
@@ -71,6 +71,6 @@ test('no ZooKeeper, one that is too old, and no java are told with what to do', 
   assert.ok('classPath' in findZooKeeper({ home: join(root, 'four'), environment: { PATH }, usual: [] }))
 })
 
-test("Debian's place is looked at first", () => {
+test("Debian's location is searched first", () => {
   assert.equal(usualPlaces[0], '/usr/share/java')
 })

@@ -1,21 +1,21 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-/** Of the servers of an ensemble that is started here. */
+/** A local ZooKeeper installation, used to start an ensemble. */
 export interface ZooKeeperInstall {
   /** For `java -cp`. */
   readonly classPath: string
 }
 
 export interface ZooKeeperSearch {
-  /** Named by a person: looked at, and nothing else. The folder of a ZooKeeper, or that of its jars. */
+  /** The ZooKeeper home or jar directory that the user chose. If it is set, no other location is searched. */
   readonly home?: string | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** Where packages and people put it, when nobody has named a folder. */
+  /** The default locations, searched when the user chose none. */
   readonly usual: readonly string[]
 }
 
-/** Debian's package `zookeeper` first. */
+/** The location of Debian's `zookeeper` package comes first. */
 export const usualPlaces = [
   '/usr/share/java',
   '/opt/zookeeper',
@@ -24,22 +24,22 @@ export const usualPlaces = [
   '/opt/homebrew/opt/zookeeper/libexec',
 ]
 
-/** `zookeeper-3.8.4.jar` lies among all that it needs; Debian's `zookeeper.jar` names in its manifest what it needs. */
+/** `zookeeper-3.8.4.jar` sits next to its dependencies. Debian's `zookeeper.jar` lists them in its manifest. */
 const versioned = /^zookeeper-(\d+)\.(\d+)[\w.-]*\.jar$/
 const debians = 'zookeeper.jar'
-/** Earlier servers know no persistent watches. */
+/** Older servers do not support persistent watches. */
 const oldest = [3, 6] as const
 const installJar = 'sudo apt-get install --no-install-recommends zookeeper'
 const installJava = 'sudo apt-get install --no-install-recommends default-jre-headless'
 
-/** A ZooKeeper and a Java on this machine, or why there is none: a sentence that says what to do. */
+/** Finds ZooKeeper and Java. If either is missing, `problem` explains what to do. */
 export function findZooKeeper(search: ZooKeeperSearch): ZooKeeperInstall | { readonly problem: string } {
   const found = findJars(search)
   if ('problem' in found || onPath('java', search.environment) !== undefined) return found
-  return { problem: `There is no java on the PATH to run ZooKeeper with. Install one (${installJava}).` }
+  return { problem: `ZooKeeper needs Java, but there is no java on the PATH. Install it (${installJava}).` }
 }
 
-/** As `findZooKeeper`, on this machine as it is. */
+/** `findZooKeeper` with this process's environment and the default locations. */
 export function findZooKeeperHere(home?: string): ZooKeeperInstall | { readonly problem: string } {
   return findZooKeeper({ home, environment: process.env, usual: usualPlaces })
 }
@@ -47,7 +47,7 @@ export function findZooKeeperHere(home?: string): ZooKeeperInstall | { readonly 
 function findJars({ home, environment, usual }: ZooKeeperSearch): ZooKeeperInstall | { readonly problem: string } {
   if (home !== undefined) {
     const classPath = classPathIn(home)
-    return classPath === null ? { problem: nothingIn(home, 'Name the folder of a ZooKeeper') } : checked(classPath)
+    return classPath === null ? { problem: nothingIn(home, 'Choose the directory of a ZooKeeper installation') } : checked(classPath)
   }
   const { ZOOKEEPER_HOME: named } = environment
   if (named !== undefined && named !== '') {
@@ -59,15 +59,15 @@ function findJars({ home, environment, usual }: ZooKeeperSearch): ZooKeeperInsta
     if (classPath !== null) return checked(classPath)
   }
   return {
-    problem: `There is no ZooKeeper on this machine. Install it (${installJar}), or name the folder of one with --zookeeper-home or ZOOKEEPER_HOME.`,
+    problem: `ZooKeeper was not found on this machine. Install it (${installJar}), or set its directory with --zookeeper-home or ZOOKEEPER_HOME.`,
   }
 }
 
 function nothingIn(folder: string, advice: string): string {
-  return `${folder} has no ZooKeeper in it: expected is zookeeper-3.x.y.jar there, or in its folder lib or libs. ${advice}.`
+  return `${folder} contains no ZooKeeper: expected zookeeper-3.x.y.jar there, or in its lib or libs subdirectory. ${advice}.`
 }
 
-/** Null: nothing there. A distribution of Apache keeps its jars in `lib`, one of Kafka 3 in `libs`. */
+/** Null if there are no ZooKeeper jars. A ZooKeeper distribution keeps them in `lib`, a Kafka 3 distribution in `libs`. */
 function classPathIn(home: string): string | null {
   for (const folder of [home, join(home, 'lib'), join(home, 'libs')]) {
     if (!isFolder(folder)) continue
@@ -84,14 +84,14 @@ function checked(classPath: string): ZooKeeperInstall | { readonly problem: stri
   const name = readdirSync(folder).find((it) => versioned.test(it)) ?? ''
   const [, major = 0, minor = 0] = (versioned.exec(name) ?? []).map(Number)
   if (major > oldest[0] || (major === oldest[0] && minor >= oldest[1])) return { classPath }
-  return { problem: `${join(folder, name)} is too old: ZooKeeper ${oldest.join('.')} or later is needed.` }
+  return { problem: `${join(folder, name)} is too old: ZooKeeper ${oldest.join('.')} or later is required.` }
 }
 
 function isFolder(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
 }
 
-/** Where a program lies; undefined when it is not there. */
+/** The path of a program on the PATH, or undefined. */
 export function onPath(name: string, environment: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
   const folders = (environment['PATH'] ?? '').split(delimiter)
   return folders.map((folder) => join(folder, name)).find((path) => existsSync(path))

@@ -14,27 +14,27 @@ export interface EnsembleMember {
 }
 
 export interface EnsembleOptions {
-  /** Made when it is not there. Holds a folder for each server, with its data and what it says. */
+  /** Created if it is missing. Holds one subdirectory per server, with its data and its output. */
   readonly folder: string
   readonly members: readonly EnsembleMember[]
-  /** `tickTime`: sessions are granted from 2 to 20 of it. 500 when left out. */
+  /** ZooKeeper's `tickTime`; default 500. Session timeouts are limited to between 2 and 20 ticks. */
   readonly tickMs?: Millis
-  /** Further lines of each server's `zoo.cfg`. */
+  /** Additional lines for each server's `zoo.cfg`. */
   readonly settings?: readonly string[]
   /** Java system properties, for settings that `zoo.cfg` cannot hold, such as `jute.maxbuffer`. */
   readonly systemProperties?: Readonly<Record<string, string>>
-  /** What the servers run on; looked for in the usual places when left out. */
+  /** By default, the installation is searched for in the default locations. */
   readonly install?: ZooKeeperInstall
-  /** A server has ended that nobody had killed; `at` counts from 0. */
+  /** Called when a server exits without having been killed. `at` is its zero-based index. */
   readonly onEnd?: (at: number) => void
 }
 
-/** What a server says of itself; one that is alone is `standalone`. */
+/** The mode that a server reports. A single server is `standalone`. */
 export type ServerMode = 'leader' | 'follower' | 'standalone'
 
 /**
- * The servers of a ZooKeeper ensemble on the loopback, each a process of its own that does not outlive this one (elsewhere than on Linux: not when this one ends
- * in order). For development and for tests: three servers on one machine survive the death of a process, not that of the machine.
+ * A ZooKeeper ensemble on the loopback interface, for development and tests: it survives the loss of a process, but not of the machine.
+ * Each server is a child process that ends with this one. Outside Linux, that holds only if this process exits normally.
  */
 export class ZooKeeperEnsemble {
   private readonly options: EnsembleOptions
@@ -55,32 +55,32 @@ export class ZooKeeperEnsemble {
     return this.processes.length
   }
 
-  /** Starts all of them; resolves when each serves. Rejects with the place of what it said when one does not. */
+  /** Starts all servers and resolves when each serves requests. Otherwise rejects with the path of the failed server's output. */
   async start(timeoutMs: Millis = 60_000): Promise<void> {
     this.processes.forEach((_, at) => this.launch(at))
     await this.serve(timeoutMs)
   }
 
-  /** Until all that run serve. */
+  /** Waits until all running servers serve requests. */
   async serve(timeoutMs: Millis = 60_000): Promise<void> {
     const deadline = performance.now() + timeoutMs
     for (const [at, launched] of this.processes.entries()) {
       while (launched !== null && (await this.mode(at)) === null) {
         const isLate = performance.now() > deadline
         if (isLate || this.processes[at] !== launched)
-          throw new Error(`server ${at + 1} of the ensemble ${isLate ? 'does not serve' : 'has ended'}: see ${this.folderOf(at)}/out.log`)
+          throw new Error(`ZooKeeper server ${at + 1} ${isLate ? 'is not serving' : 'has exited'}; see ${this.folderOf(at)}/out.log`)
         await sleep(25)
       }
     }
   }
 
-  /** Starts one that was killed. Throws when this machine has none. */
+  /** Starts one server, unless it is running. Throws if ZooKeeper is not installed. */
   launch(at: number): void {
     if (this.processes[at] !== null) return
     const folder = this.folderOf(at)
     this.prepare(at, folder)
     const out = openSync(join(folder, 'out.log'), 'a')
-    // In a group of its own: a Ctrl-C in the terminal is for those who stop it when it is needed no more
+    // In its own process group, the server does not receive the terminal's Ctrl-C. Its owner stops it after the nodes.
     const child = spawn(...this.command(folder), { stdio: ['ignore', out, out], detached: true })
     closeSync(out)
     const onExit = (): void => void child.kill('SIGKILL')
@@ -94,7 +94,7 @@ export class ZooKeeperEnsemble {
     this.processes[at] = child
   }
 
-  /** `kill -9`. Resolves when it is gone. */
+  /** Sends SIGKILL, and resolves when the server has exited. */
   kill(at: number): Promise<void> {
     const child = this.processes[at]
     if (child === null || child === undefined) return Promise.resolve()
@@ -105,7 +105,7 @@ export class ZooKeeperEnsemble {
     })
   }
 
-  /** SIGSTOP, and SIGCONT. */
+  /** Sends SIGSTOP; `resume` sends SIGCONT. */
   pause(at: number): void {
     this.processes[at]?.kill('SIGSTOP')
   }
@@ -118,7 +118,7 @@ export class ZooKeeperEnsemble {
     await Promise.all(this.processes.map((_, at) => this.kill(at)))
   }
 
-  /** What a server is; null when it does not serve. */
+  /** Null if the server is not serving requests. */
   async mode(at: number): Promise<ServerMode | null> {
     const member = this.options.members[at]
     assert(member !== undefined, `the ensemble has no server ${at}`)
@@ -126,7 +126,7 @@ export class ZooKeeperEnsemble {
     return mode === 'leader' || mode === 'follower' || mode === 'standalone' ? mode : null
   }
 
-  /** Which server leads, or is alone; -1 when none does. */
+  /** The index of the leader or the standalone server; -1 if there is none. */
   async leader(): Promise<number> {
     const modes = await Promise.all(this.processes.map((process, at) => (process === null ? Promise.resolve(null) : this.mode(at))))
     return modes.findIndex((mode) => mode === 'leader' || mode === 'standalone')
@@ -179,7 +179,7 @@ export class ZooKeeperEnsemble {
       'org.apache.zookeeper.server.quorum.QuorumPeerMain',
       join(folder, 'zoo.cfg'),
     ]
-    // Also should this process be killed outright
+    // setpriv kills the server even if this process dies of SIGKILL.
     const binds = process.platform === 'linux' && onPath('setpriv') !== undefined
     return binds ? ['setpriv', ['--pdeathsig', 'KILL', '--', 'java', ...args]] : ['java', args]
   }
@@ -191,7 +191,7 @@ export class ZooKeeperEnsemble {
   }
 }
 
-/** Servers up to 3.8 of some packages log through the one, later ones through the other. */
+/** Some packages of ZooKeeper up to 3.8 log through log4j, and later ones through logback. */
 const log4j = [
   'log4j.rootLogger=WARN, OUT',
   'log4j.appender.OUT=org.apache.log4j.ConsoleAppender',
@@ -208,7 +208,7 @@ const logback = [
   '',
 ].join('\n')
 
-/** ZooKeeper's commands of four letters; '' when nobody answers. */
+/** Sends one of ZooKeeper's four-letter commands. Resolves with '' if the server does not respond. */
 function fourLetters(port: number, command: string): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
