@@ -1,9 +1,9 @@
-// Creates a topic, writes to it and reads it back, with @platformatic/kafka and nothing else.
+// Creates a topic, produces records and consumes them, using only @platformatic/kafka.
 import { Admin, Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 
 const topic = 'orders-ts'
 const partitions = 3
-const copies = 3
+const replicationFactor = 3
 const records = 1000
 const bootstrapBrokers = (process.argv[2] ?? '127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094').split(',')
 
@@ -11,17 +11,17 @@ async function createTopic(): Promise<void> {
   const admin = new Admin({ clientId: 'orders', bootstrapBrokers })
   try {
     if ((await admin.listTopics()).includes(topic)) {
-      console.log(`${topic} is there already`)
+      console.log(`${topic} already exists`)
     } else {
-      await admin.createTopics({ topics: [topic], partitions, replicas: copies })
-      console.log(`created ${topic}: ${partitions} partitions, ${copies} copies of each`)
+      await admin.createTopics({ topics: [topic], partitions, replicas: replicationFactor })
+      console.log(`created ${topic}: ${partitions} partitions, replication factor ${replicationFactor}`)
     }
   } finally {
     await admin.close()
   }
 }
 
-/** acks -1 is "all": every in-sync copy has the record before it is acknowledged. */
+/** acks -1 means "all": every in-sync replica has the record before it is acknowledged. */
 async function produce(): Promise<void> {
   const producer = new Producer({ clientId: 'orders', bootstrapBrokers, serializers: stringSerializers, idempotent: true })
   try {
@@ -35,7 +35,7 @@ async function produce(): Promise<void> {
   }
 }
 
-/** One member of a group: what it has worked off it commits, and the next run goes on from there. Start it twice and they share the partitions. */
+/** Consumes as a member of a group and commits each processed record, so the next run resumes there. Two instances share the partitions. */
 async function consume(): Promise<void> {
   const consumer = new Consumer({ clientId: 'orders', bootstrapBrokers, groupId: 'orders-ts-readers', deserializers: stringDeserializers })
   try {

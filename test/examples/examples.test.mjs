@@ -1,4 +1,4 @@
-// The programs of examples/, as they are, against a cluster of three.
+// Runs the unmodified programs in examples/ against a three-node cluster.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -20,13 +20,13 @@ describe('the examples', () => {
 
   test('TypeScript', async () => {
     const project = join(root, 'examples', 'typescript')
-    // within the project's folder, so that the client of its own development is found
+    // The output goes inside the repository, so that the example finds the client in node_modules.
     const out = join(root, '.build', 'examples')
     await run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', project, '--outDir', out], { timeout })
     const { stdout } = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrap], { timeout })
-    assert.match(stdout, /created orders-ts: 3 partitions, 3 copies of each\nsent 1000 records\nread 1000 records\n/)
+    assert.match(stdout, /created orders-ts: 3 partitions, replication factor 3\nsent 1000 records\nread 1000 records\n/)
     const again = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrap], { timeout })
-    assert.match(again.stdout, /orders-ts is there already\nsent 1000 records\nread 1000 records\n/)
+    assert.match(again.stdout, /orders-ts already exists\nsent 1000 records\nread 1000 records\n/)
   })
 
   test('Java', { skip: without('java') }, async () => {
@@ -37,9 +37,9 @@ describe('the examples', () => {
     const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrap], { timeout })
     assert.match(
       stdout,
-      /created orders: 3 partitions, 3 copies of each\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/,
+      /created orders: 3 partitions, replication factor 3\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/,
     )
     const again = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrap], { timeout })
-    assert.match(again.stdout, /orders is there already\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/)
+    assert.match(again.stdout, /orders already exists\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/)
   })
 })

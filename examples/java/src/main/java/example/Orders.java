@@ -20,11 +20,11 @@ import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Creates a topic, writes to it and reads it back, with Apache Kafka's own client and nothing else. */
+/** Creates a topic, produces records and consumes them, using only Apache Kafka's Java client. */
 public final class Orders {
     private static final String TOPIC = "orders";
     private static final int PARTITIONS = 3;
-    private static final short COPIES = 3;
+    private static final short REPLICATION_FACTOR = 3;
     private static final int RECORDS = 1000;
 
     public static void main(String[] args) throws Exception {
@@ -36,15 +36,15 @@ public final class Orders {
 
     private static void createTopic(String bootstrap) throws Exception {
         try (AdminClient admin = AdminClient.create(Map.of(AdminClientConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap))) {
-            admin.createTopics(List.of(new NewTopic(TOPIC, PARTITIONS, COPIES))).all().get();
-            System.out.printf("created %s: %d partitions, %d copies of each%n", TOPIC, PARTITIONS, COPIES);
+            admin.createTopics(List.of(new NewTopic(TOPIC, PARTITIONS, REPLICATION_FACTOR))).all().get();
+            System.out.printf("created %s: %d partitions, replication factor %d%n", TOPIC, PARTITIONS, REPLICATION_FACTOR);
         } catch (ExecutionException e) {
             if (!(e.getCause() instanceof TopicExistsException)) throw e;
-            System.out.println(TOPIC + " is there already");
+            System.out.println(TOPIC + " already exists");
         }
     }
 
-    /** acks=all and idempotence are the client's defaults; they are written down because they are the point. */
+    /** acks=all and idempotence are the client's defaults; they are explicit here because the delivery guarantee depends on them. */
     private static void produce(String bootstrap) {
         Map<String, Object> config = Map.of(
                 ProducerConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap,
@@ -59,11 +59,11 @@ public final class Orders {
                     if (error != null) failed[0]++;
                 });
             }
-        } // close() waits for what is outstanding
+        } // close() waits for outstanding sends
         System.out.printf("sent %d records, %d of them failed%n", RECORDS, failed[0]);
     }
 
-    /** One member of a group: what it has worked off it commits, and the next run goes on from there. Start it twice and they share the partitions. */
+    /** Consumes as a group member and commits after each poll, so the next run resumes there. Two instances share the partitions. */
     private static void consume(String bootstrap) {
         Map<String, Object> config = Map.of(
                 ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap,
@@ -85,12 +85,12 @@ public final class Orders {
                 }
                 consumer.commitSync();
             }
-            if (last == null) System.out.println("read nothing: all of it has been worked off");
+            if (last == null) System.out.println("read nothing: the group has no lag");
             else System.out.printf("read %d records, the last one %s-%d@%d: %s%n", read, last.topic(), last.partition(), last.offset(), last.value());
         }
     }
 
-    /** How many records the group has not worked off yet. */
+    /** The group's total lag, in records. */
     private static long uncommitted(KafkaConsumer<String, String> consumer) {
         List<TopicPartition> all =
                 consumer.partitionsFor(TOPIC).stream().map(it -> new TopicPartition(TOPIC, it.partition())).toList();
