@@ -13,7 +13,7 @@ import org.apache.kafka.server.config.ServerTopicConfigSynonyms;
 import org.apache.kafka.server.metrics.ClientMetricsConfigs;
 import org.apache.kafka.storage.internals.log.LogConfig;
 
-/** Prints, as lines of JSON, what Kafka's own classes say of every configuration and of samples of values. */
+/** Prints Kafka's definition of every configuration key, and its result for each sample value, as JSON lines. */
 public class ConfigFacts {
     static final List<String> SAMPLES = List.of(
         "", " ", "0", "-1", "-2", "-3", "1", "+5", " 5 ", "2", "100", "9", "10", "17", "18", "22", "23", "1024", "1048576", "32768", "2147483647", "2147483648",
@@ -22,7 +22,7 @@ public class ConfigFacts {
         "CreateTime", "createtime", "LogAppendTime", "latest", "earliest", "LATEST", "by_duration:PT1H", "by_duration:P1D", "by_duration:x", "by_duration:P", "read_committed", "broker", "broker,controller",
         "broker,broker", "classic", "classic,consumer", "BIDIRECTIONAL", "disabled", "required", "PLAINTEXT", "SASL_SSL", "RS256", "es256", "none", "uniform");
 
-    /** What ConfigDef does with one value before anything sees it: types, repeats in lists, validators. */
+    /** ConfigDef's parser for a single value: it converts the type, handles duplicates in lists, and runs the validator. */
     static final Method parseValue = parseValueMethod();
 
     static Method parseValueMethod() {
@@ -64,12 +64,12 @@ public class ConfigFacts {
                 key.hasDefault() ? quoted(ConfigDef.convertToString(key.defaultValue, key.type)) : "null", quoted(key.importance.name().toLowerCase()), quoted(mode),
                 key.internalConfig, quotedList(synonyms));
             if (key.type != ConfigDef.Type.CLASS && key.type != ConfigDef.Type.PASSWORD) {
-                for (String sample : SAMPLES) judge(scope, def, key, sample);
+                for (String sample : SAMPLES) printParsed(scope, def, key, sample);
             }
         }
     }
 
-    static void judge(String scope, ConfigDef def, ConfigDef.ConfigKey key, String sample) throws IllegalAccessException {
+    static void printParsed(String scope, ConfigDef def, ConfigDef.ConfigKey key, String sample) throws IllegalAccessException {
         String value = null;
         String problem = null;
         try {

@@ -16,9 +16,10 @@ import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.server.common.MetadataVersion;
 
 /**
- * What Kafka's controller makes of a partition. Each line of the input, with spaces between: replicas, ISR, ELR, last known ELR, leader, recovery state,
- * active brokers, min ISR, whether ELR is enabled, election, target ISR ("=" for none), brokers that shut down uncleanly. Lists have commas, "-" is an empty
- * one. Each line of the output: "-" for no change, else ISR, leader, recovery state, ELR and last known ELR of the record, "=" for what stays.
+ * Runs Kafka's PartitionChangeBuilder. Each input line has these space-separated fields: replicas, ISR, ELR, last known ELR, leader,
+ * recovery state, active brokers, min ISR, whether ELR is enabled, election type, target ISR ("=" for none), and brokers that shut down
+ * uncleanly. Lists are comma-separated, and "-" is the empty list. Each output line is "-" for no change, or the ISR, leader, recovery
+ * state, ELR and last known ELR of the PartitionChangeRecord, with "=" for an unchanged field.
  */
 public class Changes {
     public static void main(String[] args) throws Exception {
@@ -42,7 +43,7 @@ public class Changes {
         builder.setElection(PartitionChangeBuilder.Election.valueOf(it[9].toUpperCase()));
         if (!it[10].equals("=")) builder.setTargetIsr(list(it[10]));
         builder.setUncleanShutdownReplicas(list(it[11])).setDefaultDirProvider(id -> DirectoryId.UNASSIGNED);
-        return builder.build().map(made -> text((PartitionChangeRecord) made.message())).orElse("-");
+        return builder.build().map(built -> text((PartitionChangeRecord) built.message())).orElse("-");
     }
 
     private static String text(PartitionChangeRecord record) {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// What a member is told to be: group "consumer" for the protocol in which the coordinator assigns, "classic" otherwise.
+// A member's settings. Protocol is "consumer" (KIP-848) or "classic".
 type settings struct {
 	Group    string `json:"group"`
 	Topic    string `json:"topic"`
@@ -30,7 +30,7 @@ var balancers = map[string]kgo.GroupBalancer{
 	"range": kgo.RangeBalancer(), "roundrobin": kgo.RoundRobinBalancer(), "sticky": kgo.StickyBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer(),
 }
 
-// What a member owns, told whenever it changes.
+// The partitions that a member owns. Every change is printed.
 type owned struct {
 	sync.Mutex
 	partitions map[string]bool
@@ -63,21 +63,21 @@ func (o *owned) change(what string, partitions map[string][]int32) {
 		all = append(all, name)
 	}
 	sort.Strings(all)
-	say(map[string]any{what: changed, "owns": all})
+	emit(map[string]any{what: changed, "owns": all})
 }
 
-// A member of a group: tells in lines of JSON what it owns and reads, commits after every poll that brought records, and closes in order when
-// its standard input ends.
+// Runs a group member. It prints its assignment and records as JSON lines, commits after every non-empty poll, and closes cleanly when its
+// standard input ends.
 func member(seeds []string, text string) {
 	var s settings
 	check(json.Unmarshal([]byte(text), &s))
 	o := &owned{partitions: map[string]bool{}}
-	tell := func(what string) func(context.Context, *kgo.Client, map[string][]int32) {
+	onChange := func(what string) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) { o.change(what, partitions) }
 	}
 	opts := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ConsumerGroup(s.Group), kgo.ConsumeTopics(s.Topic), kgo.Balancers(balancers[s.Balancer]),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(tell("assigned")), kgo.OnPartitionsRevoked(tell("revoked")),
-		kgo.OnPartitionsLost(tell("lost")), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(500 * time.Millisecond),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(onChange("assigned")), kgo.OnPartitionsRevoked(onChange("revoked")),
+		kgo.OnPartitionsLost(onChange("lost")), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(500 * time.Millisecond),
 		kgo.SessionTimeout(3 * time.Second), kgo.HeartbeatInterval(200 * time.Millisecond)}
 	if s.Pattern {
 		opts = append(opts, kgo.ConsumeRegex())
@@ -105,7 +105,7 @@ func poll(ctx context.Context, client *kgo.Client) {
 	defer client.AllowRebalance()
 	fetches.EachError(func(_ string, _ int32, err error) {
 		if !errors.Is(err, context.Canceled) && !kerr.IsRetriable(err) {
-			say(map[string]any{"error": err.Error()})
+			emit(map[string]any{"error": err.Error()})
 		}
 	})
 	records := [][]any{}
@@ -115,27 +115,27 @@ func poll(ctx context.Context, client *kgo.Client) {
 	if len(records) == 0 {
 		return
 	}
-	say(map[string]any{"records": records})
+	emit(map[string]any{"records": records})
 	if err := client.CommitUncommittedOffsets(context.Background()); err != nil {
-		say(map[string]any{"error": "commit: " + err.Error()})
+		emit(map[string]any{"error": "commit: " + err.Error()})
 	}
 }
 
-// What kadm sees of a group without members and does to it; it has committed 10 of both of the topic's partitions.
+// Lists, describes, alters and deletes a group with kadm. The group must be empty, with offset 10 committed for both partitions.
 func groupAdmin(ctx context.Context, seeds []string, group, topic, protocol string) {
 	client := kadm.NewClient(must(kgo.NewClient(kgo.SeedBrokers(seeds...))))
 	defer client.Close()
-	answer := map[string]any{}
+	result := map[string]any{}
 	listed := must(client.ListGroups(ctx))[group]
-	answer["listed"] = []string{listed.State, listed.ProtocolType}
+	result["listed"] = []string{listed.State, listed.ProtocolType}
 	if protocol == "consumer" {
 		described := must(client.DescribeConsumerGroups(ctx, group))[group]
 		check(described.Err)
-		answer["described"] = []any{described.State, len(described.Members)}
+		result["described"] = []any{described.State, len(described.Members)}
 	} else {
-		lags := must(client.Lag(ctx, group)) // asks for groups of the classic protocol only
+		lags := must(client.Lag(ctx, group)) // Lag supports only classic groups
 		check(lags.Error())
-		answer["lag"] = lags[group].Lag.Total()
+		result["lag"] = lags[group].Lag.Total()
 	}
 	plain := func() map[string]int64 {
 		offsets := map[string]int64{}
@@ -145,17 +145,17 @@ func groupAdmin(ctx context.Context, seeds []string, group, topic, protocol stri
 		})
 		return offsets
 	}
-	answer["offsets"] = plain()
+	result["offsets"] = plain()
 	wanted := kadm.Offsets{}
 	wanted.AddOffset(topic, 0, 3, -1)
 	check(must(client.CommitOffsets(ctx, group, wanted)).Error())
-	answer["altered"] = plain()
+	result["altered"] = plain()
 	removed := must(client.DeleteOffsets(ctx, group, kadm.TopicsSet{topic: {1: {}}}))
 	check(removed.Error())
-	answer["removed"] = plain()
+	result["removed"] = plain()
 	_, err := client.DeleteGroup(ctx, group)
 	check(err)
 	_, err = client.DeleteGroup(ctx, group)
-	answer["again"] = errors.Is(err, kerr.GroupIDNotFound)
-	say(answer)
+	result["again"] = errors.Is(err, kerr.GroupIDNotFound)
+	emit(result)
 }

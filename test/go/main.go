@@ -1,5 +1,5 @@
-// A program of franz-go clients, unmodified: idempotent producing, direct consuming of partitions, administration, members of groups. Prints one
-// line of JSON; a member prints many, and ends with its standard input.
+// Runs unmodified franz-go clients: an idempotent producer, a direct consumer, an admin client and group members. Most commands print one
+// JSON line. `member` and `witness` (the verifying client) print many, and exit when their standard input ends.
 //
 //	franz produce BOOTSTRAP TOPIC PARTITION COUNT CODEC
 //	franz consume BOOTSTRAP TOPIC PARTITION FROM COUNT
@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const patience = 30 * time.Second
+const timeout = 30 * time.Second
 
 func must[T any](value T, err error) T {
 	check(err)
@@ -37,7 +37,7 @@ func check(err error) {
 	}
 }
 
-func say(value any) {
+func emit(value any) {
 	fmt.Println(string(must(json.Marshal(value))))
 }
 
@@ -57,7 +57,7 @@ func produce(ctx context.Context, seeds []string, topic string, partition int32,
 	}
 	results := client.ProduceSync(ctx, records...)
 	check(results.FirstErr())
-	say(map[string]any{"acknowledged": len(results), "first": results[0].Record.Offset, "last": results[len(results)-1].Record.Offset})
+	emit(map[string]any{"acknowledged": len(results), "first": results[0].Record.Offset, "last": results[len(results)-1].Record.Offset})
 }
 
 func consume(ctx context.Context, seeds []string, topic string, partition int32, from int64, count int) {
@@ -80,20 +80,20 @@ func consume(ctx context.Context, seeds []string, topic string, partition int32,
 			read = append(read, record{r.Offset, string(r.Key), string(r.Value), len(r.Headers), r.LeaderEpoch})
 		})
 	}
-	say(read)
+	emit(read)
 }
 
-// Creates, describes, grows, configures and deletes a topic, and asks for brokers, offsets and log directories on the way.
+// Creates, describes, expands, configures and deletes a topic. Also queries brokers, offsets and log directories.
 func admin(ctx context.Context, seeds []string, topic string) {
 	client := kadm.NewClient(must(kgo.NewClient(kgo.SeedBrokers(seeds...))))
 	defer client.Close()
-	answer := map[string]any{}
+	result := map[string]any{}
 	value := "60000"
 	created := must(client.CreateTopic(ctx, 3, 3, map[string]*string{"retention.ms": &value}, topic))
 	check(created.Err)
 	metadata := must(client.Metadata(ctx, topic))
-	// Any broker may be asked, and one may hear of the topic a moment later than the one that answered
-	for start := time.Now(); time.Since(start) < patience && len(metadata.Topics[topic].Partitions) == 0; time.Sleep(20 * time.Millisecond) {
+	// The request may go to a broker that has not yet applied the new topic.
+	for start := time.Now(); time.Since(start) < timeout && len(metadata.Topics[topic].Partitions) == 0; time.Sleep(20 * time.Millisecond) {
 		metadata = must(client.Metadata(ctx, topic))
 	}
 	brokers := []int32{}
@@ -101,10 +101,10 @@ func admin(ctx context.Context, seeds []string, topic string) {
 		brokers = append(brokers, b.NodeID)
 	}
 	sort.Slice(brokers, func(a, b int) bool { return brokers[a] < brokers[b] })
-	answer["brokers"] = brokers
-	answer["cluster"] = metadata.Cluster
-	answer["sameId"] = metadata.Topics[topic].ID == created.ID
-	answer["partitions"] = len(metadata.Topics[topic].Partitions)
+	result["brokers"] = brokers
+	result["cluster"] = metadata.Cluster
+	result["sameId"] = metadata.Topics[topic].ID == created.ID
+	result["partitions"] = len(metadata.Topics[topic].Partitions)
 	grown := must(client.UpdatePartitions(ctx, 5, topic))
 	check(grown[topic].Err)
 	altered := must(client.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "max.message.bytes", Value: &value}}, topic))
@@ -112,29 +112,29 @@ func admin(ctx context.Context, seeds []string, topic string) {
 		check(one.Err)
 	}
 	var configs kadm.ResourceConfigs
-	for start := time.Now(); time.Since(start) < patience; time.Sleep(20 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < timeout; time.Sleep(20 * time.Millisecond) {
 		configs = must(client.DescribeTopicConfigs(ctx, topic))
 		if valueOf(configs[0], "max.message.bytes") == value && len(must(client.Metadata(ctx, topic)).Topics[topic].Partitions) == 5 {
 			break
 		}
 	}
-	answer["retention"] = valueOf(configs[0], "retention.ms")
-	answer["maxMessage"] = valueOf(configs[0], "max.message.bytes")
-	answer["grown"] = len(must(client.Metadata(ctx, topic)).Topics[topic].Partitions)
+	result["retention"] = valueOf(configs[0], "retention.ms")
+	result["maxMessage"] = valueOf(configs[0], "max.message.bytes")
+	result["grown"] = len(must(client.Metadata(ctx, topic)).Topics[topic].Partitions)
 	ends := must(client.ListEndOffsets(ctx, topic))
 	check(ends.Error())
-	answer["ends"] = len(ends[topic])
+	result["ends"] = len(ends[topic])
 	dirs := must(client.DescribeAllLogDirs(ctx, nil))
 	dirs.Each(func(dir kadm.DescribedLogDir) { check(dir.Err) })
-	answer["logDirs"] = len(dirs)
+	result["logDirs"] = len(dirs)
 	deleted := must(client.DeleteTopic(ctx, topic))
 	check(deleted.Err)
-	gone := false // in the eyes of one broker: the next may hear of it a moment later
-	for start := time.Now(); time.Since(start) < patience && !gone; time.Sleep(20 * time.Millisecond) {
+	gone := false // according to one broker; others may still lag
+	for start := time.Now(); time.Since(start) < timeout && !gone; time.Sleep(20 * time.Millisecond) {
 		gone = !must(client.ListTopics(ctx)).Has(topic)
 	}
-	answer["gone"] = gone
-	say(answer)
+	result["gone"] = gone
+	emit(result)
 }
 
 func valueOf(resource kadm.ResourceConfig, name string) string {
@@ -147,11 +147,11 @@ func valueOf(resource kadm.ResourceConfig, name string) string {
 }
 
 func main() {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	args := os.Args[1:]
 	if len(args) == 1 && args[0] == "witness" {
-		witness()
+		verify()
 		return
 	}
 	number := func(i int) int { return must(strconv.Atoi(args[i])) }
@@ -168,7 +168,7 @@ func main() {
 	case "group-admin":
 		groupAdmin(ctx, seeds, args[2], args[3], args[4])
 	default:
-		fmt.Fprintln(os.Stderr, "no command", args[0])
+		fmt.Fprintln(os.Stderr, "unknown command", args[0])
 		os.Exit(2)
 	}
 }

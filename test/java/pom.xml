@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- The jars that the tests with Java clients and with Kafka's own tools run on; scripts/peers.mjs copies them into the peers' cache. -->
+  <!-- The jars of Kafka's broker, clients and tools for the tests. scripts/peers.mjs copies them into the user's cache directory. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>odradek.test</groupId>
   <artifactId>kafka-jars</artifactId>

@@ -1,5 +1,5 @@
-"""A member of a group, of the stock clients of Python. Tells in lines of JSON what it owns and reads, commits after every poll that brought
-records, and closes in order when its standard input ends.
+"""Runs a group member with a stock Python client. It prints its assignment and records as JSON lines, commits after every non-empty poll, and
+closes cleanly when its standard input ends.
 
     member.py confluent-kafka|kafka-python BOOTSTRAP GROUP TOPIC SETTINGS
 
@@ -13,7 +13,7 @@ import threading
 POLL_SECONDS = 0.05
 
 
-def say(**line):
+def emit(**line):
     sys.stdout.write(json.dumps(line) + "\n")
     sys.stdout.flush()
 
@@ -46,9 +46,9 @@ def confluent(bootstrap, group, topic, settings):
     })
 
     owned = None
-    consumer.subscribe([topic], on_assign=lambda _, partitions: say(assigned=names(partitions)),
-                       on_revoke=lambda _, partitions: say(revoked=names(partitions)),
-                       on_lost=lambda _, partitions: say(lost=names(partitions)))
+    consumer.subscribe([topic], on_assign=lambda _, partitions: emit(assigned=names(partitions)),
+                       on_revoke=lambda _, partitions: emit(revoked=names(partitions)),
+                       on_lost=lambda _, partitions: emit(lost=names(partitions)))
     closed = until_closed()
     while not closed.is_set():
         messages = consumer.consume(500, POLL_SECONDS)
@@ -57,12 +57,12 @@ def confluent(bootstrap, group, topic, settings):
                 raise KafkaException(it.error())
         records = [[f"{it.topic()}-{it.partition()}", it.offset(), it.value().decode()] for it in messages if it.error() is None]
         if records:
-            say(records=records)
+            emit(records=records)
             consumer.commit(asynchronous=False)
         now = names(consumer.assignment())
         if now != owned:
             owned = now
-            say(owns=owned)
+            emit(owns=owned)
     consumer.close()
 
 
@@ -80,13 +80,13 @@ def kafka_python(bootstrap, group, topic, settings):
 
     class Listener(ConsumerRebalanceListener):
         def on_partitions_revoked(self, revoked):
-            say(revoked=names(revoked))
+            emit(revoked=names(revoked))
 
         def on_partitions_assigned(self, assigned):
-            say(assigned=names(assigned))
+            emit(assigned=names(assigned))
 
         def on_partitions_lost(self, lost):
-            say(lost=names(lost))
+            emit(lost=names(lost))
 
     if topic.startswith("^"):
         consumer.subscribe(pattern=topic, listener=Listener())
@@ -98,12 +98,12 @@ def kafka_python(bootstrap, group, topic, settings):
         batches = consumer.poll(timeout_ms=int(POLL_SECONDS * 1000))
         records = [[f"{it.topic}-{it.partition}", it.offset, it.value.decode()] for batch in batches.values() for it in batch]
         if records:
-            say(records=records)
+            emit(records=records)
             consumer.commit()
         now = names(consumer.assignment())
         if now != owned:
             owned = now
-            say(owns=owned)
+            emit(owns=owned)
     consumer.close(autocommit=False)
 
 
@@ -111,8 +111,8 @@ def main():
     client, bootstrap, group, topic, settings = sys.argv[1:6]
     try:
         {"confluent-kafka": confluent, "kafka-python": kafka_python}[client](bootstrap, group, topic, json.loads(settings))
-    except Exception as e:  # told to the test
-        say(error=f"{type(e).__name__}: {e}")
+    except Exception as e:  # reported to the test
+        emit(error=f"{type(e).__name__}: {e}")
         sys.exit(1)
 
 

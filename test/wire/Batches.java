@@ -19,8 +19,8 @@ import org.apache.kafka.common.record.internal.RecordBatch;
 import org.apache.kafka.common.record.internal.SimpleRecord;
 
 /**
- * Record batches as Kafka makes and reads them. First writes batches of its own, one a line: the bytes in hex, a tab, what it reads in them.
- * Then, for each line of the input, a batch in hex, what it reads in that.
+ * Encodes and decodes record batches with Kafka's classes. It first prints its own batches, one per line: the bytes in hex, a tab, and
+ * their decoded content. After a line "-", it prints the decoded content of each input line, which is a batch in hex.
  */
 public class Batches {
     private static final HexFormat HEX = HexFormat.of();
@@ -30,7 +30,7 @@ public class Batches {
         for (CompressionType type : CompressionType.values()) {
             for (int size : new int[] {1, 2, 10, 300, 3000}) {
                 for (TimestampType timestampType : new TimestampType[] {TimestampType.CREATE_TIME, TimestampType.LOG_APPEND_TIME}) {
-                    ByteBuffer buffer = made(random, type, size, timestampType).buffer().duplicate();
+                    ByteBuffer buffer = randomBatch(random, type, size, timestampType).buffer().duplicate();
                     byte[] bytes = new byte[buffer.remaining()];
                     buffer.get(bytes);
                     System.out.println(HEX.formatHex(bytes) + "\t" + read(ByteBuffer.wrap(bytes)));
@@ -48,18 +48,18 @@ public class Batches {
         }
     }
 
-    private static MemoryRecords made(Random random, CompressionType type, int size, TimestampType timestampType) {
+    private static MemoryRecords randomBatch(Random random, CompressionType type, int size, TimestampType timestampType) {
         var builder = MemoryRecords.builder(ByteBuffer.allocate(1024), RecordBatch.CURRENT_MAGIC_VALUE, Compression.of(type).build(), timestampType,
             random.nextInt(1000), 5000L, 77L, (short) 3, Integer.MAX_VALUE - 1, false, random.nextInt(100));
         for (int i = 0; i < size; i++) {
             Header[] headers = new Header[random.nextInt(10) == 0 ? random.nextInt(3) : 0];
-            for (int h = 0; h < headers.length; h++) headers[h] = new RecordHeader("h\u00e9" + h, some(random));
-            builder.append(new SimpleRecord(1_700_000_000_000L + random.nextInt(100_000) - 50_000, some(random), some(random), headers));
+            for (int h = 0; h < headers.length; h++) headers[h] = new RecordHeader("h\u00e9" + h, randomBytes(random));
+            builder.append(new SimpleRecord(1_700_000_000_000L + random.nextInt(100_000) - 50_000, randomBytes(random), randomBytes(random), headers));
         }
         return builder.build();
     }
 
-    private static byte[] some(Random random) {
+    private static byte[] randomBytes(Random random) {
         int kind = random.nextInt(8);
         if (kind == 0) return null;
         byte[] bytes = new byte[kind == 1 ? 0 : random.nextInt(200)];

@@ -13,9 +13,9 @@ import org.apache.kafka.common.protocol.Message;
 import org.apache.kafka.common.protocol.MessageUtil;
 
 /**
- * What Kafka's generated classes make of messages. Each line of the input is: class, version, bytes in hex, and JSON or "-", with tabs between.
- * Each line of the output: the bytes that Kafka writes for the JSON (or "-"), and those it writes for the message that it read from the bytes;
- * or "!" and why it could not.
+ * Encodes messages with Kafka's generated classes. Each input line has four tab-separated fields: class, version, bytes in hex, and JSON or
+ * "-". Each output line has Kafka's encoding of the JSON (or "-"), and its re-encoding of the input bytes. A failure is printed as "!" and
+ * the exception.
  */
 public class JsonBytes {
     private static final HexFormat HEX = HexFormat.of();
@@ -27,7 +27,7 @@ public class JsonBytes {
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             String[] parts = line.split("\t", -1);
             try {
-                out.println(answer(parts[0], Short.parseShort(parts[1]), parts[2], parts[3]));
+                out.println(encodeBoth(parts[0], Short.parseShort(parts[1]), parts[2], parts[3]));
             } catch (Throwable t) {
                 Throwable cause = t.getCause() == null ? t : t.getCause();
                 out.println("!" + cause.toString().replaceAll("\\s+", " "));
@@ -36,7 +36,7 @@ public class JsonBytes {
         out.flush();
     }
 
-    private static String answer(String name, short version, String hex, String json) throws Exception {
+    private static String encodeBoth(String name, short version, String hex, String json) throws Exception {
         Class<?> type = Class.forName(name);
         String ofJson = "-";
         if (!json.equals("-")) {

@@ -9,9 +9,9 @@ import org.apache.kafka.coordinator.common.runtime.CoordinatorRecord;
 import org.apache.kafka.coordinator.group.GroupCoordinatorRecordSerde;
 
 /**
- * What Kafka's group coordinator makes of records of __consumer_offsets. Each line of the input is key and value in hex with a tab between, "-" for
- * no value. Each line of the output: the class of the key, its version of the value or "-", and key and value as Kafka writes them again; or "!" and
- * why it could not.
+ * Decodes and re-encodes __consumer_offsets records with Kafka's GroupCoordinatorRecordSerde. Each input line is a key and a value in hex,
+ * separated by a tab, with "-" for a tombstone. Each output line has the key's class, the value's version or "-", and the re-encoded key
+ * and value. A failure is printed as "!" and the exception.
  */
 public class RecordSerde {
     private static final HexFormat HEX = HexFormat.of();

@@ -14,7 +14,7 @@ import kafka.zk.TopicPartitionStateZNode;
 import kafka.zk.TopicZNode;
 import org.apache.zookeeper.data.Stat;
 
-/** Reads lines of a path and its bytes in base64, and prints what Kafka's own decoder makes of each znode. */
+/** Reads lines with a znode's path and its data in base64, and prints the result of Kafka's decoder for each. */
 public class ZkDataReader {
   public static void main(String[] args) throws Exception {
     for (String line : Files.readAllLines(Path.of(args[0]))) {
@@ -35,6 +35,6 @@ public class ZkDataReader {
     if (path.equals("/cluster/id")) return ClusterIdZNode.fromJson(bytes);
     if (path.equals("/controller")) return ControllerZNode.decode(bytes).get();
     if (path.equals("/controller_epoch")) return ControllerEpochZNode.decode(bytes);
-    throw new IllegalArgumentException("Kafka has nothing at " + path + ": " + new String(bytes, StandardCharsets.UTF_8));
+    throw new IllegalArgumentException("Kafka has no decoder for " + path + ": " + new String(bytes, StandardCharsets.UTF_8));
   }
 }

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- Kafka 3.9, the last release with a ZooKeeper mode: its decoders read our znodes. scripts/peers.mjs copies the jars into the peers' cache. -->
+  <!-- Kafka 3.9, the last release with ZooKeeper mode, for the znode and migration tests. scripts/peers.mjs copies the jars into the user's cache directory. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>odradek.test</groupId>
   <artifactId>zkdata-jars</artifactId>

@@ -24,7 +24,7 @@ import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** What a user does with an AdminClient, written as a user writes it. */
+/** Topic, configuration and cluster commands, using the AdminClient as an application would. */
 final class Admins {
   private Admins() {}
 
@@ -54,7 +54,7 @@ final class Admins {
     }
   }
 
-  /** {@code assignment}: for each partition the brokers of its replicas, the preferred leader first. */
+  /** {@code assignment}: the replicas of each partition, with the preferred leader first. */
   static Object createTopicAssigned(JsonNode c) throws Exception {
     try (AdminClient admin = open(c)) {
       Map<Integer, List<Integer>> assignment = new HashMap<>();

@@ -13,11 +13,11 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** From a cluster's start to the first acknowledgement: waits for a listener, creates a topic with RF 3, sends one record with acks=all. */
+/** Times a starting cluster: waits for a listener, creates a topic with 3 replicas, and sends one record with acks=all. */
 final class FirstAck {
   private FirstAck() {}
 
-  /** Loads the clients' classes, so that the measurement is not one of this JVM. */
+  /** Loads the client classes, so that class loading is not measured. */
   static Object prepare() {
     Properties props = props("127.0.0.1:1");
     AdminClient.create(props).close(java.time.Duration.ZERO);
@@ -31,7 +31,7 @@ final class FirstAck {
     props.put("acks", "all");
     props.put("key.serializer", StringSerializer.class.getName());
     props.put("value.serializer", StringSerializer.class.getName());
-    // the client's own waits are not what is measured
+    // Short backoffs keep the client's own waits out of the measurement.
     props.put("reconnect.backoff.ms", "5");
     props.put("reconnect.backoff.max.ms", "20");
     props.put("retry.backoff.ms", "5");
@@ -45,7 +45,7 @@ final class FirstAck {
     String topic = c.get("topic").asText();
     long deadline = System.nanoTime() + 60_000_000_000L;
     while (!listens(bootstrap)) {
-      if (System.nanoTime() > deadline) throw new IllegalStateException("nobody listens on " + bootstrap);
+      if (System.nanoTime() > deadline) throw new IllegalStateException("no broker is listening on " + bootstrap);
       Thread.sleep(2);
     }
     long listening = System.nanoTime() / 1000;
@@ -57,7 +57,7 @@ final class FirstAck {
           break;
         } catch (java.util.concurrent.ExecutionException e) {
           if (e.getCause() instanceof TopicExistsException) break;
-          if (System.nanoTime() > deadline) throw e; // until then: fewer than three brokers are registered
+          if (System.nanoTime() > deadline) throw e; // retry while fewer than three brokers are registered
           Thread.sleep(5);
         }
       }
@@ -75,7 +75,7 @@ final class FirstAck {
         socket.connect(new InetSocketAddress("127.0.0.1", Integer.parseInt(address.split(":")[1])), 100);
         return true;
       } catch (java.io.IOException e) {
-        // not yet
+        // not listening yet
       }
     }
     return false;

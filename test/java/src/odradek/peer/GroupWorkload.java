@@ -22,10 +22,12 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * Members of groups that consume a topic written by {@link Load} and commit what they have consumed, in a process that may be killed or
- * stopped at any time: it tells everything at once, with the times of System.nanoTime (the same clock in every process of a Linux machine),
- * and a commit before it is asked for. A member is opened by a line {@code {"open": "name", "group", "bootstrap", "topic", "props",
- * "commitEveryMs"}} on standard input and closed by {@code {"close": "name"}}; the process ends with its standard input.
+ * Group members that consume a topic written by {@link Load} and commit their positions. The process may be killed or paused at any time,
+ * so it prints every event immediately, and announces each commit before sending it. Times come from System.nanoTime, which all processes
+ * of a Linux machine share.
+ *
+ * <p>The input line {@code {"open": "name", "group", "bootstrap", "topic", "props", "commitEveryMs"}} opens a member, and {@code {"close":
+ * "name"}} closes it. The process exits when its standard input ends.
  */
 public final class GroupWorkload implements ConsumerRebalanceListener {
   private static final Map<String, GroupWorkload> MEMBERS = new ConcurrentHashMap<>();
@@ -39,7 +41,7 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
   private final KafkaConsumer<String, String> consumer;
   private final Thread thread;
   private volatile boolean closing;
-  /** What follows the last record that was delivered in this ownership. */
+  /** The offset after the last record delivered since each partition was assigned. */
   private final Map<TopicPartition, Long> next = new HashMap<>();
   private long lastCommit;
 
@@ -77,35 +79,35 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
     return System.nanoTime() / 1000;
   }
 
-  private void say(String event, Object... pairs) {
+  private void emit(String event, Object... pairs) {
     Map<String, Object> line = new TreeMap<>(Map.of("event", event, "member", name));
     for (int i = 0; i < pairs.length; i += 2) line.put((String) pairs[i], pairs[i + 1]);
     line.putIfAbsent("at", now());
-    Peer.say(line);
+    Peer.emit(line);
   }
 
   private void run() {
     try {
       consumer.subscribe(List.of(topic), this);
       deliver(consumer.poll(POLL));
-      say("begun"); // with its classes loaded: what takes long from here on is the group's
+      emit("begun"); // classes are loaded, so any later delay is caused by the group
       while (!closing) {
         deliver(consumer.poll(POLL));
         if (!next.isEmpty() && System.nanoTime() - lastCommit >= commitEveryNanos) commit(next);
       }
       if (!next.isEmpty()) commit(next);
     } catch (Throwable e) {
-      say("failed", "error", String.valueOf(e));
+      emit("failed", "error", String.valueOf(e));
     }
     try {
       consumer.close();
-      say("ended");
+      emit("ended");
     } catch (Throwable e) {
-      say("failed", "error", String.valueOf(e));
+      emit("failed", "error", String.valueOf(e));
     }
   }
 
-  /** Each partition's records as one range; what is not a range, or not the record that belongs there, is told. */
+  /** Reports each partition's records as one offset range. A gap or a wrong value is reported as "broken". */
   private void deliver(ConsumerRecords<String, String> records) {
     long at = now();
     List<long[]> batches = new ArrayList<>();
@@ -114,14 +116,14 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
       long last = -1;
       for (var r : records.records(tp)) {
         if (first < 0) first = r.offset();
-        else if (r.offset() != last + 1) say("broken", "what", tp + ": " + r.offset() + " after " + last);
-        if (Long.parseLong(r.value()) != r.offset()) say("broken", "what", tp + ": record " + r.value() + " at " + r.offset());
+        else if (r.offset() != last + 1) emit("broken", "what", tp + ": " + r.offset() + " after " + last);
+        if (Long.parseLong(r.value()) != r.offset()) emit("broken", "what", tp + ": record " + r.value() + " at " + r.offset());
         last = r.offset();
       }
       batches.add(new long[] {tp.partition(), first, last});
       next.put(tp, last + 1);
     }
-    if (!batches.isEmpty()) say("delivered", "at", at, "batches", batches);
+    if (!batches.isEmpty()) emit("delivered", "at", at, "batches", batches);
   }
 
   private int generation() {
@@ -138,7 +140,7 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
     Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
     which.forEach((tp, offset) -> offsets.put(tp, new OffsetAndMetadata(offset)));
     long id = COMMITS.incrementAndGet();
-    say("commit", "id", id, "offsets", plain(which), "generation", generation(), "memberId", consumer.groupMetadata().memberId());
+    emit("commit", "id", id, "offsets", plain(which), "generation", generation(), "memberId", consumer.groupMetadata().memberId());
     String error = null;
     try {
       consumer.commitSync(offsets, COMMIT_TIMEOUT);
@@ -148,7 +150,7 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
     long at = now();
     Map<String, Object> line = new TreeMap<>(Map.of("event", "committed", "member", name, "id", id, "at", at, "generation", generation()));
     if (error != null) line.put("error", error);
-    Peer.say(line);
+    Peer.emit(line);
     lastCommit = System.nanoTime();
   }
 
@@ -158,7 +160,7 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
 
   @Override
   public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-    say("assigned", "partitions", numbers(partitions), "generation", generation());
+    emit("assigned", "partitions", numbers(partitions), "generation", generation());
   }
 
   @Override
@@ -167,12 +169,12 @@ public final class GroupWorkload implements ConsumerRebalanceListener {
     last.keySet().retainAll(partitions);
     if (!last.isEmpty()) commit(last);
     next.keySet().removeAll(partitions);
-    say("revoked", "partitions", numbers(partitions), "generation", generation());
+    emit("revoked", "partitions", numbers(partitions), "generation", generation());
   }
 
   @Override
   public void onPartitionsLost(Collection<TopicPartition> partitions) {
     next.keySet().removeAll(partitions);
-    say("lost", "partitions", numbers(partitions), "generation", generation());
+    emit("lost", "partitions", numbers(partitions), "generation", generation());
   }
 }

@@ -26,7 +26,7 @@ import org.apache.kafka.common.GroupType;
 import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
 
-/** What a user does to groups with an AdminClient. */
+/** Group commands, using the AdminClient as an application would. */
 final class Groups {
   private Groups() {}
 
@@ -36,7 +36,7 @@ final class Groups {
     return list;
   }
 
-  /** Each key with its value, or with the name of the exception that it got. */
+  /** Maps each key to "ok" or to the name of its exception. */
   private static <K> Map<String, Object> each(Map<K, KafkaFuture<Void>> futures) throws InterruptedException {
     Map<String, Object> map = new TreeMap<>();
     for (var e : futures.entrySet()) map.put(e.getKey().toString(), outcome(e.getValue()));
@@ -104,7 +104,7 @@ final class Groups {
     }
   }
 
-  /** Groups of the classic protocol, whatever their members do. */
+  /** Describes classic groups of any protocol type. */
   static Object describeClassic(JsonNode c) throws Exception {
     try (AdminClient admin = Admins.open(c)) {
       Map<String, Object> groups = new TreeMap<>();
@@ -130,7 +130,7 @@ final class Groups {
     }
   }
 
-  /** Each partition's outcome; the exception of the group as a whole is thrown. */
+  /** Returns each partition's outcome, and throws an error that affects the whole group. */
   static Object alterOffsets(JsonNode c) throws Exception {
     try (AdminClient admin = Admins.open(c)) {
       var wanted = Members.offsets(c.get("offsets"));
@@ -153,7 +153,7 @@ final class Groups {
     }
   }
 
-  /** {@code instances}: static members by their id; all members without it. */
+  /** {@code instances}: the instance ids of static members. If it is absent, all members are removed. */
   static Object removeMembers(JsonNode c) throws Exception {
     try (AdminClient admin = Admins.open(c)) {
       var members = texts(c.get("instances")).stream().map(MemberToRemove::new).toList();

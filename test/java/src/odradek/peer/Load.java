@@ -15,10 +15,10 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * An idempotent producer with acks=all and otherwise stock settings that sends one record to each of its partitions every few milliseconds,
- * whatever happens to the cluster. Each partition has its own sequence 0, 1, 2, … as the records' value. Every acknowledgement is told
- * as an event {@code [partition, sequence, ackMicros, offset]} with the time of System.nanoTime, which on Linux is the same clock as Node's
- * process.hrtime. At the end {@link #verify} reads everything back.
+ * An idempotent producer with acks=all and otherwise default settings. It sends one record to each of its partitions every few
+ * milliseconds, regardless of the cluster's state. The values of each partition are the sequence 0, 1, 2 and so on. Each acknowledgement is
+ * reported as {@code [partition, sequence, ackMicros, offset]}, timed by System.nanoTime, which on Linux is the clock of Node's
+ * process.hrtime. Finally, {@link #verify} reads everything back.
  */
 final class Load {
   private static Load current;
@@ -28,13 +28,13 @@ final class Load {
   private final int[] partitions;
   private final long intervalNanos;
   private final KafkaProducer<String, String> producer;
-  private final ConcurrentLinkedQueue<long[]> fresh = new ConcurrentLinkedQueue<>();
-  /** Partition → sequence → offset at which it was acknowledged. */
+  private final ConcurrentLinkedQueue<long[]> unreported = new ConcurrentLinkedQueue<>();
+  /** The acknowledged offset, by partition and sequence. */
   private final Map<Integer, Map<Long, Long>> acknowledged = new HashMap<>();
   private final Map<Integer, Long> sent = new HashMap<>();
   private final Map<String, Integer> errors = new ConcurrentHashMap<>();
   private final Thread sender;
-  private final Thread teller;
+  private final Thread reporter;
   private volatile boolean stopping;
   private volatile boolean stopped;
 
@@ -51,12 +51,12 @@ final class Load {
     producer = Records.producer(c);
     producer.partitionsFor(topic);
     sender = new Thread(this::send, "load-sender");
-    teller = new Thread(this::tell, "load-teller");
+    reporter = new Thread(this::reportAcks, "load-reporter");
   }
 
   static Object start(JsonNode c) {
     current = new Load(c);
-    current.teller.start();
+    current.reporter.start();
     current.sender.start();
     return Map.of("nowMicros", System.nanoTime() / 1000);
   }
@@ -67,7 +67,7 @@ final class Load {
       for (int partition : partitions) sendOne(partition);
       next += intervalNanos;
       long now = System.nanoTime();
-      if (next < now) next = now; // send() itself waited: do not make up for it in a burst
+      if (next < now) next = now; // send() blocked; do not catch up with a burst
       while (!stopping && System.nanoTime() < next) LockSupport.parkNanos(next - System.nanoTime());
     }
   }
@@ -82,7 +82,7 @@ final class Load {
           failed(error);
         } else {
           acknowledged.get(partition).put(sequence, at.offset());
-          fresh.add(new long[] {partition, sequence, now, at.offset()});
+          unreported.add(new long[] {partition, sequence, now, at.offset()});
         }
       });
     } catch (RuntimeException error) {
@@ -92,14 +92,14 @@ final class Load {
 
   private void failed(Exception error) {
     errors.merge(error.getClass().getSimpleName() + ": " + error.getMessage(), 1, Integer::sum);
-    Peer.say(Map.of("event", "sendError", "error", String.valueOf(error)));
+    Peer.emit(Map.of("event", "sendError", "error", String.valueOf(error)));
   }
 
-  private void tell() {
-    while (!stopped || !fresh.isEmpty()) {
+  private void reportAcks() {
+    while (!stopped || !unreported.isEmpty()) {
       List<long[]> acks = new ArrayList<>();
-      for (long[] ack = fresh.poll(); ack != null; ack = fresh.poll()) acks.add(ack);
-      if (!acks.isEmpty()) Peer.say(Map.of("event", "acks", "acks", acks));
+      for (long[] ack = unreported.poll(); ack != null; ack = unreported.poll()) acks.add(ack);
+      if (!acks.isEmpty()) Peer.emit(Map.of("event", "acks", "acks", acks));
       LockSupport.parkNanos(5_000_000);
     }
   }
@@ -112,15 +112,15 @@ final class Load {
     it.producer.flush();
     it.producer.close();
     it.stopped = true;
-    it.teller.join();
+    it.reporter.join();
     long acks = it.acknowledged.values().stream().mapToLong(Map::size).sum();
     long sends = it.sent.values().stream().mapToLong(Long::longValue).sum();
     return Map.of("sent", sends, "acknowledged", acks, "errors", it.errors);
   }
 
   /**
-   * Reads every partition from its beginning and compares. lost: acknowledged but not there. doubled: there more than once. disordered: a
-   * sequence after a greater one. misplaced: acknowledged with one offset, read at another. gaps: offsets that are missing.
+   * Reads every partition from the start and counts violations. lost: acknowledged but missing. doubled: stored more than once. disordered:
+   * stored after a greater sequence. misplaced: stored at an offset other than the acknowledged one. gaps: missing offsets.
    */
   static Object verify() {
     Load it = current;
@@ -148,10 +148,10 @@ final class Load {
           long[] at = offsets.get(p);
           if (at[(int) sequence] >= 0) {
             n[1]++;
-            note(examples, "doubled " + new TopicPartition(it.topic, p) + " sequence " + sequence + " at " + at[(int) sequence] + " and " + r.offset());
+            note(examples, "duplicated " + new TopicPartition(it.topic, p) + " sequence " + sequence + " at " + at[(int) sequence] + " and " + r.offset());
           } else if (sequence < previous.getOrDefault(p, -1L)) {
             n[2]++;
-            note(examples, "disordered " + new TopicPartition(it.topic, p) + " sequence " + sequence + " after " + previous.get(p) + " at " + r.offset());
+            note(examples, "reordered " + new TopicPartition(it.topic, p) + " sequence " + sequence + " after " + previous.get(p) + " at " + r.offset());
           }
           at[(int) sequence] = r.offset();
           previous.put(p, sequence);

@@ -33,7 +33,7 @@ public final class LongLivedProducer {
           });
         }
         producer.flush();
-        Peer.say(errors);
+        Peer.emit(errors);
       }
     }
   }

@@ -30,24 +30,24 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * Consumers that subscribe in a group, each polling on a thread of its own as an application does. They are known by a name of the test's
- * ({@code member}); what one has seen so far is asked for with {@code memberState}, what is done between two of its polls with {@code memberDo}.
+ * Consumers that subscribe in a group, each polling on its own thread as an application does. The test names each one ({@code member}).
+ * {@code memberState} returns its records and events so far, and {@code memberDo} runs an action between two of its polls.
  */
 final class Members {
   private static final Map<String, Member> MEMBERS = new ConcurrentHashMap<>();
   private static final Duration POLL = Duration.ofMillis(20);
-  private static final long PATIENCE_SECONDS = 30;
+  private static final long TIMEOUT_SECONDS = 30;
 
   private Members() {}
 
   /**
-   * {@code topics}, {@code pattern} (java.util.regex, matched by the client), {@code re2} (matched by the coordinator) or {@code assign}
-   * (partitions); {@code commit}: {@code sync} or {@code async} after every poll that brought records, {@code none} otherwise. What has been
-   * read is always committed before partitions are given up in order, unless {@code commit} is none.
+   * Opens a member with one of {@code topics}, {@code pattern} (java.util.regex, matched by the client), {@code re2} (matched by the
+   * coordinator) or {@code assign} (partitions). {@code commit} is {@code sync}, {@code async} or {@code none}. Unless it is {@code none},
+   * the member commits after every non-empty poll and before it revokes partitions.
    */
   static Object open(JsonNode c) {
     Member member = new Member(c);
-    if (MEMBERS.putIfAbsent(c.get("member").asText(), member) != null) throw new IllegalStateException("there is already a member " + c.get("member"));
+    if (MEMBERS.putIfAbsent(c.get("member").asText(), member) != null) throw new IllegalStateException("duplicate member " + c.get("member"));
     member.thread.start();
     return Map.of();
   }
@@ -58,25 +58,25 @@ final class Members {
     return member;
   }
 
-  /** {@code from}: how many records the test has already. */
+  /** {@code from}: the number of records that the test has already received. */
   static Object state(JsonNode c) {
     return of(c).state(c.path("from").asInt(0));
   }
 
-  /** Runs on the member's thread, between two polls; {@code later}: the test does not wait for it. */
+  /** Runs an action on the member's thread, between two polls. With {@code later}, returns without waiting for it. */
   static Object act(JsonNode c) throws Exception {
     Member member = of(c);
     var task = member.between(() -> member.act(c));
-    return c.path("later").asBoolean() ? Map.of() : task.get(PATIENCE_SECONDS, TimeUnit.SECONDS);
+    return c.path("later").asBoolean() ? Map.of() : task.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
   }
 
-  /** {@code leave}: {@code default}, {@code leave} or {@code remain} (CloseOptions). Answers what {@link #state} does, at the very end. */
+  /** {@code leave}: {@code default}, {@code leave} or {@code remain} (CloseOptions). Returns the member's final {@link #state}. */
   static Object close(JsonNode c) throws Exception {
     Member member = of(c);
     member.leave = c.path("leave").asText("default");
     member.closing = true;
-    member.thread.join(TimeUnit.SECONDS.toMillis(PATIENCE_SECONDS));
-    if (member.thread.isAlive()) throw new IllegalStateException(c.get("member") + " does not end");
+    member.thread.join(TimeUnit.SECONDS.toMillis(TIMEOUT_SECONDS));
+    if (member.thread.isAlive()) throw new IllegalStateException(c.get("member") + " did not close in time");
     MEMBERS.remove(c.get("member").asText());
     return member.state(c.path("from").asInt(0));
   }
@@ -117,7 +117,7 @@ final class Members {
     private final ConcurrentLinkedQueue<FutureTask<Object>> tasks = new ConcurrentLinkedQueue<>();
     volatile boolean closing;
     volatile String leave = "default";
-    // what the test is told; guarded by this
+    // The state reported to the test; guarded by this.
     private final List<Object> records = new ArrayList<>();
     private final List<Object> events = new ArrayList<>();
     private final List<String> commitErrors = new ArrayList<>();
@@ -278,9 +278,9 @@ final class Members {
         case "resume" -> consumer.resume(tps);
         case "subscribe" -> subscribe(c);
         case "unsubscribe" -> consumer.unsubscribe();
-        case "enforceRebalance" -> consumer.enforceRebalance("the test wants it");
+        case "enforceRebalance" -> consumer.enforceRebalance("requested by the test");
         case "stall" -> Thread.sleep(c.get("ms").asLong());
-        default -> throw new IllegalArgumentException("no act " + c.get("act"));
+        default -> throw new IllegalArgumentException("unknown action " + c.get("act"));
       }
       return Map.of();
     }

@@ -11,18 +11,18 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 
 /**
- * One Java process for many steps of a test (a JVM takes about a second to start). Reads a command per line of standard input,
- * {@code {"id": 1, "do": "produce", …}}, and answers each with a line {@code {"id": 1, "ok": {…}}} or {@code {"id": 1, "error": "…"}};
- * lines with {@code "event"} come in between. Ends with its standard input.
+ * One Java process for all steps of a test, because a JVM takes about a second to start. It reads one command per input line, such as
+ * {@code {"id": 1, "do": "produce"}}, and responds with {@code {"id": 1, "ok": result}} or {@code {"id": 1, "error": message}}. Lines with
+ * an {@code "event"} field may appear between responses. The process exits when its standard input ends.
  */
 public final class Peer {
   static final ObjectMapper JSON = new ObjectMapper();
-  /** The process's own standard output: System.out is handed to Kafka's tools. */
+  /** The real standard output. System.out is redirected to capture the output of Kafka's tools. */
   private static final PrintStream OUT = System.out;
 
   private Peer() {}
 
-  static synchronized void say(Object line) {
+  static synchronized void emit(Object line) {
     try {
       OUT.println(JSON.writeValueAsString(line));
       OUT.flush();
@@ -36,15 +36,15 @@ public final class Peer {
     var in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     for (String line = in.readLine(); line != null; line = in.readLine()) {
       JsonNode command = JSON.readTree(line);
-      ObjectNode answer = JSON.createObjectNode().put("id", command.get("id").asInt());
+      ObjectNode response = JSON.createObjectNode().put("id", command.get("id").asInt());
       try {
-        answer.set("ok", JSON.valueToTree(run(command)));
+        response.set("ok", JSON.valueToTree(run(command)));
       } catch (Throwable e) {
         Throwable cause = e;
         while ((cause instanceof ExecutionException || cause instanceof CompletionException) && cause.getCause() != null) cause = cause.getCause();
-        answer.put("error", cause.getClass().getSimpleName() + ": " + cause.getMessage());
+        response.put("error", cause.getClass().getSimpleName() + ": " + cause.getMessage());
       }
-      say(answer);
+      emit(response);
     }
     Runtime.getRuntime().halt(0);
   }
@@ -88,7 +88,7 @@ public final class Peer {
       case "loadVerify" -> Load.verify();
       case "firstAckPrepare" -> FirstAck.prepare();
       case "firstAck" -> FirstAck.run(c);
-      default -> throw new IllegalArgumentException("no command " + c.get("do"));
+      default -> throw new IllegalArgumentException("unknown command " + c.get("do"));
     };
   }
 }

@@ -22,9 +22,9 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** What a user does with a KafkaProducer and with a KafkaConsumer that assigns itself its partitions. */
+/** Produce and consume commands, using KafkaProducer and a KafkaConsumer with manual assignment. */
 final class Records {
-  private static final Duration PATIENCE = Duration.ofSeconds(20);
+  private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
   private Records() {}
 
@@ -73,7 +73,7 @@ final class Records {
     }
   }
 
-  /** {@code count} records {@code value-0}, {@code value-1}, … padded to {@code size} bytes; answers the number acknowledged. */
+  /** Produces {@code count} numbered records, padded to {@code size} bytes. Returns the count and the last offset. */
   static Object produceMany(JsonNode c) throws Exception {
     int count = c.get("count").asInt();
     String padding = "x".repeat(Math.max(0, c.path("size").asInt(0) - 12));
@@ -97,22 +97,22 @@ final class Records {
     void take(ConsumerRecord<String, String> record);
   }
 
-  /** Reads partitions by assignment from their beginning (or {@code from}) to the end they have when it begins. */
+  /** Reads partitions from the start (or {@code from}) up to the end offsets at the time of the call. */
   static void readAll(KafkaConsumer<String, String> consumer, JsonNode c, Sink sink) {
     var tps = partitions(consumer, c);
     consumer.assign(tps);
     if (c.has("from")) tps.forEach(tp -> consumer.seek(tp, c.get("from").asLong()));
     else consumer.seekToBeginning(tps);
     var ends = consumer.endOffsets(tps);
-    long deadline = System.nanoTime() + PATIENCE.toNanos();
-    // from beyond the end: the broker is asked all the same, to hear what it says
+    long deadline = System.nanoTime() + TIMEOUT.toNanos();
+    // If `from` is beyond the end, poll anyway to get the broker's error.
     long from = c.path("from").asLong(0);
     while (tps.stream().anyMatch(tp -> consumer.position(tp) < ends.get(tp) || from > ends.get(tp))) {
       var records = consumer.poll(Duration.ofMillis(200));
-      if (!records.isEmpty()) deadline = System.nanoTime() + PATIENCE.toNanos();
+      if (!records.isEmpty()) deadline = System.nanoTime() + TIMEOUT.toNanos();
       for (var record : records) sink.take(record);
       if (System.nanoTime() > deadline)
-        throw new IllegalStateException("nothing more comes at " + tps.stream().map(tp -> tp + "@" + consumer.position(tp) + "/" + ends.get(tp)).toList());
+        throw new IllegalStateException("timed out waiting for records at " + tps.stream().map(tp -> tp + "@" + consumer.position(tp) + "/" + ends.get(tp)).toList());
     }
   }
 
@@ -146,7 +146,7 @@ final class Records {
     return all;
   }
 
-  /** Per partition: how many records, whether offsets are without gaps, and how many values there are more than once. */
+  /** Counts the records, offset gaps and distinct values of a topic. */
   static Object readSummary(JsonNode c) {
     Map<String, Integer> values = new HashMap<>();
     long[] state = {0, 0};
@@ -170,16 +170,16 @@ final class Records {
 
   static Map<String, Object> offsetsWith(KafkaConsumer<String, String> consumer, JsonNode c) {
     var tps = partitions(consumer, c);
-    Map<String, Object> answer = new HashMap<>();
-    answer.put("beginning", plain(consumer.beginningOffsets(tps)));
-    answer.put("end", plain(consumer.endOffsets(tps)));
+    Map<String, Object> response = new HashMap<>();
+    response.put("beginning", plain(consumer.beginningOffsets(tps)));
+    response.put("end", plain(consumer.endOffsets(tps)));
     if (c.has("timestamp")) {
       Map<TopicPartition, Long> query = tps.stream().collect(Collectors.toMap(tp -> tp, tp -> c.get("timestamp").asLong()));
       Map<String, Long> found = new HashMap<>();
       consumer.offsetsForTimes(query).forEach((tp, at) -> found.put(String.valueOf(tp.partition()), at == null ? null : Long.valueOf(at.offset())));
-      answer.put("forTimestamp", found);
+      response.put("forTimestamp", found);
     }
-    return answer;
+    return response;
   }
 
   private static Map<String, Long> plain(Map<TopicPartition, Long> offsets) {

@@ -16,30 +16,30 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** All that a user can be told of topics, with two clients for all of them. */
+/** Takes a snapshot of topics: ids, configuration, producers, offsets and records. All topics share one admin client and one consumer. */
 final class Telling {
   private Telling() {}
 
-  /** {@code topics}: for each name the fields that {@code offsets} and {@code read} take. */
+  /** {@code topics}: one object per topic, with the fields that the {@code offsets} and {@code read} commands take. */
   static Object topics(JsonNode c) throws Exception {
-    Map<String, Object> told = new LinkedHashMap<>();
+    Map<String, Object> snapshots = new LinkedHashMap<>();
     try (AdminClient admin = Admins.open(c); var consumer = Records.consumer(c)) {
       for (JsonNode one : c.get("topics")) {
-        ObjectNode asked = one.deepCopy();
-        told.put(asked.get("topic").asText(), topic(admin, consumer, asked));
+        ObjectNode query = one.deepCopy();
+        snapshots.put(query.get("topic").asText(), topic(admin, consumer, query));
       }
     }
-    return told;
+    return snapshots;
   }
 
-  private static Object topic(AdminClient admin, KafkaConsumer<String, String> consumer, ObjectNode asked) throws Exception {
-    String name = asked.get("topic").asText();
+  private static Object topic(AdminClient admin, KafkaConsumer<String, String> consumer, ObjectNode query) throws Exception {
+    String name = query.get("topic").asText();
     TopicDescription it = admin.describeTopics(List.of(name)).allTopicNames().get().get(name);
     return Map.of("topicId", it.topicId().toString(), "configs", configs(admin, name), "producers", producers(admin, it),
-        "offsets", Records.offsetsWith(consumer, asked), "records", Records.readWith(consumer, asked));
+        "offsets", Records.offsetsWith(consumer, query), "records", Records.readWith(consumer, query));
   }
 
-  /** Those of the topic itself. */
+  /** The topic's own overrides, without inherited values. */
   private static Map<String, String> configs(AdminClient admin, String name) throws Exception {
     var resource = new ConfigResource(ConfigResource.Type.TOPIC, name);
     Map<String, String> own = new TreeMap<>();

@@ -11,22 +11,22 @@ import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.utils.Exit;
 
-/** Runs the main methods of Kafka's own tools in this process: what they print is captured, and their exit status is thrown and caught. */
+/** Runs the main methods of Kafka's tools in this process. Captures their output, and turns their exit into an exception. */
 final class Tools {
   private Tools() {}
 
-  /** Where System.out or System.err go at the moment. Set once and for all, because Scala remembers the stream it saw first. */
+  /** A redirectable System.out or System.err. It is installed only once, because Scala caches the first stream that it sees. */
   private static final class Switch extends OutputStream {
-    private final OutputStream standing;
+    private final OutputStream fallback;
     private volatile ByteArrayOutputStream capture;
 
-    Switch(OutputStream standing) {
-      this.standing = standing;
+    Switch(OutputStream fallback) {
+      this.fallback = fallback;
     }
 
     private OutputStream target() {
       var now = capture;
-      return now == null ? standing : now;
+      return now == null ? fallback : now;
     }
 
     @Override
@@ -45,7 +45,7 @@ final class Tools {
     }
   }
 
-  /** Not an Exception, so that a tool that catches those cannot swallow its own exit. */
+  /** An Error, so that a tool's handler for Exception cannot swallow the exit. */
   private static final class Exited extends Error {
     final int status;
 
@@ -57,13 +57,13 @@ final class Tools {
 
   private static Switch out;
   private static Switch err;
-  /** The first status with which the tool wanted to exit; a catch-all in the tool may try again with another. */
+  /** The tool's first exit status. A catch-all handler in the tool may try to exit again with another. */
   private static Integer status;
-  /** What the tool does when its process ends: some finish their work only there. */
+  /** The tool's shutdown hooks. Some tools finish their work in them. */
   private static final List<Runnable> hooks = new ArrayList<>();
 
   static void captureOutput() {
-    var stdout = System.err; // standard output belongs to the answers
+    var stdout = System.err; // the real standard output carries the responses
     out = new Switch(stdout);
     err = new Switch(System.err);
     System.setOut(new PrintStream(out, true, StandardCharsets.UTF_8));
@@ -98,16 +98,16 @@ final class Tools {
     try {
       for (Runnable hook : hooks) hook.run();
     } catch (Exited e) {
-      // the process is over by now
+      // the tool has already exited
     } finally {
       hooks.clear();
       System.out.flush();
       System.err.flush();
     }
-    var answer = Map.of("status", status, "out", out.capture.toString(StandardCharsets.UTF_8), "err", err.capture.toString(StandardCharsets.UTF_8),
+    var response = Map.of("status", status, "out", out.capture.toString(StandardCharsets.UTF_8), "err", err.capture.toString(StandardCharsets.UTF_8),
         "ms", (System.nanoTime() - started) / 1_000_000);
     out.capture = null;
     err.capture = null;
-    return answer;
+    return response;
   }
 }

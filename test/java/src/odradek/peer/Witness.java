@@ -26,17 +26,17 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Stock clients that write down what they do and see, as a history (src/sim/history/ndjson.ts): an idempotent producer with acks=all, a reader of all partitions,
- * and the one member of a group, which commits what it has read and asks for it again. Times are System.nanoTime's: one clock for every process of a Linux
- * machine.
+ * Verifying stock clients that record their operations as a history (src/sim/history/ndjson.ts): an idempotent producer with acks=all, a
+ * reader of all partitions, and the only member of a group, which commits its positions and fetches them back. Times come from
+ * System.nanoTime, which all processes of a Linux machine share.
  *
- * <p>A line {@code {"bootstrap", "topic", "partitions", "group"}} on standard input begins a round, {@code {"stop": true}} ends it: then all that is under way
- * is waited for, and {@code {"type": "stopped"}} is the last line of the round. The process ends with its standard input.
+ * <p>The input line {@code {"bootstrap", "topic", "partitions", "group"}} starts a round, and {@code {"stop": true}} ends it. The program
+ * then waits for all pending operations and prints {@code {"type": "stopped"}}. It exits when its standard input ends.
  */
 public final class Witness {
   private static final AtomicLong IDS = new AtomicLong();
   private static final Duration POLL = Duration.ofMillis(100);
-  private static final Duration PATIENCE = Duration.ofSeconds(5);
+  private static final Duration TIMEOUT = Duration.ofSeconds(5);
   private static final long SEND_EVERY_MS = 20;
   private static final long COMMIT_EVERY_NANOS = 100_000_000;
   private static final int POLLS_PER_LIST = 16;
@@ -66,7 +66,7 @@ public final class Witness {
       else if (round != null) {
         round.stopping = true;
         for (Thread thread : round.threads) thread.join();
-        Peer.say(Map.of("type", "stopped"));
+        Peer.emit(Map.of("type", "stopped"));
       }
     }
     Runtime.getRuntime().halt(0);
@@ -85,15 +85,15 @@ public final class Witness {
     Map<String, Object> line = line("invoke", id, pairs);
     line.put("process", process);
     line.put("f", f);
-    Peer.say(line);
+    Peer.emit(line);
     return id;
   }
 
   private static void end(String type, long id, Object... pairs) {
-    Peer.say(line(type, id, pairs));
+    Peer.emit(line(type, id, pairs));
   }
 
-  /** Whatever the client has told us, the broker may have done it, or do it yet. */
+  /** Records an unknown outcome: despite the client's error, the broker may have applied the operation or may still do so. */
   private static void unknown(long id, Exception e) {
     end("info", id, "error", e.getClass().getSimpleName() + ": " + e.getMessage());
   }
@@ -122,7 +122,7 @@ public final class Witness {
   private Properties props(Object... pairs) {
     var props = new Properties();
     props.put("bootstrap.servers", bootstrap);
-    // a client that waits 30 s for a node that stands still would see little of what comes after
+    // A client that waits the default 30 s for a paused node would miss most of the round.
     props.put("request.timeout.ms", "1500");
     for (int i = 0; i < pairs.length; i += 2) props.put(pairs[i], pairs[i + 1]);
     return props;
@@ -171,22 +171,22 @@ public final class Witness {
   private void list(KafkaConsumer<String, String> consumer) {
     long id = invoke("java-reader", "list", "keys", partitions.stream().map(Witness::key).toList());
     try {
-      end("ok", id, "positions", positions(consumer.endOffsets(partitions, PATIENCE)));
+      end("ok", id, "positions", positions(consumer.endOffsets(partitions, TIMEOUT)));
     } catch (RuntimeException e) {
       unknown(id, e);
     }
   }
 
-  /** All of a group: reads what it is given, commits it, and asks what is committed. */
+  /** The group's only member: it consumes its assignment, commits, and fetches the committed offsets. */
   private final class Member implements Runnable, ConsumerRebalanceListener {
     private final KafkaConsumer<String, String> consumer = consumer("group.id", group);
     private final TreeSet<String> moved = new TreeSet<>();
-    /** What follows the last record that was read, of what was read since the last commit. */
+    /** The next offset of each partition that was read since the last commit. */
     private final Map<TopicPartition, Long> next = new HashMap<>();
 
     @Override
     public void run() {
-      Peer.say(Map.of("type", "client", "process", "java-member", "group", group, "reportsRebalances", true));
+      Peer.emit(Map.of("type", "client", "process", "java-member", "group", group, "reportsRebalances", true));
       consumer.subscribe(List.of(topic), this);
       end("ok", invoke("java-member", "subscribe", "keys", partitions.stream().map(Witness::key).toList()));
       long committedAt = System.nanoTime();
@@ -217,7 +217,7 @@ public final class Witness {
       int generation = consumer.groupMetadata().generationId();
       long id = invoke("java-member", "commit", "group", group, "generation", generation, "positions", positions(next));
       try {
-        consumer.commitSync(offsets, PATIENCE);
+        consumer.commitSync(offsets, TIMEOUT);
         end("ok", id);
       } catch (RuntimeException e) {
         unknown(id, e);
@@ -230,7 +230,7 @@ public final class Witness {
       long id = invoke("java-member", "committed", "group", group, "keys", which.stream().map(Witness::key).toList());
       try {
         Map<TopicPartition, Long> found = new HashMap<>();
-        consumer.committed(new HashSet<>(which), PATIENCE).forEach((tp, it) -> found.put(tp, it == null ? -1 : it.offset()));
+        consumer.committed(new HashSet<>(which), TIMEOUT).forEach((tp, it) -> found.put(tp, it == null ? -1 : it.offset()));
         end("ok", id, "positions", positions(found));
       } catch (RuntimeException e) {
         unknown(id, e);

@@ -20,11 +20,12 @@ const (
 	sendEvery    = 20 * time.Millisecond
 	pollFor      = 100 * time.Millisecond
 	commitEvery  = 100 * time.Millisecond
-	answerWithin = 5 * time.Second
+	adminTimeout = 5 * time.Second
 )
 
-// What begins a round: a topic that others write to as well, a group of our own, and the time in milliseconds by whoever says so.
-type witnessed struct {
+// The command that starts or stops a round. Other clients write to the topic too, but the group is exclusive. Now is the test's clock in
+// ms.
+type roundSpec struct {
 	Bootstrap  []string `json:"seeds"`
 	Topic      string   `json:"topic"`
 	Partitions int32    `json:"partitions"`
@@ -33,15 +34,16 @@ type witnessed struct {
 	Stop       bool     `json:"stop"`
 }
 
-// Clients that write down what they do and see, as a history (src/sim/history/ndjson.ts): an idempotent producer with acks=all, a reader of all partitions, and the
-// one member of a group, which commits what it has read and asks for it again.
+// Verifying clients that record their operations as a history (src/sim/history/ndjson.ts): an idempotent producer with acks=all, a reader
+// of all partitions, and the only member of a group, which commits its positions and fetches them back.
 //
-// A line of JSON on standard input begins a round, {"stop": true} ends it: then all that is under way is waited for, and {"type": "stopped"} is its last line.
-func witness() {
+// A JSON line on standard input starts a round, and {"stop": true} ends it. The program then waits for all pending operations and prints
+// {"type": "stopped"}.
+func verify() {
 	in := bufio.NewScanner(os.Stdin)
 	var stop func()
 	for in.Scan() {
-		var w witnessed
+		var w roundSpec
 		check(json.Unmarshal(in.Bytes(), &w))
 		if w.Stop {
 			stop()
@@ -53,13 +55,13 @@ func witness() {
 }
 
 type round struct {
-	witnessed
+	roundSpec
 	began time.Time
 	keys  []string
 }
 
-func (w witnessed) begin() func() {
-	r := &round{witnessed: w, began: time.Now()}
+func (w roundSpec) begin() func() {
+	r := &round{roundSpec: w, began: time.Now()}
 	for p := int32(0); p < w.Partitions; p++ {
 		r.keys = append(r.keys, keyOf(w.Topic, p))
 	}
@@ -88,10 +90,10 @@ var (
 func line(fields map[string]any) {
 	lineLock.Lock()
 	defer lineLock.Unlock()
-	say(fields)
+	emit(fields)
 }
 
-// The time of who began the round: late by what its line took to come here, and by no more.
+// The test's clock. It lags only by the time that the start command took to arrive.
 func (r *round) now() float64 {
 	return r.Now + float64(time.Since(r.began).Microseconds())/1000
 }
@@ -114,7 +116,7 @@ func (r *round) ok(id int64, more map[string]any) {
 	line(fields)
 }
 
-// Whatever the client has told us, the broker may have done it, or do it yet.
+// Records an unknown outcome: despite the client's error, the broker may have applied the operation or may still do so.
 func (r *round) unknown(id int64, err error) {
 	line(map[string]any{"type": "info", "id": id, "t": r.now(), "error": err.Error()})
 }
@@ -123,7 +125,7 @@ func keyOf(topic string, partition int32) string {
 	return fmt.Sprintf("%s-%d", topic, partition)
 }
 
-// Numbers are numbers: other witnesses send them.
+// Numeric values, which other verifying clients produce, are recorded as JSON numbers.
 func polled(fetches kgo.Fetches) [][]any {
 	polls := [][]any{}
 	fetches.EachRecord(func(r *kgo.Record) {
@@ -138,7 +140,7 @@ func polled(fetches kgo.Fetches) [][]any {
 
 // ── The clients
 
-// A client that waits 20 s for a node that stands still would see little of what comes after.
+// Short timeouts: a client that waits 20 s for a paused node would miss most of the round.
 func (r *round) client(opts ...kgo.Opt) *kgo.Client {
 	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(r.Bootstrap...), kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second),
 		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...))
@@ -164,7 +166,7 @@ func (r *round) produce(ctx context.Context) {
 	check(client.Flush(context.Background()))
 }
 
-// One poll; what a client says of a fetch that brought nothing is nobody's loss.
+// Polls once. An error without any records is recorded as an unknown outcome.
 func (r *round) poll(process string, client *kgo.Client, moved func() []string) kgo.Fetches {
 	id := r.invoke(process, "poll", nil)
 	ctx, cancel := context.WithTimeout(context.Background(), pollFor)
@@ -179,7 +181,8 @@ func (r *round) poll(process string, client *kgo.Client, moved func() []string) 
 	return fetches
 }
 
-// Where partitions end it does not ask: kadm names no leader epoch, and a leader that has not heard yet that it is none any more tells where it stood, as Kafka's.
+// Reads all partitions. It does not list end offsets: kadm sends no leader epoch, so a deposed leader would return a stale offset, as in
+// Kafka.
 func (r *round) read(ctx context.Context) {
 	from := map[int32]kgo.Offset{}
 	for p := int32(0); p < r.Partitions; p++ {
@@ -193,7 +196,7 @@ func (r *round) read(ctx context.Context) {
 	}
 }
 
-// The partitions that were given or lost since they were last asked for.
+// The partitions that were assigned, revoked or lost since the last call of take.
 type moves struct {
 	sync.Mutex
 	keys []string
@@ -243,7 +246,7 @@ func (r *round) commit(client *kgo.Client, last map[int32]*kgo.Record) {
 		positions = append(positions, []any{r.keys[p], record.Offset + 1})
 		keys = append(keys, r.keys[p])
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), answerWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 	defer cancel()
 	_, generation := client.GroupMetadata()
 	id := r.invoke("franz-member", "commit", map[string]any{"group": r.Group, "generation": generation, "positions": positions})
