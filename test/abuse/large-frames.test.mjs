@@ -1,4 +1,4 @@
-// The memory of a request of many megabytes serves the next one. That must not happen while any of it is still to be written to a file or sent to somebody.
+// The buffer of a very large request is reused for the next one. It must not be reused while a file write or a response still refers to it.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { buildBatch, recordsOf } from '../rig/build.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { ask, connect } from '../rig/wire.mjs'
 
-/** A frame of more than 16 MiB has memory of its own. */
+/** A frame above 16 MiB gets a dedicated buffer. */
 const valueBytes = 17_000_000
 const timeoutMs = 60_000
 const valueOf = (/** @type {string} */ text) => Buffer.alloc(valueBytes, text)
@@ -20,7 +20,9 @@ after(() => subject?.stop())
 
 const newTopic = (/** @type {number} */ partitions) => subject.topic(partitions, undefined, { 'max.message.bytes': 2 * valueBytes })
 
-/** @param {string} name @param {{ port: number, partition: number }} at @param {string} text @returns {Promise<number>} its offset */
+/**
+ * @param {string} name @param {{ port: number, partition: number }} at @param {string} text @returns {Promise<number>} the record's offset
+ */
 async function produce(name, { port, partition }, text) {
   const partitionData = [{ index: partition, records: buildBatch({ timestamp: Date.now() }, [{ key: null, value: valueOf(text) }]) }]
   const request = { transactionalId: null, acks: -1, timeoutMs, topicData: [{ name, partitionData }] }
@@ -29,23 +31,23 @@ async function produce(name, { port, partition }, text) {
   return baseOffset
 }
 
-test('a follower that stands still in the middle of a large answer gets what was written, whatever large comes after it', async () => {
+test('a follower that stalls during a large fetch response gets intact records, despite later large requests', async () => {
   const topic = await newTopic(1)
-  const [led] = await subject.led(topic)
-  const follower = subject.cluster.nodes.find(({ port }) => port !== led.port)
-  const wire = await connect(led.port)
+  const [leader] = await subject.led(topic)
+  const follower = subject.cluster.nodes.find(({ port }) => port !== leader.port)
+  const wire = await connect(leader.port)
   const [{ epoch }] = await subject.cluster.partitions(topic)
   const topics = [{ topic, partitions: [{ partition: 0, currentLeaderEpoch: epoch, fetchOffset: 0, partitionMaxBytes: 1 }] }]
-  const answer = wire.call('fetch', 11, { replicaId: follower.id, maxWaitMs: timeoutMs, minBytes: 1, maxBytes: 1, topics }, timeoutMs)
+  const response = wire.call('fetch', 11, { replicaId: follower.id, maxWaitMs: timeoutMs, minBytes: 1, maxBytes: 1, topics }, timeoutMs)
   wire.socket.pause()
-  for (const text of ['first', 'second', 'third']) await produce(topic, led, text)
+  for (const text of ['first', 'second', 'third']) await produce(topic, leader, text)
   wire.socket.resume()
-  const [record] = recordsOf((await answer).responses[0].partitions[0].records)
+  const [record] = recordsOf((await response).responses[0].partitions[0].records)
   wire.close()
   assert.ok(record.value.equals(valueOf('first')))
 })
 
-test('large requests to all brokers at once leave the same records on every replica', async () => {
+test('concurrent large requests to all brokers leave the same records on every replica', async () => {
   const topic = await newTopic(3)
   const write = async (/** @type {{ port: number, partition: number }} */ at, /** @type {string} */ producer) => {
     const written = []
@@ -58,8 +60,8 @@ test('large requests to all brokers at once leave the same records on every repl
   await subject.cluster.waitInSync(topic)
   for (const { id } of subject.cluster.nodes) {
     for (const partition of [0, 1, 2]) {
-      const folder = join(subject.cluster.folder, `data-${id}`, `${topic}-${partition}`)
-      const records = recordsOf(readFileSync(join(folder, '00000000000000000000.log')))
+      const directory = join(subject.cluster.folder, `data-${id}`, `${topic}-${partition}`)
+      const records = recordsOf(readFileSync(join(directory, '00000000000000000000.log')))
       for (const { text, offset } of written.filter((it) => it.partition === partition))
         assert.ok(records[offset]?.value.equals(valueOf(text)), `node ${id}, partition ${partition}, offset ${offset}`)
     }

@@ -1,5 +1,5 @@
-// All connections of a broker receive in the same memory, and what comes in pieces is put together in memory that is used again. Producers whose requests
-// come in pieces of any size, interleaved with those of others, must not find a byte of another request in theirs, on any replica.
+// All connections of a broker share one receive buffer, and fragmented frames are assembled in reused buffers. Requests that arrive in
+// interleaved fragments of any size must not pick up bytes of another request, on any replica.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,8 +12,8 @@ const name = 'received'
 const partitions = [0, 1, 2, 3]
 const producers = 8
 const requests = 40
-const patienceMs = 150_000
-/** Much less than a piece, a few pieces, and more than is received at a time. */
+const timeoutMs = 150_000
+/** From much smaller than one fragment to larger than one socket read. */
 const sizes = [10, 700, 5_000, 70_000, 900_000]
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -25,7 +25,7 @@ before(async () => {
   const topics = [{ name, numPartitions: partitions.length, replicationFactor: 3, assignments: [], configs: [] }]
   await wire.call('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
   wire.close()
-  await until('the topic is known', async () => (await cluster.partitions(name)).length === partitions.length)
+  await until('the topic appears in the metadata', async () => (await cluster.partitions(name)).length === partitions.length)
   await cluster.waitInSync(name)
 })
 after(() => cluster?.stop())
@@ -35,7 +35,7 @@ const valueOf = (producer, number) => {
   return Buffer.alloc(sizes[(producer * 3 + number) % sizes.length] ?? 1, text)
 }
 
-/** Sends its requests one behind the other without waiting for answers, cut into pieces that are no frames. */
+/** Pipelines a producer's requests, split into fragments that ignore frame boundaries. */
 async function produce(producer, port, partition) {
   const wire = await connect(port)
   const stream = Buffer.concat(
@@ -44,36 +44,34 @@ async function produce(producer, port, partition) {
         { key: Buffer.from(`${producer}/${number}`), value: valueOf(producer, number) },
       ])
       const topicData = [{ name, partitionData: [{ index: partition, records }] }]
-      return Buffer.concat(
-        writeRequest(apis.produce, 9, number, 'c', { transactionalId: null, acks: -1, timeoutMs: patienceMs, topicData }),
-      )
+      return Buffer.concat(writeRequest(apis.produce, 9, number, 'c', { transactionalId: null, acks: -1, timeoutMs, topicData }))
     }),
   )
-  const answered = Promise.all(Array.from({ length: requests }, () => wire.nextFrame(patienceMs)))
-  for (let at = 0, piece = 1; at < stream.length; at += piece) {
-    piece = 1 + ((at * 7 + producer * 131) % 150_000)
-    if (!wire.socket.write(stream.subarray(at, at + piece))) await new Promise((resolve) => wire.socket.once('drain', resolve))
-    if (piece % 3 === 0) await new Promise((resolve) => setImmediate(resolve))
+  const responses = Promise.all(Array.from({ length: requests }, () => wire.nextFrame(timeoutMs)))
+  for (let at = 0, fragment = 1; at < stream.length; at += fragment) {
+    fragment = 1 + ((at * 7 + producer * 131) % 150_000)
+    if (!wire.socket.write(stream.subarray(at, at + fragment))) await new Promise((resolve) => wire.socket.once('drain', resolve))
+    if (fragment % 3 === 0) await new Promise((resolve) => setImmediate(resolve))
   }
   assert.deepEqual(
-    (await answered).map((answer) => answer.readInt32BE(0)),
+    (await responses).map((response) => response.readInt32BE(0)),
     Array.from({ length: requests }, (_, number) => number),
   )
   wire.close()
 }
 
-/** What a node's files hold of a partition. */
+/** The bytes of a partition's segments on a node. */
 function logOf(node, partition) {
-  const folder = join(cluster.folder, `data-${node.id}`, `${name}-${partition}`)
-  const segments = readdirSync(folder).filter((file) => file.endsWith('.log'))
-  return Buffer.concat(segments.sort().map((file) => readFileSync(join(folder, file))))
+  const directory = join(cluster.folder, `data-${node.id}`, `${name}-${partition}`)
+  const segments = readdirSync(directory).filter((file) => file.endsWith('.log'))
+  return Buffer.concat(segments.sort().map((file) => readFileSync(join(directory, file))))
 }
 
-test('requests that come in pieces among others are stored as they were sent, on every replica', async () => {
-  const led = await cluster.partitions(name)
+test('interleaved, fragmented requests are stored intact on every replica', async () => {
+  const placement = await cluster.partitions(name)
   await Promise.all(
     Array.from({ length: producers }, (_, producer) => {
-      const { partition, leader } = led[producer % led.length] ?? { partition: 0, leader: 1 }
+      const { partition, leader } = placement[producer % placement.length] ?? { partition: 0, leader: 1 }
       return produce(producer, cluster.node(leader).port, partition)
     }),
   )
@@ -84,7 +82,7 @@ test('requests that come in pieces among others are stored as they were sent, on
     for (const other of others) assert.ok(first.equals(other), `the replicas of partition ${partition} differ`)
     for (const { key, value } of recordsOf(first)) {
       const [producer, number] = String(key).split('/').map(Number)
-      assert.ok(value.equals(valueOf(producer, number)), `${key} is not what was sent`)
+      assert.ok(value.equals(valueOf(producer, number)), `${key} differs from the produced record`)
       seen.push(String(key))
     }
   }

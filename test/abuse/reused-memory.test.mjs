@@ -1,5 +1,5 @@
-// Memory that fetch answers were sent from is used for the next ones. Readers that stand still in the middle of an answer, that ask for much ahead, and
-// that go away while they are answered must not make any other reader, or themselves, see bytes of another answer.
+// The broker reuses the buffers of fetch responses. Consumers that pipeline fetches, stall during a response or disconnect during one must
+// not cause any consumer to receive bytes of another response.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,11 +9,11 @@ import { connect } from '../rig/wire.mjs'
 
 const name = 'reused'
 const partitions = [0, 1, 2]
-/** More than the 8 MiB that a broker keeps in memory of what was appended last. */
+/** More than the 8 MiB that the log tail caches. */
 const batches = 200
 const batchBytes = 100_000
-/** Only what is in files by then. */
-const oldest = 100
+/** Fetches start below this offset, where batches are only on disk. */
+const onDiskBelow = 100
 const readers = 9
 const rounds = 25
 
@@ -28,23 +28,28 @@ before(async () => {
   const topics = [{ name, numPartitions: partitions.length, replicationFactor: 1, assignments: [], configs: [] }]
   await wire.call('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
   await until('the topic is served', async () => {
-    const asked = partitions.map((partitionIndex) => ({ partitionIndex, timestamp: -1 }))
-    const answer = await wire.call('listOffsets', 2, { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: asked }] })
-    return answer.topics[0].partitions.every((it) => it.errorCode === 0)
+    const requested = partitions.map((partitionIndex) => ({ partitionIndex, timestamp: -1 }))
+    const response = await wire.call('listOffsets', 2, { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: requested }] })
+    return response.topics[0].partitions.every((it) => it.errorCode === 0)
   })
   for (let offset = 0; offset < batches; offset += 1) {
     const partitionData = partitions.map((index) => ({
       index,
       records: buildBatch({ timestamp: Date.now() }, [{ key: null, value: valueOf(index, offset) }]),
     }))
-    const answer = await wire.call('produce', 9, { transactionalId: null, acks: -1, timeoutMs: 5000, topicData: [{ name, partitionData }] })
-    for (const it of answer.responses[0].partitionResponses) assert.deepEqual([it.errorCode, it.baseOffset], [0, offset])
+    const response = await wire.call('produce', 9, {
+      transactionalId: null,
+      acks: -1,
+      timeoutMs: 5000,
+      topicData: [{ name, partitionData }],
+    })
+    for (const it of response.responses[0].partitionResponses) assert.deepEqual([it.errorCode, it.baseOffset], [0, offset])
   }
   wire.close()
 })
 after(() => cluster?.stop())
 
-const offsetAt = (reader, round, partition) => (reader * 31 + round * 17 + partition * 7) % oldest
+const offsetAt = (reader, round, partition) => (reader * 31 + round * 17 + partition * 7) % onDiskBelow
 const request = (reader, round) => ({
   maxWaitMs: 0,
   minBytes: 0,
@@ -61,29 +66,29 @@ const request = (reader, round) => ({
   ],
 })
 
-/** @returns the records that were there and right */
-function check(answer, reader, round) {
-  let right = 0
-  for (const { partitionIndex, errorCode, records } of answer.responses[0].partitions) {
+/** @returns the number of verified records */
+function check(response, reader, round) {
+  let verified = 0
+  for (const { partitionIndex, errorCode, records } of response.responses[0].partitions) {
     assert.equal(errorCode, 0)
     for (const { at, header } of batchHeader.batchHeaders(records)) assert.ok(batchHeader.batchCrcIsValid(records, at, header.sizeBytes))
     for (const [at, record] of recordsOf(records).entries()) {
       const offset = offsetAt(reader, round, partitionIndex) + at
       assert.equal(record.offset, offset)
       assert.ok(record.value.equals(valueOf(partitionIndex, offset)), `partition ${partitionIndex}, offset ${offset}`)
-      right += 1
+      verified += 1
     }
   }
-  return right
+  return verified
 }
 
-/** Asks three times ahead; stands still now and then with answers on their way, or goes away in the middle of them. */
+/** Pipelines three fetches at a time. Some readers stall or disconnect while responses are in flight. */
 async function read(reader) {
   let wire = await connect(port())
-  let right = 0
+  let verified = 0
   for (let round = 0; round < rounds; round += 3) {
-    const asked = [round, round + 1, round + 2]
-    const answers = asked.map((at) => wire.call('fetch', 11, request(reader, at), 60_000))
+    const requested = [round, round + 1, round + 2]
+    const responses = requested.map((at) => wire.call('fetch', 11, request(reader, at), 60_000))
     if (reader % 3 === 1) {
       wire.socket.pause()
       await sleep(60)
@@ -91,17 +96,17 @@ async function read(reader) {
     } else if (reader % 3 === 2 && round % 2 === 1) {
       await sleep(4)
       wire.close()
-      await Promise.allSettled(answers)
+      await Promise.allSettled(responses)
       wire = await connect(port())
       continue
     }
-    for (const [at, answer] of answers.entries()) right += check(await answer, reader, round + at)
+    for (const [at, response] of responses.entries()) verified += check(await response, reader, round + at)
   }
   wire.close()
-  return right
+  return verified
 }
 
-test('readers that stall or go away while they are answered spoil nobody’s records', async () => {
-  const right = await Promise.all(Array.from({ length: readers }, (_unused, reader) => read(reader)))
-  assert.ok(Math.min(...right) > 3 * rounds, `records read and right by each: ${right.join(', ')}`)
+test('consumers that stall or disconnect during a response corrupt no fetched records', async () => {
+  const verified = await Promise.all(Array.from({ length: readers }, (_unused, reader) => read(reader)))
+  assert.ok(Math.min(...verified) > 3 * rounds, `verified records per reader: ${verified.join(', ')}`)
 })

@@ -1,4 +1,4 @@
-// franz-go, the Go client, through the program in test/go.
+// Tests franz-go, the Go client, through the program in test/go.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
@@ -24,7 +24,7 @@ describe('franz-go', { skip: without('franz') }, () => {
     return JSON.parse(stdout)
   }
 
-  test('an idempotent producer with acks=all and every codec; a direct consumer reads each record once, in order', async () => {
+  test("a direct consumer reads an idempotent producer's records once and in order, with acks=all and every codec", async () => {
     let from = 0
     for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
       assert.deepEqual(await franz('produce', 'go', 1, 1000, codec), { acknowledged: 1000, first: from, last: from + 999 }, codec)
@@ -39,7 +39,7 @@ describe('franz-go', { skip: without('franz') }, () => {
     assert.equal(wrong, -1, `record ${wrong}: ${JSON.stringify(read[wrong])}`)
   })
 
-  test('a direct consumer starts at the offset it names', async () => {
+  test('a direct consumer starts at the requested offset', async () => {
     const read = await franz('consume', 'go', 1, 4990, 10)
     assert.deepEqual(
       read.map(({ offset }) => offset),
@@ -47,7 +47,7 @@ describe('franz-go', { skip: without('franz') }, () => {
     )
   })
 
-  test('kadm creates, describes, grows, configures and deletes a topic', async () => {
+  test('kadm creates, describes, expands, configures and deletes a topic', async () => {
     assert.deepEqual(await franz('admin', 'go-admin'), {
       brokers: [1, 2, 3],
       cluster: cluster.clusterId,

@@ -1,9 +1,9 @@
-// What an AdminClient sees of groups and does to them: lists, descriptions, offsets, removal of members, settings of a group.
+// The group operations of the Java AdminClient: listing, describing, offsets, member removal and group configuration.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'
 import { startCluster, underTest, until } from '../rig/cluster.mjs'
-import { fill, Opener, partitionsOf, quickGroups, quickMember } from '../rig/groups.mjs'
+import { fill, MemberFactory, partitionsOf, quickGroups, quickMember } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 import { ask } from '../rig/wire.mjs'
@@ -13,8 +13,8 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
   let cluster
   /** @type {Java} */
   let java
-  /** @type {Opener} */
-  let opener
+  /** @type {MemberFactory} */
+  let factory
   /** @param {string} what @param {object} options */
   const run = (what, options = {}) => java.run(what, { bootstrap: cluster.bootstrap, ...options })
   const offsetsOf = async (group, options = {}) => (await run('groupOffsets', { groups: [group], ...options }))[group]
@@ -27,7 +27,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
   before(async () => {
     cluster = await startCluster({ properties: quickGroups })
     java = new Java()
-    opener = new Opener(java, cluster.bootstrap)
+    factory = new MemberFactory(java, cluster.bootstrap)
     await run('createTopic', { topic: 'adm', partitions: 3 })
     await cluster.waitInSync('adm')
     await fill(java, cluster.bootstrap, 'adm', 3, 10)
@@ -37,12 +37,12 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     await cluster?.stop()
   })
 
-  test('listGroups tells each group with type, protocol and state, and filters by each', async (t) => {
+  test("listGroups returns each group's type, protocol and state, and filters by each", async (t) => {
     const partitions = partitionsOf('adm', 3)
     for (const protocol of ['classic', 'consumer']) {
-      const member = await opener.open(t, `list-${protocol}`, { topics: ['adm'], props: quickMember[protocol] })
+      const member = await factory.open(t, `list-${protocol}`, { topics: ['adm'], props: quickMember[protocol] })
       await member.owns(partitions)
-      const gone = await opener.open(t, `list-${protocol}-empty`, { topics: ['adm'], commit: 'sync', props: quickMember[protocol] })
+      const gone = await factory.open(t, `list-${protocol}-empty`, { topics: ['adm'], commit: 'sync', props: quickMember[protocol] })
       await gone.has(30)
       await gone.close()
     }
@@ -55,7 +55,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
       'list-simple': ['Classic', '', 'Empty'],
     }
     const only = (...names) => Object.fromEntries(names.map((name) => [name, all[name]]))
-    await until('all groups are told', async () => Object.keys(await run('listGroups')).length === 5)
+    await until('all groups are listed', async () => Object.keys(await run('listGroups')).length === 5)
     assert.deepEqual(await run('listGroups'), all)
     assert.deepEqual(await run('listGroups', { types: ['Consumer'] }), only('list-consumer', 'list-consumer-empty'))
     assert.deepEqual(await run('listGroups', { types: ['Classic'] }), only('list-classic', 'list-classic-empty', 'list-simple'))
@@ -69,25 +69,25 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     )
   })
 
-  test('describeConsumerGroups tells state, assignor, coordinator and members of both kinds', async (t) => {
+  test('describeConsumerGroups returns state, assignor, coordinator and members for both protocols', async (t) => {
     const partitions = partitionsOf('adm', 3)
     for (const protocol of ['classic', 'consumer']) {
       const group = `describe-${protocol}`
       const props = { ...quickMember[protocol], 'client.id': 'the client' }
-      const member = await opener.open(t, group, { topics: ['adm'], props })
+      const member = await factory.open(t, group, { topics: ['adm'], props })
       await member.owns(partitions)
-      const described = await until('it is stable', async () => {
+      const described = await until('the group is stable', async () => {
         const it = (await run('describeGroups', { groups: [group] }))[group]
         return it.state === 'Stable' && it
       })
       const { members, ...rest } = described
-      const modern = protocol === 'consumer'
+      const isConsumerProtocol = protocol === 'consumer'
       const { epoch, targetEpoch, ...plain } = rest
       assert.deepEqual(plain, {
         state: 'Stable',
-        type: modern ? 'Consumer' : 'Classic',
+        type: isConsumerProtocol ? 'Consumer' : 'Classic',
         simple: false,
-        assignor: modern ? 'uniform' : 'range',
+        assignor: isConsumerProtocol ? 'uniform' : 'range',
         coordinator: (await coordinatorOf(group)).nodeId,
       })
       assert.deepEqual(members, [
@@ -98,21 +98,21 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
           client: 'the client',
           host: '/127.0.0.1',
           assignment: partitions,
-          target: modern ? partitions : null,
-          epoch: modern ? member.last.generation : null,
-          upgraded: modern ? true : null,
+          target: isConsumerProtocol ? partitions : null,
+          epoch: isConsumerProtocol ? member.last.generation : null,
+          upgraded: isConsumerProtocol ? true : null,
         },
       ])
-      if (modern) assert.deepEqual([epoch, targetEpoch], [member.last.generation, member.last.generation])
+      if (isConsumerProtocol) assert.deepEqual([epoch, targetEpoch], [member.last.generation, member.last.generation])
     }
     assert.deepEqual(await run('describeClassicGroups', { groups: ['describe-classic'] }), {
       'describe-classic': { state: 'Stable', protocol: 'consumer', assignor: 'range', members: 1 },
     })
-    await assert.rejects(run('describeGroups', { groups: ['nobody'] }), /GroupIdNotFoundException/)
+    await assert.rejects(run('describeGroups', { groups: ['unknown-group'] }), /GroupIdNotFoundException/)
     await assert.rejects(run('describeClassicGroups', { groups: ['describe-consumer'] }), /GroupIdNotFoundException/)
   })
 
-  test('a group is served by the leader of its partition of __consumer_offsets, by the hash of its name', async () => {
+  test("a group's coordinator is the leader of the __consumer_offsets partition that its id hashes to", async () => {
     for (const group of ['a', 'list-classic', 'ünïcode 🙂', 'polygenelubricants']) {
       const { errorCode, nodeId, key } = await coordinatorOf(group)
       assert.equal(errorCode, 0)
@@ -129,7 +129,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     )
   })
 
-  test('offsets of a group are listed, altered and deleted; each partition has its own outcome', async () => {
+  test('group offsets can be listed, altered and deleted, with a result per partition', async () => {
     const offsets = { 'adm-0': at(3, 'three', 0), 'adm-1': at(0), 'adm-2': at(1_000_000_000_000) }
     assert.deepEqual(await run('alterGroupOffsets', { group: 'offsets', offsets }), { 'adm-0': 'ok', 'adm-1': 'ok', 'adm-2': 'ok' })
     assert.deepEqual(await offsetsOf('offsets'), offsets)
@@ -161,11 +161,14 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
   })
 
   for (const protocol of ['classic', 'consumer']) {
-    test(`a group of the ${protocol} protocol with members is not to be touched; without them it is`, async (t) => {
+    test(`a ${protocol} group can be deleted or have its offsets changed only when it has no members`, async (t) => {
       const group = `live-${protocol}`
-      const member = await opener.open(t, group, { topics: ['adm'], commit: 'sync', props: quickMember[protocol] })
+      const member = await factory.open(t, group, { topics: ['adm'], commit: 'sync', props: quickMember[protocol] })
       await member.has(30)
-      await until('all is committed', async () => Object.values(await offsetsOf(group)).filter(({ offset }) => offset === 10).length === 3)
+      await until(
+        'all offsets are committed',
+        async () => Object.values(await offsetsOf(group)).filter(({ offset }) => offset === 10).length === 3,
+      )
       assert.deepEqual(await run('alterGroupOffsets', { group, offsets: { 'adm-0': 1 } }), { 'adm-0': 'UnknownMemberIdException' })
       assert.deepEqual(await run('deleteGroupOffsets', { group, partitions: ['adm-0'] }), { 'adm-0': 'GroupSubscribedToTopicException' })
       assert.deepEqual(await run('deleteGroups', { groups: [group, 'never-there'] }), {
@@ -181,19 +184,19 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
       assert.deepEqual(await run('deleteGroups', { groups: [group] }), { [group]: 'ok' })
       assert.deepEqual(await offsetsOf(group), {})
       assert.equal((await run('listGroups'))[group], undefined)
-      const again = await opener.open(t, group, { topics: ['adm'], props: quickMember[protocol] })
+      const again = await factory.open(t, group, { topics: ['adm'], props: quickMember[protocol] })
       await again.has(30)
     })
 
-    test(`members of a group of the ${protocol} protocol are removed by instance id, and all at once`, async (t) => {
+    test(`members of a ${protocol} group can be removed by instance id, or all at once`, async (t) => {
       const group = `removed-${protocol}`
-      const fixed = (id) => ({ topics: ['adm'], props: { ...quickMember[protocol], 'group.instance.id': id } })
+      const staticMember = (id) => ({ topics: ['adm'], props: { ...quickMember[protocol], 'group.instance.id': id } })
       const instances = async () => (await run('describeGroups', { groups: [group] }))[group].members.map(({ instance }) => instance).sort()
-      const first = await opener.open(t, group, fixed('first'))
+      const first = await factory.open(t, group, staticMember('first'))
       await first.owns(partitionsOf('adm', 3))
       await first.close('remain')
-      const second = await opener.open(t, group, fixed('second'))
-      await until('both are members', async () => (await instances()).join() === 'first,second')
+      const second = await factory.open(t, group, staticMember('second'))
+      await until('both members have joined', async () => (await instances()).join() === 'first,second')
       assert.deepEqual(await run('removeMembers', { group, instances: ['first', 'other'] }), {
         first: 'ok',
         other: 'UnknownMemberIdException',
@@ -206,7 +209,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     })
   }
 
-  test('settings of a group are altered and described, and reach its members', async () => {
+  test('group configuration can be altered and described, and applies to the members', async () => {
     const group = 'configured'
     const describeIt = () => run('describeConfigs', { type: 'GROUP', name: group })
     const before = await describeIt()
@@ -224,15 +227,15 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     assert.equal(joined.heartbeatIntervalMs, 300)
     const other = await join('not-configured')
     assert.equal(other.heartbeatIntervalMs, 200)
-    // neither says another word: one is missed after its group's second, the other after the cluster's three
-    await until('the member of the configured group is gone', async () => (await membersOf(group)) === 0)
+    // Neither member sends another heartbeat. One expires after its group's 1 s timeout, the other after the broker's 3 s.
+    await until('the member of the configured group has expired', async () => (await membersOf(group)) === 0)
     assert.equal(await membersOf('not-configured'), 1)
-    await until('the other is gone too', async () => (await membersOf('not-configured')) === 0)
+    await until('the other member has expired', async () => (await membersOf('not-configured')) === 0)
     await run('alterConfigs', { type: 'GROUP', name: group, unset: ['consumer.heartbeat.interval.ms', 'consumer.session.timeout.ms'] })
-    await until('the default is back', async () => (await join(group)).heartbeatIntervalMs === 200)
+    await until('the default applies again', async () => (await join(group)).heartbeatIntervalMs === 200)
   })
 
-  test('settings of a group outside of the bounds of the cluster, or of no meaning, are refused', async () => {
+  test("group configuration that is invalid or outside the broker's bounds is rejected", async () => {
     const alter = (set) => run('alterConfigs', { type: 'GROUP', name: 'refused', set })
     await assert.rejects(alter({ 'consumer.heartbeat.interval.ms': '50' }), /InvalidConfigurationException/)
     await assert.rejects(alter({ 'consumer.session.timeout.ms': '999999' }), /InvalidConfigurationException/)
@@ -242,10 +245,10 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
 
   const membersOf = async (group) => (await run('describeGroups', { groups: [group] }))[group].members.length
 
-  /** A member that says one heartbeat and no more. */
+  /** Joins a group with a single heartbeat. */
   const join = async (group) => {
     const { port } = await coordinatorOf(group)
-    const answer = await ask(port, 'consumerGroupHeartbeat', 1, {
+    const response = await ask(port, 'consumerGroupHeartbeat', 1, {
       groupId: group,
       memberId: randomUUID(),
       memberEpoch: 0,
@@ -257,12 +260,12 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
       serverAssignor: null,
       topicPartitions: [],
     })
-    assert.equal(answer.errorCode, 0, answer.errorMessage)
-    return answer
+    assert.equal(response.errorCode, 0, response.errorMessage)
+    return response
   }
 })
 
-/** String.hashCode of Java. @param {string} text */
+/** Java's String.hashCode. @param {string} text */
 function hash(text) {
   let h = 0
   for (let i = 0; i < text.length; i += 1) h = (Math.imul(31, h) + text.charCodeAt(i)) | 0

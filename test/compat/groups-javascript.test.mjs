@@ -1,26 +1,26 @@
-// Groups of the two JavaScript clients: kafkajs (classic) and @platformatic/kafka (both protocols).
+// Consumer groups with the two JavaScript clients: kafkajs (classic protocol) and @platformatic/kafka (both protocols).
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Admin, Consumer, stringDeserializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster, until } from '../rig/cluster.mjs'
-import { liveThrough, Stage } from '../rig/group-story.mjs'
+import { runRebalanceScenario, GroupFixture } from '../rig/rebalance-scenario.mjs'
 import { partitionsOf, quickGroups } from '../rig/groups.mjs'
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster
-/** @type {Stage} */
-let stage
+/** @type {GroupFixture} */
+let fixture
 before(async () => {
   cluster = await startCluster({ properties: quickGroups })
-  stage = new Stage(cluster)
+  fixture = new GroupFixture(cluster)
 })
 after(async () => {
-  await stage?.close()
+  await fixture?.close()
   await cluster?.stop()
 })
 
-describe('groups of kafkajs', () => {
+describe('kafkajs groups', () => {
   const { Kafka, logLevel } = kafkajs
   /** @type {import('kafkajs').Kafka} */
   let kafka
@@ -36,7 +36,7 @@ describe('groups of kafkajs', () => {
   const open = async (topic) => {
     const quick = { sessionTimeout: 3000, heartbeatInterval: 200, rebalanceTimeout: 5000, metadataMaxAge: 500 }
     const consumer = kafka.consumer({ groupId: topic, maxWaitTimeInMs: 100, ...quick })
-    /** @type {import('../rig/group-story.mjs').Teller} */
+    /** @type {import('../rig/rebalance-scenario.mjs').GroupMember} */
     const member = {
       name: topic,
       records: [],
@@ -64,13 +64,13 @@ describe('groups of kafkajs', () => {
     return member
   }
 
-  test('members share and leave; each record is delivered once, in order', async (t) => {
-    await liveThrough(t, { stage, topic: 'kjs', open: () => open('kjs'), crashes: false })
+  test('members join and leave; each record is delivered once, in order', async (t) => {
+    await runRebalanceScenario(t, { fixture, topic: 'kjs', open: () => open('kjs'), crashes: false })
   })
 
-  test('pause, resume and seek; a commit of its own', async (t) => {
-    await stage.create('kjs-seek', 1)
-    await stage.send('kjs-seek', 1, 10)
+  test('pause, resume, seek and manual commits work', async (t) => {
+    await fixture.create('kjs-seek', 1)
+    await fixture.send('kjs-seek', 1, 10)
     const consumer = kafka.consumer({ groupId: 'kjs-seek', sessionTimeout: 3000, heartbeatInterval: 200, maxWaitTimeInMs: 100 })
     t.after(() => consumer.disconnect())
     await consumer.connect()
@@ -78,14 +78,14 @@ describe('groups of kafkajs', () => {
     /** @type {string[]} */
     const offsets = []
     await consumer.run({ autoCommit: false, eachMessage: async ({ message }) => void offsets.push(message.offset) })
-    await until('ten came', () => offsets.length === 10)
+    await until('ten records have arrived', () => offsets.length === 10)
     consumer.seek({ topic: 'kjs-seek', partition: 0, offset: '8' })
-    await until('two came again', () => offsets.length === 12)
+    await until('two records have arrived again', () => offsets.length === 12)
     assert.deepEqual(offsets.slice(10), ['8', '9'])
     consumer.pause([{ topic: 'kjs-seek' }])
-    await stage.send('kjs-seek', 1, 1, 10)
+    await fixture.send('kjs-seek', 1, 1, 10)
     consumer.resume([{ topic: 'kjs-seek' }])
-    await until('one more came', () => offsets.length === 13)
+    await until('one more record has arrived', () => offsets.length === 13)
     await consumer.commitOffsets([{ topic: 'kjs-seek', partition: 0, offset: '7', metadata: 'mine' }])
     assert.deepEqual(await admin.fetchOffsets({ groupId: 'kjs-seek', topics: ['kjs-seek'] }), [
       { topic: 'kjs-seek', partitions: [{ partition: 0, offset: '7', metadata: 'mine' }] },
@@ -93,9 +93,9 @@ describe('groups of kafkajs', () => {
   })
 
   test('admin lists, describes and deletes groups, and sets their offsets', async () => {
-    await stage.create('kjs-admin', 1)
+    await fixture.create('kjs-admin', 1)
     const member = await open('kjs-admin')
-    await until('it is a member', () => member.assignment.length > 0)
+    await until('the member has an assignment', () => member.assignment.length > 0)
     const live = await admin.describeGroups(['kjs-admin'])
     assert.deepEqual(
       live.groups.map(({ state, protocolType, protocol, members }) => [state, protocolType, protocol, members.length]),
@@ -103,16 +103,16 @@ describe('groups of kafkajs', () => {
     )
     await assert.rejects(admin.deleteGroups(['kjs-admin']), /DeleteGroups/)
     await member.close()
-    await stage.send('kjs-admin', 1, 4)
+    await fixture.send('kjs-admin', 1, 4)
     await admin.setOffsets({ groupId: 'kjs-admin', topic: 'kjs-admin', partitions: [{ partition: 0, offset: '3' }] })
-    assert.deepEqual(await stage.committed('kjs-admin'), { 'kjs-admin-0': 3 })
+    assert.deepEqual(await fixture.committed('kjs-admin'), { 'kjs-admin-0': 3 })
     assert.ok((await admin.listGroups()).groups.some(({ groupId, protocolType }) => groupId === 'kjs-admin' && protocolType === 'consumer'))
     assert.deepEqual(await admin.deleteGroups(['kjs-admin']), [{ groupId: 'kjs-admin', errorCode: 0 }])
     assert.ok(!(await admin.listGroups()).groups.some(({ groupId }) => groupId === 'kjs-admin'))
   })
 })
 
-describe('groups of @platformatic/kafka', () => {
+describe('@platformatic/kafka groups', () => {
   /** @type {Admin} */
   let admin
   before(() => {
@@ -130,7 +130,7 @@ describe('groups of @platformatic/kafka', () => {
       deserializers: stringDeserializers,
       ...quick[groupProtocol],
     })
-    /** @type {import('../rig/group-story.mjs').Teller} */
+    /** @type {import('../rig/rebalance-scenario.mjs').GroupMember} */
     const member = {
       name: topic,
       records: [],
@@ -139,7 +139,7 @@ describe('groups of @platformatic/kafka', () => {
       },
       async close() {
         if (consumer.closed) return
-        await stream.close() // the consumer leaves the timer of its commits running
+        await stream.close() // closing only the consumer would leave the auto commit timer running
         await new Promise((resolve) => consumer.close(true, resolve))
       },
     }
@@ -153,9 +153,9 @@ describe('groups of @platformatic/kafka', () => {
   }
 
   for (const protocol of ['classic', 'consumer']) {
-    test(`${protocol}: members share and leave; each record is delivered once, in order`, async (t) => {
-      await liveThrough(t, {
-        stage,
+    test(`${protocol}: members join and leave; every record is delivered, in order`, async (t) => {
+      await runRebalanceScenario(t, {
+        fixture,
         topic: `plt-${protocol}`,
         open: () => open(protocol, `plt-${protocol}`),
         crashes: false,
@@ -163,17 +163,17 @@ describe('groups of @platformatic/kafka', () => {
       })
     })
 
-    test(`admin and a group of the ${protocol} protocol`, async (t) => {
+    test(`admin manages a ${protocol} group`, async (t) => {
       const topic = `plt-admin-${protocol}`
-      await stage.create(topic, 2)
-      await stage.send(topic, 2, 10)
+      await fixture.create(topic, 2)
+      await fixture.send(topic, 2, 10)
       const member = await open(protocol, topic)
       t.after(() => member.close())
-      await stage.waitCommitted(topic, topic, 2, 10)
+      await fixture.waitCommitted(topic, topic, 2, 10)
       const listed = await admin.listGroups({ types: [protocol] })
       assert.deepEqual([listed.get(topic)?.state, listed.get(topic)?.groupType.toLowerCase()], ['STABLE', protocol])
       await member.close()
-      await until('it is empty', async () => (await admin.listGroups({ states: ['EMPTY'], types: [protocol] })).has(topic))
+      await until('the group is empty', async () => (await admin.listGroups({ states: ['EMPTY'], types: [protocol] })).has(topic))
       const [offsets] = await admin.listConsumerGroupOffsets({ groups: [topic] })
       assert.deepEqual(
         offsets?.topics
@@ -182,9 +182,9 @@ describe('groups of @platformatic/kafka', () => {
         partitionsOf(topic, 2).map((name) => `${name}:10`),
       )
       await admin.alterConsumerGroupOffsets({ groupId: topic, topics: [{ name: topic, partitionOffsets: [{ partition: 0, offset: 3n }] }] })
-      assert.deepEqual(await stage.committed(topic), { [`${topic}-0`]: 3, [`${topic}-1`]: 10 })
+      assert.deepEqual(await fixture.committed(topic), { [`${topic}-0`]: 3, [`${topic}-1`]: 10 })
       await admin.deleteConsumerGroupOffsets({ groupId: topic, topics: [{ name: topic, partitionIndexes: [1] }] })
-      assert.deepEqual(await stage.committed(topic), { [`${topic}-0`]: 3 })
+      assert.deepEqual(await fixture.committed(topic), { [`${topic}-0`]: 3 })
       await admin.deleteGroups({ groups: [topic] })
       assert.ok(!(await admin.listGroups({ types: [protocol] })).has(topic))
     })

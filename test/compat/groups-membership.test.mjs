@@ -1,9 +1,19 @@
-// Who is a member of a group, and what that brings it: assignors of the client and of the coordinator, static members, leaving and staying,
-// and groups that change their protocol while they work. All with KafkaConsumer.
+// Group membership with the Java KafkaConsumer: client-side and server-side assignors, static members, and online migration between the
+// protocols.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { startCluster, until } from '../rig/cluster.mjs'
-import { assertExactly, assertInOrder, fill, Opener, partitionsOf, quickGroups, quickMember, shareOut, together } from '../rig/groups.mjs'
+import {
+  assertExactly,
+  assertInOrder,
+  fill,
+  MemberFactory,
+  partitionsOf,
+  quickGroups,
+  quickMember,
+  waitAssigned,
+  waitForRecords,
+} from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 
@@ -12,13 +22,13 @@ const clientAssignor = (name) => ({
   'partition.assignment.strategy': `org.apache.kafka.clients.consumer.${name}Assignor`,
 })
 
-describe('membership of KafkaConsumer', { skip: without('java') }, () => {
+describe('KafkaConsumer group membership', { skip: without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
   /** @type {Java} */
   let java
-  /** @type {Opener} */
-  let opener
+  /** @type {MemberFactory} */
+  let factory
   /** @param {string} what @param {object} options */
   const run = (what, options) => java.run(what, { bootstrap: cluster.bootstrap, ...options })
   const create = async (topic, partitions) => {
@@ -35,7 +45,7 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
   before(async () => {
     cluster = await startCluster({ properties: quickGroups })
     java = new Java()
-    opener = new Opener(java, cluster.bootstrap)
+    factory = new MemberFactory(java, cluster.bootstrap)
   })
   after(async () => {
     await java?.stop()
@@ -46,25 +56,25 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
     CooperativeStickyAssignor: clientAssignor('CooperativeSticky'),
     'group.protocol=consumer': quickMember.consumer,
   })) {
-    test(`${name}: what stays with a member is never revoked`, async (t) => {
+    test(`${name}: a rebalance revokes only the partitions that move`, async (t) => {
       const topic = `stays-${name.length}`
       const partitions = partitionsOf(topic, 6)
       await create(topic, 6)
       const options = { topics: [topic], commit: 'sync', props }
-      const a = await opener.open(t, topic, options)
+      const a = await factory.open(t, topic, options)
       await a.owns(partitions)
       await send(topic, 6, 10)
       await a.has(60)
-      const b = await opener.open(t, topic, options)
-      const [kept, moved] = await shareOut([a, b], partitions)
-      const given = a.last.events.filter(([what, list]) => what !== 'assigned' && list.length > 0)
+      const b = await factory.open(t, topic, options)
+      const [kept, moved] = await waitAssigned([a, b], partitions)
+      const revocations = a.last.events.filter(([what, list]) => what !== 'assigned' && list.length > 0)
       assert.deepEqual(
-        given.map(([what]) => what),
-        given.map(() => 'revoked'),
+        revocations.map(([what]) => what),
+        revocations.map(() => 'revoked'),
       )
-      assert.deepEqual(given.flatMap(([, list]) => list).sort(), moved, 'only what moved was revoked')
+      assert.deepEqual(revocations.flatMap(([, list]) => list).sort(), moved, 'only the moved partitions were revoked')
       await send(topic, 6, 10, 10)
-      await together([a, b], 120)
+      await waitForRecords([a, b], 120)
       assertExactly([a, b], partitions, 20)
       const before = a.last.events.length
       await b.close()
@@ -74,30 +84,30 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
         later.every(([what]) => what === 'assigned'),
         JSON.stringify(later),
       )
-      assert.deepEqual(later.flatMap(([, list]) => list).sort(), moved, 'only what came was assigned')
+      assert.deepEqual(later.flatMap(([, list]) => list).sort(), moved, 'only the returning partitions were assigned')
       assert.equal(kept.length, 3)
       await send(topic, 6, 10, 20)
-      await together([a, b], 180)
+      await waitForRecords([a, b], 180)
       assertExactly([a, b], partitions, 30)
       assertInOrder(a, b)
     })
   }
 
-  const shapes = {
+  const assignors = {
     Range: { props: clientAssignor('Range'), sizes: [2, 4], reported: 'range' },
     RoundRobin: { props: clientAssignor('RoundRobin'), sizes: [3, 3], reported: 'roundrobin' },
     Sticky: { props: clientAssignor('Sticky'), sizes: [3, 3], reported: 'sticky' },
     'remote range': { props: { ...quickMember.consumer, 'group.remote.assignor': 'range' }, sizes: [2, 4], reported: 'range' },
     'remote uniform': { props: { ...quickMember.consumer, 'group.remote.assignor': 'uniform' }, sizes: [3, 3], reported: 'uniform' },
   }
-  test('assignors of the client and of the coordinator: two topics of three partitions in two members', async (t) => {
+  test('client-side and server-side assignors divide two topics of three partitions between two members', async (t) => {
     await create('shape-x', 3)
     await create('shape-y', 3)
-    for (const [name, { props, sizes, reported }] of Object.entries(shapes)) {
+    for (const [name, { props, sizes, reported }] of Object.entries(assignors)) {
       const id = `shape-${name.replace(' ', '-')}`
       const members = []
-      for (let i = 0; i < 2; i += 1) members.push(await opener.open(t, id, { topics: ['shape-x', 'shape-y'], props }))
-      await until(`${name} gives ${sizes.join(' and ')}`, async () => {
+      for (let i = 0; i < 2; i += 1) members.push(await factory.open(t, id, { topics: ['shape-x', 'shape-y'], props }))
+      await until(`${name} assigns ${sizes.join(' and ')} partitions`, async () => {
         const states = await Promise.all(members.map((it) => it.state()))
         const owned = states.flatMap(({ assignment }) => assignment)
         return (
@@ -110,7 +120,7 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
         )
       })
       if (reported === 'range') {
-        // the same partitions of both topics go to the same member
+        // The range assignor gives a member the same partition numbers of both topics.
         for (const { last } of members) {
           const of = (topic) => last.assignment.filter((it) => it.startsWith(topic)).map((it) => it.slice(-1))
           assert.deepEqual(of('shape-x'), of('shape-y'))
@@ -121,24 +131,24 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
     }
   })
 
-  test('an assignor that the coordinator does not have, and members without a common one, are refused', async (t) => {
-    const odd = await opener.open(t, 'odd', {
+  test('an unknown server-side assignor is rejected, and so is a member that shares no assignor with the group', async (t) => {
+    const odd = await factory.open(t, 'odd', {
       topics: ['shape-x'],
       props: { ...quickMember.consumer, 'group.remote.assignor': 'nonsense' },
     })
     await odd.fails(/UnsupportedAssignorException/)
-    const range = await opener.open(t, 'mixed', { topics: ['shape-x'], props: clientAssignor('Range') })
+    const range = await factory.open(t, 'mixed', { topics: ['shape-x'], props: clientAssignor('Range') })
     await range.owns(partitionsOf('shape-x', 3))
-    const sticky = await opener.open(t, 'mixed', { topics: ['shape-x'], props: clientAssignor('Sticky') })
+    const sticky = await factory.open(t, 'mixed', { topics: ['shape-x'], props: clientAssignor('Sticky') })
     await sticky.fails(/InconsistentGroupProtocolException/)
     await range.owns(partitionsOf('shape-x', 3))
   })
 
-  test('client.rack is told to the coordinator', async (t) => {
-    const it = await opener.open(t, 'racked', { topics: ['shape-x'], props: { ...quickMember.consumer, 'client.rack': 'left' } })
+  test('the coordinator records client.rack', async (t) => {
+    const it = await factory.open(t, 'racked', { topics: ['shape-x'], props: { ...quickMember.consumer, 'client.rack': 'left' } })
     await it.owns(partitionsOf('shape-x', 3))
     assert.equal((await group('racked')).members[0].rack, 'left')
-    const classic = await opener.open(t, 'racked-classic', {
+    const classic = await factory.open(t, 'racked-classic', {
       topics: ['shape-x'],
       props: { ...quickMember.classic, 'client.rack': 'left' },
     })
@@ -148,26 +158,30 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
   for (const protocol of ['classic', 'consumer']) {
     describe(`static members, group.protocol=${protocol}`, () => {
       const named = (name) => `static-${protocol}-${name}`
-      const fixed = (id, more = {}) => ({ ...quickMember[protocol], 'group.instance.id': id, ...more })
+      const staticProps = (id, more = {}) => ({ ...quickMember[protocol], 'group.instance.id': id, ...more })
 
-      test('restarted within its session a static member has its partitions back, and nobody else hears of it', async (t) => {
+      test('a static member that restarts within its session gets its partitions back without a rebalance', async (t) => {
         const topic = named('restart')
         const partitions = partitionsOf(topic, 4)
         await create(topic, 4)
-        const patient = { 'session.timeout.ms': '20000' }
-        const options = (id) => ({ topics: [topic], commit: 'sync', props: protocol === 'classic' ? fixed(id, patient) : fixed(id) })
-        const first = await opener.open(t, topic, options('i1'))
-        const second = await opener.open(t, topic, options('i2'))
-        const [owned] = await shareOut([first, second], partitions)
+        const longSession = { 'session.timeout.ms': '20000' }
+        const options = (id) => ({
+          topics: [topic],
+          commit: 'sync',
+          props: protocol === 'classic' ? staticProps(id, longSession) : staticProps(id),
+        })
+        const first = await factory.open(t, topic, options('i1'))
+        const second = await factory.open(t, topic, options('i2'))
+        const [owned] = await waitAssigned([first, second], partitions)
         await send(topic, 4, 10)
-        await together([first, second], 40)
-        await until('all is committed', async () => Object.values(await committed(topic)).filter((it) => it === 10).length === 4)
+        await waitForRecords([first, second], 40)
+        await until('all offsets are committed', async () => Object.values(await committed(topic)).filter((it) => it === 10).length === 4)
         const { generation, events } = await second.state()
         await first.close()
-        const again = await opener.open(t, topic, options('i1'))
+        const again = await factory.open(t, topic, options('i1'))
         await again.owns(owned)
         await send(topic, 4, 10, 10)
-        await together([first, second, again], 80)
+        await waitForRecords([first, second, again], 80)
         assertExactly([first, second, again], partitions, 20)
         assert.equal(second.last.generation, generation, 'no rebalance')
         assert.deepEqual(second.last.events, events)
@@ -175,13 +189,13 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
         assert.deepEqual(members.map(({ instance }) => instance).sort(), ['i1', 'i2'])
       })
 
-      test('of two with the same instance id one is refused', async (t) => {
+      test('one of two members with the same instance id is rejected', async (t) => {
         const topic = named('twice')
         await create(topic, 1)
-        const options = { topics: [topic], props: fixed('same') }
-        const first = await opener.open(t, topic, options)
+        const options = { topics: [topic], props: staticProps('same') }
+        const first = await factory.open(t, topic, options)
         await first.owns([`${topic}-0`])
-        const second = await opener.open(t, topic, options)
+        const second = await factory.open(t, topic, options)
         if (protocol === 'classic') {
           await first.fails(/FencedInstanceIdException/)
           await second.owns([`${topic}-0`])
@@ -191,17 +205,17 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
         }
       })
 
-      test('a static member that says that it leaves, or that is silent too long, is replaced by the others', async (t) => {
+      test('the partitions of a static member are reassigned when it leaves or its session expires', async (t) => {
         const topic = named('leaves')
         const partitions = partitionsOf(topic, 3)
         await create(topic, 3)
-        const open = (id) => opener.open(t, topic, { topics: [topic], props: fixed(id) })
+        const open = (id) => factory.open(t, topic, { topics: [topic], props: staticProps(id) })
         const stays = await open('stays')
         const leaves = await open('leaves')
         const silent = await open('silent')
-        await shareOut([stays, leaves, silent], partitions)
+        await waitAssigned([stays, leaves, silent], partitions)
         await leaves.close('leave')
-        await shareOut([stays, silent], partitions)
+        await waitAssigned([stays, silent], partitions)
         await silent.close('remain')
         assert.deepEqual((await group(topic)).members.map(({ instance }) => instance).sort(), ['silent', 'stays'])
         await stays.owns(partitions)
@@ -213,21 +227,21 @@ describe('membership of KafkaConsumer', { skip: without('java') }, () => {
     })
   }
 
-  test('a live group goes from classic to consumer and back, without losing an offset or reading a record twice', async (t) => {
+  test('a live group migrates from classic to consumer and back without losing an offset or duplicating a record', async (t) => {
     const topic = 'migrates'
     const partitions = partitionsOf(topic, 6)
     await create(topic, 6)
-    const open = (protocol) => opener.open(t, topic, { topics: [topic], commit: 'sync', props: quickMember[protocol] })
+    const open = (protocol) => factory.open(t, topic, { topics: [topic], commit: 'sync', props: quickMember[protocol] })
     const members = []
     let sent = 0
     const step = async (type, upgraded, ...present) => {
       for (const it of present) if (!members.includes(it)) members.push(it)
-      await shareOut(present, partitions)
+      await waitAssigned(present, partitions)
       await send(topic, 6, 5, sent)
       sent += 5
-      await together(members, 6 * sent)
+      await waitForRecords(members, 6 * sent)
       assertExactly(members, partitions, sent)
-      await until('all is committed', async () => Object.values(await committed(topic)).filter((it) => it === sent).length === 6)
+      await until('all offsets are committed', async () => Object.values(await committed(topic)).filter((it) => it === sent).length === 6)
       const it = await group(topic)
       assert.equal(it.type, type)
       assert.deepEqual(it.members.map((member) => member.upgraded).sort(), upgraded)

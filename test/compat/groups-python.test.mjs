@@ -1,16 +1,17 @@
-// Groups of librdkafka in both protocols (confluent-kafka, whose wheel brings its own) and of kafka-python, through the programs in test/python.
+// Consumer groups with librdkafka (bundled in the confluent-kafka wheel; both protocols) and kafka-python, through the programs in
+// test/python.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { startCluster, until } from '../rig/cluster.mjs'
-import { liveThrough, sharedBy, Stage, TellingProcess } from '../rig/group-story.mjs'
+import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from '../rig/rebalance-scenario.mjs'
 import { assertExactly, partitionsOf, quickGroups } from '../rig/groups.mjs'
 import { pythonProgram, without } from '../rig/peers.mjs'
 
 const execute = promisify(execFile)
 const quick = { 'session.timeout.ms': 3000, 'heartbeat.interval.ms': 200 }
-const flavours = {
+const variants = {
   'librdkafka classic': { client: 'confluent-kafka', settings: { 'group.protocol': 'classic', ...quick } },
   'librdkafka classic, cooperative-sticky': {
     client: 'confluent-kafka',
@@ -20,25 +21,25 @@ const flavours = {
   'kafka-python': { client: 'kafka-python', settings: { session_timeout_ms: 3000, heartbeat_interval_ms: 200 } },
 }
 
-async function takesIn(member, partitions) {
+async function ownsSoon(member, partitions) {
   const hasAll = () => partitions.every((it) => member.assignment.includes(it))
-  return until('it has all', hasAll, { timeoutMs: 8_000 }).then(
+  return until('the member owns all partitions', hasAll, { timeoutMs: 8_000 }).then(
     () => true,
     () => false,
   )
 }
 
-describe('groups of Python clients', { skip: without('python') }, () => {
+describe('Python client groups', { skip: without('python') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
-  /** @type {Stage} */
-  let stage
+  /** @type {GroupFixture} */
+  let fixture
   before(async () => {
     cluster = await startCluster({ properties: quickGroups })
-    stage = new Stage(cluster)
+    fixture = new GroupFixture(cluster)
   })
   after(async () => {
-    await stage?.close()
+    await fixture?.close()
     await cluster?.stop()
   })
 
@@ -46,45 +47,46 @@ describe('groups of Python clients', { skip: without('python') }, () => {
   const open = (client, group, topic, settings) => {
     opened += 1
     const argv = pythonProgram('member.py', client, cluster.bootstrap, group, topic, JSON.stringify(settings))
-    return new TellingProcess(`${group} ${opened}`, argv)
+    return new MemberProcess(`${group} ${opened}`, argv)
   }
 
-  for (const [name, { client, settings }] of Object.entries(flavours)) {
+  for (const [name, { client, settings }] of Object.entries(variants)) {
     const topic = name.replaceAll(/[^a-z]+/g, '-')
-    test(`${name}: members share, leave and crash; each record is delivered once, in order`, async (t) => {
-      await liveThrough(t, { stage, topic, open: () => open(client, topic, topic, settings) })
+    test(`${name}: members join, leave and crash; each record is delivered once, in order`, async (t) => {
+      await runRebalanceScenario(t, { fixture, topic, open: () => open(client, topic, topic, settings) })
     })
 
-    test(`${name}: a pattern takes in what matches, and a topic that comes later`, async (t) => {
-      await stage.create(`${topic}.one`, 1)
+    test(`${name}: a pattern subscription picks up existing and new topics`, async (t) => {
+      await fixture.create(`${topic}.one`, 1)
       const it = open(client, `${topic}-pattern`, `^${topic}\\..*`, settings)
       t.after(() => it.kill())
-      await sharedBy([it], [`${topic}.one-0`])
-      await stage.send(`${topic}.one`, 1, 5)
-      await stage.waitCommitted(`${topic}-pattern`, `${topic}.one`, 1, 5)
-      if (settings['group.protocol'] === 'consumer') return // its coordinator looks for new topics every ten seconds; see groups-java
-      await stage.create(`${topic}.two`, 2)
+      await waitBalanced([it], [`${topic}.one-0`])
+      await fixture.send(`${topic}.one`, 1, 5)
+      await fixture.waitCommitted(`${topic}-pattern`, `${topic}.one`, 1, 5)
+      if (settings['group.protocol'] === 'consumer') return // the coordinator refreshes patterns only every 10 s; groups-java covers that
+      await fixture.create(`${topic}.two`, 2)
       const all = [`${topic}.one-0`, ...partitionsOf(`${topic}.two`, 2)]
-      if (client === 'kafka-python' && !(await takesIn(it, all))) {
-        // It takes its own assignment for one of all that it knows by then, and does not join again for what it heard of between the two; the next topic mends it
-        t.diagnostic('kafka-python has missed a topic while it joined')
-        await stage.create(`${topic}.three`, 1)
+      if (client === 'kafka-python' && !(await ownsSoon(it, all))) {
+        // kafka-python does not rejoin for a topic that it discovers during a rebalance, because it assumes that the new assignment covers
+        // all topics it knows. Another new topic triggers the missing rebalance.
+        t.diagnostic('kafka-python missed a topic during a rebalance')
+        await fixture.create(`${topic}.three`, 1)
         all.push(`${topic}.three-0`)
-        await stage.send(`${topic}.three`, 1, 5)
+        await fixture.send(`${topic}.three`, 1, 5)
       }
-      await sharedBy([it], all)
-      await stage.send(`${topic}.two`, 2, 5)
-      await until('it has them', () => it.records.length >= 5 * all.length)
+      await waitBalanced([it], all)
+      await fixture.send(`${topic}.two`, 2, 5)
+      await until('the member has received all records', () => it.records.length >= 5 * all.length)
       assertExactly([it], all, 5)
       await it.close()
     })
   }
 
   for (const protocol of ['classic', 'consumer']) {
-    test(`librdkafka ${protocol}: a static member restarted has its partitions back without a rebalance`, async (t) => {
+    test(`librdkafka ${protocol}: a restarted static member gets its partitions back without a rebalance`, async (t) => {
       const topic = `static-${protocol}`
       const partitions = partitionsOf(topic, 4)
-      await stage.create(topic, 4)
+      await fixture.create(topic, 4)
       const session = protocol === 'classic' ? { 'session.timeout.ms': 20_000, 'heartbeat.interval.ms': 200 } : {}
       const member = (id) => {
         const it = open('confluent-kafka', topic, topic, { 'group.protocol': protocol, 'group.instance.id': id, ...session })
@@ -93,26 +95,26 @@ describe('groups of Python clients', { skip: without('python') }, () => {
       }
       const first = member('i1')
       const second = member('i2')
-      await sharedBy([first, second], partitions)
+      await waitBalanced([first, second], partitions)
       const owned = first.assignment
       const { length } = second.events
       await first.close()
       const again = member('i1')
-      await sharedBy([again, second], partitions)
+      await waitBalanced([again, second], partitions)
       assert.deepEqual(again.assignment, owned)
-      await stage.send(topic, 4, 5)
-      await until('they have them', () => again.records.length + second.records.length >= 20)
+      await fixture.send(topic, 4, 5)
+      await until('the members have received all records', () => again.records.length + second.records.length >= 20)
       assertExactly([again, second], partitions, 5)
-      assert.equal(second.events.length, length, 'nobody else hears of it')
+      assert.equal(second.events.length, length, 'the other member sees no rebalance')
     })
 
-    test(`librdkafka's AdminClient and a group of the ${protocol} protocol`, async (t) => {
+    test(`librdkafka's AdminClient manages a ${protocol} group`, async (t) => {
       const topic = `admin-${protocol}`
-      await stage.create(topic, 2)
-      await stage.send(topic, 2, 10)
+      await fixture.create(topic, 2)
+      await fixture.send(topic, 2, 10)
       const it = open('confluent-kafka', topic, topic, { 'group.protocol': protocol })
       t.after(() => it.kill())
-      await stage.waitCommitted(topic, topic, 2, 10)
+      await fixture.waitCommitted(topic, topic, 2, 10)
       await it.close()
       const [program = '', ...args] = pythonProgram('admin.py', cluster.bootstrap, topic, topic)
       const { stdout } = await execute(program, args)

@@ -1,10 +1,10 @@
-// Kafka's own command-line tools that consume in groups or look after them.
+// Kafka's command-line tools that consume in groups or manage them.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
-import { fill, Opener, partitionsOf, quickGroups, quickMember, shareOut } from '../rig/groups.mjs'
+import { fill, MemberFactory, partitionsOf, quickGroups, quickMember, waitAssigned } from '../rig/groups.mjs'
 import { Java, startTool } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 
@@ -15,10 +15,10 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   let cluster
   /** @type {Java} */
   let java
-  /** @type {Opener} */
-  let opener
+  /** @type {MemberFactory} */
+  let factory
   /** @type {string} */
-  let folder
+  let directory
   const call = (what, options = {}) => java.run(what, { bootstrap: cluster.bootstrap, ...options })
   const create = async (topic, partitions) => {
     await call('createTopic', { topic, partitions })
@@ -35,7 +35,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   const offsetsOf = async (group) =>
     Object.fromEntries(Object.entries((await call('groupOffsets', { groups: [group] }))[group]).map(([name, it]) => [name, it.offset]))
   const file = (name, text) => {
-    const path = join(folder, name)
+    const path = join(directory, name)
     writeFileSync(path, text)
     return path
   }
@@ -43,8 +43,8 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   before(async () => {
     cluster = await startCluster({ properties: quickGroups })
     java = new Java()
-    opener = new Opener(java, cluster.bootstrap)
-    folder = temporaryFolder('group-tools')
+    factory = new MemberFactory(java, cluster.bootstrap)
+    directory = temporaryFolder('group-tools')
     await create('tools', 3)
     await send('tools', 3, 10)
   })
@@ -54,7 +54,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   })
 
   for (const protocol of protocols) {
-    test(`console-consumer with group.protocol=${protocol} reads on where its group has stopped`, async () => {
+    test(`console-consumer with group.protocol=${protocol} resumes at its group's committed offsets`, async () => {
       const consume = async (count) => {
         const out = await run(
           'console-consumer',
@@ -75,14 +75,14 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       assert.deepEqual(await offsetsOf(`console-${protocol}`), { 'tools-0': 10, 'tools-1': 10, 'tools-2': 10 })
     })
 
-    test(`consumer-groups describes a live group of the ${protocol} protocol: offsets, members, state`, async (t) => {
+    test(`consumer-groups describes the offsets, members and state of a live ${protocol} group`, async (t) => {
       const group = `seen-${protocol}`
       const props = { ...quickMember[protocol], 'client.id': 'tooled' }
-      const a = await opener.open(t, group, { topics: ['tools'], commit: 'sync', props })
+      const a = await factory.open(t, group, { topics: ['tools'], commit: 'sync', props })
       await a.has(30)
-      const b = await opener.open(t, group, { topics: ['tools'], commit: 'sync', props })
-      await shareOut([a, b], partitionsOf('tools', 3))
-      await until('all is committed', async () => Object.values(await offsetsOf(group)).filter((it) => it === 10).length === 3)
+      const b = await factory.open(t, group, { topics: ['tools'], commit: 'sync', props })
+      await waitAssigned([a, b], partitionsOf('tools', 3))
+      await until('all offsets are committed', async () => Object.values(await offsetsOf(group)).filter((it) => it === 10).length === 3)
       const ownerOf = (partition) => [a, b].find(({ last }) => last.assignment.includes(`tools-${partition}`))?.last.memberId
       const offsets = table(await groups('--describe', '--group', group))
       assert.deepEqual(
@@ -129,8 +129,8 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     })
   }
 
-  test('consumer-groups and groups list what there is, with types and states as filters', async (t) => {
-    const live = await opener.open(t, 'listed-live', { topics: ['tools'], props: quickMember.consumer })
+  test('consumer-groups and groups list the groups, filtered by type and state', async (t) => {
+    const live = await factory.open(t, 'listed-live', { topics: ['tools'], props: quickMember.consumer })
     await live.owns(partitionsOf('tools', 3))
     await call('alterGroupOffsets', { group: 'listed-simple', offsets: { 'tools-0': 1 } })
     const listed = (out, name) =>
@@ -158,7 +158,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     ])
   })
 
-  test('consumer-groups resets offsets in every way it knows', async () => {
+  test('consumer-groups resets offsets with every strategy', async () => {
     const minute = 60_000
     const base = Date.now() - 60 * minute
     await create('reset', 2)
@@ -170,7 +170,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     const both = (offset) => ({ 'reset-0': offset, 'reset-1': offset })
     const set = (offset) => call('alterGroupOffsets', { group: 'reset', offsets: both(offset) })
     const reset = (...args) => groups('--reset-offsets', '--group', 'reset', ...args)
-    const ways = [
+    const strategies = [
       [['--to-earliest'], 2],
       [['--to-latest'], 20],
       [['--to-offset', '11'], 11],
@@ -182,7 +182,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       [['--to-datetime', new Date(base + 7 * minute).toISOString().replace('Z', '')], 7],
       [['--to-current'], 5],
     ]
-    for (const [args, expected] of ways) {
+    for (const [args, expected] of strategies) {
       await set(5)
       const dry = table(await reset('--topic', 'reset', ...args, '--dry-run'))
       assert.deepEqual(
@@ -206,10 +206,10 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     await set(9)
     await reset('--from-file', file('plan.csv', exported), '--execute')
     assert.deepEqual(await offsetsOf('reset'), { 'reset-0': 5, 'reset-1': 20 })
-    // a group that nobody has heard of gets its first offsets that way
+    // Resetting the offsets of an unknown group creates the group.
     await groups('--reset-offsets', '--group', 'reset-new', '--topic', 'reset', '--to-offset', '4', '--execute')
     assert.deepEqual(await offsetsOf('reset-new'), both(4))
-    const member = await opener.open({ after() {} }, 'reset-new', { topics: ['reset'], props: quickMember.classic })
+    const member = await factory.open({ after() {} }, 'reset-new', { topics: ['reset'], props: quickMember.classic })
     await member.has(32)
     await member.close()
     assert.deepEqual(
@@ -218,7 +218,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     )
   })
 
-  test('consumer-groups deletes groups, and says which are not there', async () => {
+  test('consumer-groups deletes groups and reports unknown ones', async () => {
     for (const group of ['gone-1', 'gone-2']) await call('alterGroupOffsets', { group, offsets: { 'tools-0': 1 } })
     assert.match(
       await groups('--delete', '--group', 'gone-1', '--group', 'gone-2'),
@@ -232,7 +232,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     )
   })
 
-  test('configs alters and describes the settings of a group', async () => {
+  test('configs alters and describes group configuration', async () => {
     const group = ['--entity-type', 'groups', '--entity-name', 'seen-consumer']
     assert.match(
       await run('configs', '--alter', ...group, '--add-config', 'consumer.session.timeout.ms=4000'),
@@ -242,7 +242,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     await run('configs', '--alter', ...group, '--delete-config', 'consumer.session.timeout.ms')
   })
 
-  test('what groups have written can be read with the formatters of console-consumer', async (t) => {
+  test("console-consumer's formatters can decode __consumer_offsets", async (t) => {
     const read = async (formatter) => {
       const out = await run(
         'console-consumer',
@@ -255,7 +255,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
         .split('\n')
         .map((line) => JSON.parse(line))
     }
-    const member = await opener.open(t, 'written', { topics: ['tools'], commit: 'sync', props: quickMember.classic })
+    const member = await factory.open(t, 'written', { topics: ['tools'], commit: 'sync', props: quickMember.classic })
     await member.has(30)
     await member.close()
     const commits = await read('Offsets')
@@ -267,11 +267,11 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       sizes.some(([assignor, members]) => assignor === 'range' && members === 1),
       JSON.stringify(metadata),
     )
-    assert.equal(sizes.at(-1)?.[1], 0, 'the last one left')
+    assert.equal(sizes.at(-1)?.[1], 0, 'the last member has left')
   })
 
   for (const protocol of protocols) {
-    test(`verifiable-consumer with group.protocol=${protocol}: two share, one is killed, the other goes on; nothing is skipped, no commit goes back`, async (t) => {
+    test(`verifiable-consumer with group.protocol=${protocol}: one of two is killed, no record is skipped and no commit moves backwards`, async (t) => {
       const topic = `verified-${protocol}`
       await create(topic, 3)
       await send(topic, 3, 100)
@@ -284,24 +284,24 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
         return tool
       }
       const tools = [start(), start()]
-      const checks = new Accounting(topic, tools)
-      await checks.until('both have partitions', () => checks.owners().every((it) => it > 0) && checks.owned() === 3)
+      const checks = new EventChecker(topic, tools)
+      await checks.until('both consumers have partitions', () => checks.owners().every((it) => it > 0) && checks.owned() === 3)
       await send(topic, 3, 100, 100)
-      await checks.until('all is committed', () => checks.committedOf(200) === 3)
+      await checks.until('all offsets are committed', () => checks.committedOf(200) === 3)
       tools[0]?.child.kill('SIGKILL')
       await send(topic, 3, 100, 200)
-      await checks.until('the other has it all', () => checks.committedOf(300) === 3)
+      await checks.until('the surviving consumer has committed all offsets', () => checks.committedOf(300) === 3)
       tools[1]?.child.kill('SIGTERM')
       assert.ok([0, 143].includes((await tools[1]?.gone) ?? -1), tools[1]?.err)
-      checks.look()
-      assert.ok(checks.ends.includes(1), 'shutdown_complete was said')
+      checks.update()
+      assert.ok(checks.ends.includes(1), 'the consumer printed shutdown_complete')
       assert.deepEqual(checks.problems, [])
       assert.deepEqual(await offsetsOf(topic), Object.fromEntries(partitionsOf(topic, 3).map((name) => [name, 300])))
     })
   }
 
   for (const protocol of protocols) {
-    test(`consumer-perf with group.protocol=${protocol} reads all that there is`, async () => {
+    test(`consumer-perf with group.protocol=${protocol} reads all records`, async () => {
       if (protocol === 'classic') {
         await create('perf', 3)
         await call('produceMany', { topic: 'perf', count: 20_000, size: 100 })
@@ -323,8 +323,8 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   }
 })
 
-/** What a verifiable consumer's events must add up to, as Kafka's own system tests have it. */
-class Accounting {
+/** Checks the events of verifiable consumers, as Kafka's system tests do. */
+class EventChecker {
   /** @param {string} topic @param {ReturnType<typeof startTool>[]} tools */
   constructor(topic, tools) {
     this.topic = topic
@@ -339,7 +339,7 @@ class Accounting {
     this.problems = []
   }
 
-  look() {
+  update() {
     this.tools.forEach((tool, index) => {
       for (const line of tool.lines.slice(this.seen[index])) this.take(index, JSON.parse(line))
       this.seen[index] = tool.lines.length
@@ -359,15 +359,17 @@ class Accounting {
     if (event.name === 'records_consumed') {
       for (const { partition, minOffset, maxOffset } of event.partitions) {
         const expected = positions.get(partition) ?? this.committed.get(partition) ?? 0
-        if (minOffset !== expected) this.problems.push(`${index}: ${partition} from ${minOffset}, expected ${expected}`)
-        if (!assigned.has(partition)) this.problems.push(`${index}: ${partition} without an assignment`)
+        if (minOffset !== expected)
+          this.problems.push(`consumer ${index}: partition ${partition} resumed at ${minOffset}, expected ${expected}`)
+        if (!assigned.has(partition)) this.problems.push(`consumer ${index}: consumed partition ${partition} without owning it`)
         positions.set(partition, maxOffset + 1)
       }
     }
     if (event.name === 'offsets_committed') {
       if (event.success !== true) this.problems.push(`${index}: ${JSON.stringify(event)}`)
       for (const { partition, offset } of event.offsets) {
-        if (offset < (this.committed.get(partition) ?? 0)) this.problems.push(`${index}: commit of ${partition} goes back to ${offset}`)
+        if (offset < (this.committed.get(partition) ?? 0))
+          this.problems.push(`consumer ${index}: the commit of partition ${partition} moved back to ${offset}`)
         this.committed.set(partition, offset)
       }
     }
@@ -379,13 +381,13 @@ class Accounting {
     try {
       await until(what, when, { timeoutMs: 60_000 })
     } catch (error) {
-      const said = this.tools.map(({ lines, err }) => `${lines.slice(-10).join('\n')}\n${err}`)
-      throw new Error(`${String(error)}\n${said.join('\n──\n')}`, { cause: error })
+      const outputs = this.tools.map(({ lines, err }) => `${lines.slice(-10).join('\n')}\n${err}`)
+      throw new Error(`${String(error)}\n${outputs.join('\n──\n')}`, { cause: error })
     }
   }
 
   owners() {
-    this.look()
+    this.update()
     return this.assigned.map(({ size }) => size)
   }
 
@@ -393,14 +395,14 @@ class Accounting {
     return new Set(this.assigned.flatMap((it) => [...it])).size
   }
 
-  /** How many partitions are committed up to `offset`. @param {number} offset */
+  /** The number of partitions whose committed offset is `offset`. @param {number} offset */
   committedOf(offset) {
-    this.look()
+    this.update()
     return [...this.committed.values()].filter((it) => it === offset).length
   }
 }
 
-/** The rows below a tool's last header line, by its words. @param {string} out */
+/** Parses the rows below a tool's last header line into objects keyed by column name. @param {string} out */
 function table(out) {
   const lines = out
     .split('\n')

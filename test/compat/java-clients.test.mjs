@@ -1,4 +1,4 @@
-// Apache Kafka's own Java clients, unmodified and with stock settings: AdminClient, KafkaProducer, KafkaConsumer by assign.
+// Apache Kafka's Java clients, unmodified and with default settings: AdminClient, KafkaProducer, and KafkaConsumer with assign.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { agreesThrough, ascending, startCluster, until } from '../rig/cluster.mjs'
@@ -32,13 +32,13 @@ describe('Java clients', { skip: without('java') }, () => {
     assert.ok(cluster.nodes.some(({ id }) => id === it.controller))
   })
 
-  test('createTopics makes a topic of 3 partitions with 3 replicas, spread and in sync', async () => {
-    const made = await run('createTopic', { topic: 'orders', partitions: 3, replicationFactor: 3 })
-    assert.equal(made.partitions, 3)
-    assert.equal(made.replicationFactor, 3)
+  test('createTopics creates 3 partitions with 3 replicas, balanced leaders and full ISRs', async () => {
+    const created = await run('createTopic', { topic: 'orders', partitions: 3, replicationFactor: 3 })
+    assert.equal(created.partitions, 3)
+    assert.equal(created.replicationFactor, 3)
     await cluster.waitInSync('orders')
     const it = await run('describeTopic', { topic: 'orders' })
-    assert.equal(it.topicId, made.topicId)
+    assert.equal(it.topicId, created.topicId)
     assert.equal(it.internal, false)
     assert.deepEqual(it.partitions.map(({ leader }) => leader).sort(ascending), [1, 2, 3], 'each broker leads one partition')
     for (const { replicas, isr, leader } of it.partitions) {
@@ -49,7 +49,7 @@ describe('Java clients', { skip: without('java') }, () => {
     assert.ok((await run('listTopics', {})).includes('orders'))
   })
 
-  test('createTopics refuses what cannot be, with the exception a user expects', async () => {
+  test('createTopics rejects invalid topics with the expected exceptions', async () => {
     await assert.rejects(run('createTopic', { topic: 'orders' }), /TopicExistsException/)
     await assert.rejects(run('createTopic', { topic: 'a/b' }), /InvalidTopicException/)
     await assert.rejects(run('createTopic', { topic: 'too-many', replicationFactor: 4 }), /InvalidReplicationFactorException/)
@@ -59,7 +59,7 @@ describe('Java clients', { skip: without('java') }, () => {
     await assert.rejects(run('describeTopic', { topic: 'nowhere' }), /UnknownTopicOrPartitionException/)
   })
 
-  test('a record comes back as it was sent: key, value, headers, timestamp, nulls', async () => {
+  test('a record keeps its key, value, headers, timestamp and nulls', async () => {
     const records = [
       {
         partition: 0,
@@ -101,12 +101,12 @@ describe('Java clients', { skip: without('java') }, () => {
   })
 
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
-    test(`KafkaProducer with compression ${codec}: many records, in order, each once`, async () => {
+    test(`KafkaProducer with compression ${codec} stores each record once, in order`, async () => {
       const topic = `many-${codec}`
       await run('createTopic', { topic, partitions: 1 })
       const props = { 'compression.type': codec, 'linger.ms': '5' }
-      const made = await run('produceMany', { topic, count: 5000, size: 200, partition: 0, props })
-      assert.equal(made.lastOffset, 4999)
+      const created = await run('produceMany', { topic, count: 5000, size: 200, partition: 0, props })
+      assert.equal(created.lastOffset, 4999)
       const summary = await run('readSummary', { topic })
       assert.deepEqual(
         { records: summary.records, gaps: summary.gaps, distinct: summary.distinct },
@@ -115,22 +115,22 @@ describe('Java clients', { skip: without('java') }, () => {
     })
   }
 
-  test('acks 0 and 1 and a producer without idempotence are served too', async () => {
+  test('non-idempotent producers work with acks=0 and acks=1', async () => {
     await run('createTopic', { topic: 'acks', partitions: 1 })
     await run('produceMany', { topic: 'acks', count: 100, props: { acks: '1', 'enable.idempotence': 'false' } })
     await run('produceMany', { topic: 'acks', count: 100, props: { acks: '0', 'enable.idempotence': 'false' } })
-    await until('all records are there', async () => (await run('offsets', { topic: 'acks' })).end['0'] === 200)
+    await until('all records are appended', async () => (await run('offsets', { topic: 'acks' })).end['0'] === 200)
     assert.equal((await run('readSummary', { topic: 'acks' })).records, 200)
   })
 
-  test('a keyed record goes to the same partition for every client: hash of the key', async () => {
+  test('records with the same key go to the same partition', async () => {
     await run('createTopic', { topic: 'keyed', partitions: 3 })
     const records = Array.from({ length: 30 }, (_, i) => ({ key: `key-${i % 5}`, value: String(i) }))
     const acks = await run('produce', { topic: 'keyed', records })
     for (let i = 5; i < 30; i += 1) assert.equal(acks[i].partition, acks[i % 5].partition)
   })
 
-  test('seek, beginningOffsets, endOffsets and offsetsForTimes point into the log', async () => {
+  test('seek, beginningOffsets, endOffsets and offsetsForTimes use the right offsets', async () => {
     await run('createTopic', { topic: 'times', partitions: 1 })
     const records = Array.from({ length: 10 }, (_, i) => ({ partition: 0, value: `v${i}`, timestamp: 1_700_000_000_000 + i * 1000 }))
     await run('produce', { topic: 'times', records })
@@ -145,30 +145,30 @@ describe('Java clients', { skip: without('java') }, () => {
     await assert.rejects(run('read', { topic: 'times', partition: 0, from: 11 }), /OffsetOutOfRangeException/)
   })
 
-  test('small fetches and fetch sessions bring everything', async () => {
+  test('small fetches and read_committed fetches return all records', async () => {
     const props = { 'max.partition.fetch.bytes': '2000', 'fetch.max.bytes': '3000', 'max.poll.records': '50' }
     assert.equal((await run('readSummary', { topic: 'many-none', props })).distinct, 5000)
     assert.equal((await run('readSummary', { topic: 'many-zstd', props: { 'isolation.level': 'read_committed' } })).distinct, 5000)
   })
 
-  test('topic configuration: created, described with its source, altered, removed', async () => {
+  test('topic configuration can be set at creation, described with its source, altered and removed', async () => {
     await run('createTopic', { topic: 'configured', configs: { 'retention.ms': '60000', 'cleanup.policy': 'compact' } })
     const describeIt = () => run('describeConfigs', { type: 'TOPIC', name: 'configured' })
     const first = await describeIt()
     assert.deepEqual([first['retention.ms'].value, first['retention.ms'].source], ['60000', 'DYNAMIC_TOPIC_CONFIG'])
     assert.equal(first['cleanup.policy'].value, 'compact')
     assert.equal(first['segment.bytes'].value, '1073741824')
-    assert.equal(first['min.insync.replicas'].value, '2', 'the broker says two')
+    assert.equal(first['min.insync.replicas'].value, '2', 'inherited from the broker configuration')
     await run('alterConfigs', {
       type: 'TOPIC',
       name: 'configured',
       set: { 'retention.ms': '120000' },
       append: { 'cleanup.policy': 'delete' },
     })
-    await until('the change is seen', async () => (await describeIt())['retention.ms'].value === '120000')
+    await until('the change is visible', async () => (await describeIt())['retention.ms'].value === '120000')
     assert.deepEqual((await describeIt())['cleanup.policy'].value.split(',').sort(), ['compact', 'delete'])
     await run('alterConfigs', { type: 'TOPIC', name: 'configured', unset: ['retention.ms'] })
-    await until('the default is back', async () => (await describeIt())['retention.ms'].value === '604800000')
+    await until('the default applies again', async () => (await describeIt())['retention.ms'].value === '604800000')
     assert.equal((await describeIt())['retention.ms'].source, 'DEFAULT_CONFIG')
     await assert.rejects(
       run('alterConfigs', { type: 'TOPIC', name: 'configured', set: { 'retention.ms': 'soon' } }),
@@ -176,7 +176,7 @@ describe('Java clients', { skip: without('java') }, () => {
     )
   })
 
-  test('a topic setting takes effect: max.message.bytes refuses a record that is too large', async () => {
+  test('max.message.bytes rejects an oversized record, and a change takes effect', async () => {
     await run('createTopic', { topic: 'narrow', partitions: 1, configs: { 'max.message.bytes': '1000' } })
     await run('produceMany', { topic: 'narrow', count: 1, size: 500 })
     await assert.rejects(run('produceMany', { topic: 'narrow', count: 1, size: 5000 }), /RecordTooLargeException/)
@@ -184,14 +184,14 @@ describe('Java clients', { skip: without('java') }, () => {
     await until('the larger record is accepted', () => run('produceMany', { topic: 'narrow', count: 1, size: 5000 }))
   })
 
-  test('broker configuration is described, and a dynamic one is changed on a running broker', async () => {
+  test('broker configuration can be described, and a dynamic key changed on a running broker', async () => {
     const describeIt = () => run('describeConfigs', { type: 'BROKER', name: '1' })
     const first = await describeIt()
     assert.equal(first['node.id'].value, '1')
     assert.equal(first['node.id'].readOnly, true)
     assert.equal(first['min.insync.replicas'].value, '2')
     await run('alterConfigs', { type: 'BROKER', name: '1', set: { 'message.max.bytes': '2000000' } })
-    await until('the change is seen', async () => (await describeIt())['message.max.bytes'].source === 'DYNAMIC_BROKER_CONFIG')
+    await until('the change is visible', async () => (await describeIt())['message.max.bytes'].source === 'DYNAMIC_BROKER_CONFIG')
     await run('alterConfigs', { type: 'BROKER', name: '1', unset: ['message.max.bytes'] })
     await assert.rejects(
       run('alterConfigs', { type: 'BROKER', name: '1', set: { 'node.id': '9' } }),
@@ -199,7 +199,7 @@ describe('Java clients', { skip: without('java') }, () => {
     )
   })
 
-  test('createPartitions grows a topic; fewer are refused', async () => {
+  test('createPartitions adds partitions and rejects a lower count', async () => {
     await run('createTopic', { topic: 'growing', partitions: 1 })
     await run('createPartitions', { topic: 'growing', total: 4 })
     await cluster.waitInSync('growing')
@@ -212,7 +212,7 @@ describe('Java clients', { skip: without('java') }, () => {
     await assert.rejects(run('createPartitions', { topic: 'growing', total: 2 }), /InvalidPartitionsException/)
   })
 
-  test('deleteRecords moves the beginning; what is before it is out of range', async () => {
+  test('deleteRecords advances the log start offset; earlier offsets are out of range', async () => {
     assert.equal((await run('deleteRecords', { topic: 'times', partition: 0, before: 4 })).lowWatermark, 4)
     const offsets = await run('offsets', { topic: 'times', timestamp: 1 })
     assert.deepEqual([offsets.beginning['0'], offsets.end['0'], offsets.forTimestamp['0']], [4, 10, 4])
@@ -224,10 +224,10 @@ describe('Java clients', { skip: without('java') }, () => {
     await assert.rejects(run('deleteRecords', { topic: 'times', partition: 0, before: 99 }), /OffsetOutOfRangeException/)
   })
 
-  test('deleteTopics removes it, and one of the same name begins empty with another id', async () => {
+  test('deleteTopics removes a topic; a re-created topic is empty and has a new id', async () => {
     const first = (await run('describeTopic', { topic: 'keyed' })).topicId
     await run('deleteTopic', { topic: 'keyed' })
-    await until('it is gone', async () => !(await run('listTopics', {})).includes('keyed'))
+    await until('the topic is deleted', async () => !(await run('listTopics', {})).includes('keyed'))
     await assert.rejects(run('deleteTopic', { topic: 'keyed' }), /UnknownTopicOrPartitionException/)
     await run('createTopic', { topic: 'keyed', partitions: 1 })
     await cluster.waitInSync('keyed')
@@ -244,7 +244,7 @@ describe('Java clients', { skip: without('java') }, () => {
   test('describeMetadataQuorum names the leader and all voters', async () => {
     const quorum = await run('quorum', {})
     assert.equal(quorum.leader, (await cluster.activeController()).id)
-    // Over ZooKeeper it is the ensemble that votes
+    // In ZooKeeper mode the ensemble votes, so only the active controller is listed as a voter.
     assert.deepEqual(quorum.voters, agreesThrough === 'zookeeper' ? [quorum.leader] : [1, 2, 3])
     assert.ok(quorum.highWatermark > 0)
   })

@@ -1,5 +1,5 @@
-// The two JavaScript clients: kafkajs and @platformatic/kafka. Both consume in groups only, so what they write is read with the fetch requests
-// below their consumers: @platformatic/kafka's Consumer.fetch, and kafkajs's broker object, which has no public door.
+// The two JavaScript clients: kafkajs and @platformatic/kafka. Their consumers require a group, so these tests read records with the
+// underlying fetch calls: @platformatic/kafka's Consumer.fetch, and kafkajs's private broker object.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import {
@@ -73,11 +73,11 @@ describe('kafkajs', () => {
     const { brokers, clusterId } = await admin.describeCluster()
     assert.deepEqual(brokers.map(({ nodeId }) => nodeId).sort(ascending), [1, 2, 3])
     assert.equal(clusterId, cluster.clusterId)
-    assert.equal(await admin.createTopics({ topics: [{ topic: 'js' }] }), false, 'it exists already')
+    assert.equal(await admin.createTopics({ topics: [{ topic: 'js' }] }), false, 'the topic already exists')
   })
 
   for (const [name, compression] of Object.entries({ none: CompressionTypes.None, gzip: CompressionTypes.GZIP })) {
-    test(`an idempotent producer with ${name}: every message is there once, in order`, async () => {
+    test(`an idempotent producer with ${name} stores each message once, in order`, async () => {
       const topic = `js-${name}`
       await admin.createTopics({ topics: [{ topic, numPartitions: 1, replicationFactor: 3 }], waitForLeaders: true })
       const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
@@ -100,7 +100,7 @@ describe('kafkajs', () => {
     })
   }
 
-  test('admin finds offsets by time, alters configuration, grows, cuts and deletes', async () => {
+  test('admin finds offsets by time, alters configuration, adds partitions, and deletes records and topics', async () => {
     assert.equal((await admin.fetchTopicOffsetsByTimestamp('js-none', Date.now() - 600_000))[0]?.offset, '0')
     const resource = { type: ConfigResourceTypes.TOPIC, name: 'js' }
     await admin.alterConfigs({
@@ -116,7 +116,7 @@ describe('kafkajs', () => {
     })
     await admin.createPartitions({ topicPartitions: [{ topic: 'js', count: 4 }] })
     await until('grown', async () => (await admin.fetchTopicMetadata({ topics: ['js'] })).topics[0]?.partitions.length === 4)
-    await admin.fetchTopicOffsets('js-none') // the next call knows only of leaders that an earlier one has looked up
+    await admin.fetchTopicOffsets('js-none') // the next call uses only leaders that an earlier call has cached
     await admin.deleteTopicRecords({ topic: 'js-none', partitions: [{ partition: 0, offset: '490' }] })
     assert.equal((await admin.fetchTopicOffsets('js-none'))[0]?.low, '490')
     assert.equal((await read('js-none', 0, '490')).length, 10)
@@ -134,9 +134,9 @@ describe('@platformatic/kafka', () => {
   after(() => admin?.close())
 
   test('admin creates a topic of 3 partitions with 3 replicas and lists it', async () => {
-    const [made] = await admin.createTopics({ topics: ['plt'], partitions: 3, replicas: 3 })
-    assert.equal(made?.partitions, 3)
-    assert.equal(made?.replicas, 3)
+    const [created] = await admin.createTopics({ topics: ['plt'], partitions: 3, replicas: 3 })
+    assert.equal(created?.partitions, 3)
+    assert.equal(created?.replicas, 3)
     await cluster.waitInSync('plt')
     assert.ok((await admin.listTopics()).includes('plt'))
     const metadata = await admin.metadata({ topics: ['plt'] })
@@ -145,10 +145,10 @@ describe('@platformatic/kafka', () => {
     assert.equal(metadata.topics.get('plt')?.partitionsCount, 3)
   })
 
-  // zstd is the client's own only where Node has it
+  // The client supports zstd only if Node does.
   const codecs = allowedCompressionsAlgorithms.filter((name) => compressionsAlgorithms[name].available)
   for (const compression of codecs) {
-    test(`an idempotent producer with ${compression}; Consumer.fetch and listOffsets read it back`, async () => {
+    test(`Consumer.fetch and listOffsets see the records of an idempotent producer with ${compression}`, async () => {
       const topic = `plt-${compression}`
       await admin.createTopics({ topics: [topic], partitions: 1, replicas: 3 })
       await cluster.waitInSync(topic)
@@ -170,8 +170,8 @@ describe('@platformatic/kafka', () => {
         const node = (await cluster.leaderOf(topic)).id
         const topicId = (await admin.metadata({ topics: [topic] })).topics.get(topic)?.id ?? ''
         const partition = { partition: 0, currentLeaderEpoch: -1, fetchOffset: 0n, lastFetchedEpoch: -1, partitionMaxBytes: 1_000_000 }
-        const answer = await consumer.fetch({ node, topics: [{ topicId, partitions: [partition] }] })
-        const batches = answer.responses[0]?.partitions[0]?.records ?? []
+        const response = await consumer.fetch({ node, topics: [{ topicId, partitions: [partition] }] })
+        const batches = response.responses[0]?.partitions[0]?.records ?? []
         const records = batches.flatMap((batch) =>
           batch.records.map((it) => ({ offset: Number(batch.firstOffset) + it.offsetDelta, ...it })),
         )
@@ -185,7 +185,7 @@ describe('@platformatic/kafka', () => {
     })
   }
 
-  test('admin grows, cuts, configures and deletes', async () => {
+  test('admin adds partitions, deletes records, alters configuration and deletes a topic', async () => {
     await admin.createPartitions({ topics: [{ name: 'plt', count: 5, assignments: null }] })
     await until(
       'grown',

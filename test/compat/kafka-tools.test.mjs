@@ -1,5 +1,5 @@
-// The command-line tools of Apache Kafka, unmodified: what they print and the status with which they exit. They run one after the other in
-// one Java process where they allow it.
+// Checks the output and exit status of Apache Kafka's unmodified command-line tools. Where possible, they run one after another in one Java
+// process.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,19 +14,19 @@ describe("Kafka's tools", { skip: without('java') }, () => {
   /** @type {Java} */
   let java
   /** @type {string} */
-  let folder
+  let directory
 
   before(async () => {
     cluster = await startCluster()
     java = new Java()
-    folder = temporaryFolder('tools')
+    directory = temporaryFolder('tools')
   })
   after(async () => {
     await java?.stop()
     await cluster?.stop()
   })
 
-  /** Runs a tool against the cluster and expects its status. */
+  /** Runs a tool against the cluster and checks its exit status. */
   const runWith = async (status, name, ...args) => {
     const it = await java.tool(name, '--bootstrap-server', cluster.bootstrap, ...args)
     assert.equal(it.status, status, `${name} ${args.join(' ')}\n${it.out}\n${it.err}`)
@@ -34,12 +34,12 @@ describe("Kafka's tools", { skip: without('java') }, () => {
   }
   const run = (name, ...args) => runWith(0, name, ...args)
   const file = (name, value) => {
-    const path = join(folder, name)
+    const path = join(directory, name)
     writeFileSync(path, typeof value === 'string' ? value : JSON.stringify(value))
     return path
   }
 
-  test('broker-api-versions lists every broker with its APIs, and none that the tool does not know', async () => {
+  test('broker-api-versions lists every broker and its APIs, none of them unknown to the tool', async () => {
     const out = await run('broker-api-versions')
     for (const { id, port } of cluster.nodes)
       assert.match(out, new RegExp(`127\\.0\\.0\\.1:${port} \\(id: ${id} rack: null isFenced: false\\)`))
@@ -60,12 +60,14 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     assert.equal(out.match(/Topic: work\s+Partition: \d\s+Leader: \d\s+Replicas: \d,\d,\d\s+Isr: \d,\d,\d/g)?.length, 3)
     assert.equal(await run('topics', '--describe', '--under-replicated-partitions'), '')
     await run('topics', '--alter', '--topic', 'work', '--partitions', '5')
-    await until('five partitions', async () => (await run('topics', '--describe', '--topic', 'work')).includes('PartitionCount: 5'))
+    await until('the topic has five partitions', async () =>
+      (await run('topics', '--describe', '--topic', 'work')).includes('PartitionCount: 5'),
+    )
     await runWith(1, 'topics', '--create', '--topic', 'work')
     await run('topics', '--create', '--topic', 'work', '--if-not-exists')
     await run('topics', '--create', '--topic', 'short-lived', '--partitions', '1', '--config', 'retention.ms=1000')
     await run('topics', '--delete', '--topic', 'short-lived')
-    await until('it is gone', async () => !(await run('topics', '--list')).includes('short-lived'))
+    await until('the topic is deleted', async () => !(await run('topics', '--list')).includes('short-lived'))
     await runWith(1, 'topics', '--describe', '--topic', 'short-lived')
   })
 
@@ -82,7 +84,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     await runWith(1, 'configs', '--alter', ...topic, '--add-config', 'retention.ms=never')
   })
 
-  test('configs describes and alters brokers, one and the default of all', async () => {
+  test('configs describes and alters one broker and the cluster-wide default', async () => {
     const one = ['--entity-type', 'brokers', '--entity-name', '2']
     assert.match(await run('configs', '--describe', '--all', ...one), /node\.id=2 sensitive=false/)
     await run('configs', '--alter', ...one, '--add-config', 'message.max.bytes=2000000')
@@ -94,7 +96,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     await run('configs', '--alter', ...all, '--delete-config', 'log.retention.ms')
   })
 
-  test('producer-perf sends and reports its rate', async () => {
+  test('producer-perf produces records and reports its rate', async () => {
     const args = ['--topic', 'work', '--num-records', '20000', '--record-size', '100', '--throughput', '-1']
     const it = await java.tool('producer-perf', ...args, '--command-property', `bootstrap.servers=${cluster.bootstrap}`, 'acks=all')
     assert.equal(it.status, 0, it.err)
@@ -124,7 +126,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     assert.equal(lines.find(({ name }) => name === 'tool_data')?.acked, 500)
   })
 
-  test('get-offsets adds up to what was produced', async () => {
+  test('get-offsets accounts for all produced records', async () => {
     const sum = (text) =>
       text
         .trim()
@@ -135,19 +137,19 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     assert.match(await run('get-offsets', '--topic-partitions', 'work:0', '--time', '-3'), /^work:0:\d+$/m)
   })
 
-  test('delete-records cuts the beginning of a partition', async () => {
+  test('delete-records advances the log start offset', async () => {
     const request = file('delete.json', { partitions: [{ topic: 'work', partition: 0, offset: 100 }], version: 1 })
     assert.match(await run('delete-records', '--offset-json-file', request), /partition: work-0\s+low_watermark: 100/)
     assert.match(await run('get-offsets', '--topic-partitions', 'work:0', '--time', '-2'), /^work:0:100$/m)
   })
 
-  test('metadata-quorum tells status and replication', async () => {
+  test('metadata-quorum describes status and replication', async () => {
     const status = await run('metadata-quorum', 'describe', '--status')
     const leader = (await cluster.activeController()).id
     assert.match(status, new RegExp(`LeaderId:\\s+${leader}\n`))
     assert.match(status, new RegExp(`ClusterId:\\s+${cluster.clusterId}\n`))
     assert.match(status, /HighWatermark:\s+[1-9]\d*\n/)
-    // Over ZooKeeper it is the ensemble that votes: who follows the log only looks on
+    // In ZooKeeper mode the ensemble votes, so the nodes that follow the metadata log are observers.
     const voters = agreesThrough === 'zookeeper' ? `\\{"id": ${leader}, [^}]*\\}` : '.*"id": 1.*"id": 2.*"id": 3.*'
     assert.match(status, new RegExp(`CurrentVoters:\\s+\\[${voters}\\]`))
     const replication = await run('metadata-quorum', 'describe', '--replication')
@@ -166,7 +168,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
       await run('reassign-partitions', '--execute', '--reassignment-json-file', plan),
       /Successfully started partition reassignments for work-0,work-1/,
     )
-    await until('it is complete', async () => {
+    await until('the reassignment is complete', async () => {
       const out = await run('reassign-partitions', '--verify', '--reassignment-json-file', plan)
       return out.match(/Reassignment of partition work-\d is completed\./g)?.length === 2
     })
@@ -178,7 +180,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     })
     await run('reassign-partitions', '--execute', '--reassignment-json-file', back)
     await cluster.waitInSync('work')
-    await until('the replicas are back', async () => (await cluster.partitions('work'))[0]?.isr.length === 3)
+    await until('the original replicas are in the ISR', async () => (await cluster.partitions('work'))[0]?.isr.length === 3)
     const topics = file('topics.json', { version: 1, topics: [{ topic: 'work' }] })
     assert.match(
       await run('reassign-partitions', '--generate', '--topics-to-move-json-file', topics, '--broker-list', '1,2,3'),
@@ -186,18 +188,18 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     )
   })
 
-  test('leader-election brings the preferred leader back', async () => {
-    // a reassignment that only changes the order leaves the leader where it is
+  test('leader-election elects the preferred leader', async () => {
+    // A reassignment that only reorders the replicas does not move the leader.
     const before = (await cluster.partitions('work'))[2]
     assert.ok(before !== undefined)
     const replicas = [before.replicas[1], before.replicas[0], before.replicas[2]]
     const plan = file('order.json', { version: 1, partitions: [{ topic: 'work', partition: 2, replicas }] })
     await run('reassign-partitions', '--execute', '--reassignment-json-file', plan)
-    await until('the order is changed', async () => (await cluster.partitions('work'))[2]?.replicas[0] === replicas[0])
+    await until('the replicas are reordered', async () => (await cluster.partitions('work'))[2]?.replicas[0] === replicas[0])
     const leader = (await cluster.partitions('work'))[2]?.leader
     const out = await run('leader-election', '--election-type', 'preferred', '--topic', 'work', '--partition', '2')
     if (leader !== replicas[0]) assert.match(out, /Successfully completed leader election \(PREFERRED\) for partitions work-2/)
-    await until('the preferred replica leads', async () => (await cluster.partitions('work'))[2]?.leader === replicas[0])
+    await until('the preferred replica is the leader', async () => (await cluster.partitions('work'))[2]?.leader === replicas[0])
     const again = await run('leader-election', '--election-type', 'preferred', '--topic', 'work', '--partition', '2')
     assert.match(again, /Valid replica already elected for partitions work-2/)
     await run('leader-election', '--election-type', 'preferred', '--all-topic-partitions')
@@ -216,7 +218,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     }
   })
 
-  test('cluster and features tell the cluster id, the metadata version and that the consumer protocol is allowed', async () => {
+  test('cluster prints the cluster id, and features prints the finalized feature levels', async () => {
     const it = await java.tool('cluster', 'cluster-id', '--bootstrap-server', cluster.bootstrap)
     assert.match(it.out, new RegExp(`Cluster ID: ${cluster.clusterId}`))
     const features = await run('features', 'describe')
@@ -228,10 +230,10 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     )
   })
 
-  test('topics tells who is eligible to lead while the in-sync set is too small, and features how to do without', async () => {
-    const topic = ['--topic', 'trusted']
+  test('topics shows the ELR while the ISR is below min.insync.replicas, and features turns ELR off and on', async () => {
+    const topic = ['--topic', 'eligible']
     await run('topics', '--create', ...topic, '--partitions', '1', '--replication-factor', '3', '--config', 'min.insync.replicas=3')
-    await cluster.waitInSync('trusted')
+    await cluster.waitInSync('eligible')
     const described = () => run('topics', '--describe', ...topic)
     assert.match(await described(), /Isr: \d,\d,\d\s+Elr:\s+LastKnownElr:\s/)
     const [, leader] = /Leader: (\d)/.exec(await described()) ?? []
@@ -239,10 +241,10 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     node.kill()
     await node.waitDown()
     const eligible = new RegExp(`Isr: \\d,\\d\\s+Elr: ${node.id}\\s+LastKnownElr:\\s`)
-    await until('who was killed is eligible', async () => eligible.test(await described()))
-    assert.match(await run('topics', '--describe', '--under-min-isr-partitions'), /Topic: trusted/)
+    await until('the killed broker is in the ELR', async () => eligible.test(await described()))
+    assert.match(await run('topics', '--describe', '--under-min-isr-partitions'), /Topic: eligible/)
     await node.restart()
-    await cluster.waitInSync('trusted')
+    await cluster.waitInSync('eligible')
     assert.match(await described(), /Isr: \d,\d,\d\s+Elr:\s+LastKnownElr:\s/)
     const level = (number) => ['--feature', `eligible.leader.replicas.version=${number}`]
     await run('features', 'downgrade', ...level(0))

@@ -1,4 +1,4 @@
-// kcat, the command-line client on librdkafka.
+// Tests kcat, the command-line client built on librdkafka.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
@@ -6,7 +6,7 @@ import { startCluster, until } from '../rig/cluster.mjs'
 import { spawnBound } from '../rig/processes.mjs'
 import { without } from '../rig/peers.mjs'
 
-const patienceMs = 30_000
+const timeoutMs = 30_000
 
 /**
  * @param {string[]} args @param {string} [input]
@@ -14,7 +14,7 @@ const patienceMs = 30_000
  */
 function kcat(args, input = '') {
   return new Promise((resolve, reject) => {
-    const child = spawn('kcat', args, { stdio: ['pipe', 'pipe', 'pipe'], timeout: patienceMs })
+    const child = spawn('kcat', args, { stdio: ['pipe', 'pipe', 'pipe'], timeout: timeoutMs })
     let out = ''
     let err = ''
     child.stdout.on('data', (chunk) => (out += String(chunk)))
@@ -42,8 +42,8 @@ describe('kcat', { skip: without('kcat') }, () => {
   }
   const create = async (name, numPartitions) => {
     const topics = [{ name, numPartitions, replicationFactor: 3, assignments: [], configs: [] }]
-    const { topics: made } = await cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
-    assert.equal(made[0].errorCode, 0)
+    const { topics: created } = await cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
+    assert.equal(created[0].errorCode, 0)
     await cluster.waitInSync(name)
   }
 
@@ -65,7 +65,7 @@ describe('kcat', { skip: without('kcat') }, () => {
   })
 
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
-    test(`-P with ${codec} and -C: every line comes back in order with its offset`, async () => {
+    test(`-C returns every line produced by -P with ${codec}, in order and with its offset`, async () => {
       await create(`lines-${codec}`, 1)
       const lines = Array.from({ length: 2000 }, (_, i) => `line ${i} ${'lorem-ipsum.'.repeat(5)}`)
       await run(
@@ -83,7 +83,7 @@ describe('kcat', { skip: without('kcat') }, () => {
     })
   }
 
-  test('keys, headers and empty values pass through', async () => {
+  test('keys, headers and empty values are preserved', async () => {
     await create('keyed', 1)
     await run(['-P', '-t', 'keyed', '-p', '0', '-K:', '-Z', '-H', 'origin=test', '-H', 'empty='], 'a:1\nb:\n:3\n')
     const { out } = await run(['-C', '-t', 'keyed', '-p', '0', '-e', '-q', '-J'])
@@ -110,14 +110,14 @@ describe('kcat', { skip: without('kcat') }, () => {
     assert.deepEqual(await read('-o', '10', '-c', '2'), [10, 11])
   })
 
-  test('-Q tells the offset of a time', async () => {
+  test('-Q returns the offset for a timestamp', async () => {
     const now = Date.now()
     assert.match((await run(['-Q', '-t', `lines-none:0:${now - 600_000}`])).out, /lines-none \[0\] offset 0/)
     assert.match((await run(['-Q', '-t', 'lines-none:0:-1'])).out, /lines-none \[0\] offset 2000/)
     assert.match((await run(['-Q', '-t', 'lines-none:0:-2'])).out, /lines-none \[0\] offset 0/)
   })
 
-  test('a waiting consumer gets a record as soon as it is there', async () => {
+  test('a waiting consumer receives a record as soon as it is produced', async () => {
     await create('live', 1)
     const waiting = run(['-C', '-t', 'live', '-p', '0', '-o', 'beginning', '-c', '1', '-q', '-f', '%s'])
     await until('a moment has passed', () => true)
@@ -126,7 +126,7 @@ describe('kcat', { skip: without('kcat') }, () => {
   })
 
   for (const strategy of ['range', 'cooperative-sticky']) {
-    test(`-G with ${strategy}: a group reads on where it stopped; two members share, and the one that stays takes over`, async (t) => {
+    test(`-G with ${strategy}: a group resumes at its offsets, two members share the partitions, and the remaining one takes over`, async (t) => {
       const topic = `grouped-${strategy}`
       await create(topic, 4)
       const send = async (from, count) => {
@@ -157,23 +157,23 @@ describe('kcat', { skip: without('kcat') }, () => {
         return member
       })
       const lines = () => members.flatMap(({ out }) => out.split('\n').filter((line) => line !== '')).sort()
-      await until('both have an assignment', () => members.every(({ err }) => /rebalanced.*\[\d\]/.test(err)), { timeoutMs: 40_000 }).catch(
-        (error) => {
-          throw new Error(`${error.message}: ${JSON.stringify(members.map(({ err }) => err))}`, { cause: error })
-        },
-      )
+      await until('both members have an assignment', () => members.every(({ err }) => /rebalanced.*\[\d\]/.test(err)), {
+        timeoutMs: 40_000,
+      }).catch((error) => {
+        throw new Error(`${error.message}: ${JSON.stringify(members.map(({ err }) => err))}`, { cause: error })
+      })
       await send(10, 5)
-      await until('they have it all', () => lines().length >= 20)
+      await until('the members have received all records', () => lines().length >= 20)
       assert.deepEqual(lines(), expected(10, 5))
       members[0]?.child.kill('SIGTERM')
       await members[0]?.gone
       await send(15, 5)
-      await until('the other has it all', () => lines().length >= 40)
+      await until('the remaining member has received all records', () => lines().length >= 40)
       assert.deepEqual(lines(), [...expected(10, 5), ...expected(15, 5)].sort())
     })
   }
 
-  test('a topic that is not there is named as unknown', async () => {
+  test('a missing topic is reported as unknown', async () => {
     const it = await kcat(['-b', cluster.bootstrap, '-C', '-t', 'nowhere', '-p', '0', '-e', '-X', 'allow.auto.create.topics=false'])
     assert.match(it.err, /Unknown topic or partition|unknown topic/i)
   })

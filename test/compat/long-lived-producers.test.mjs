@@ -1,4 +1,4 @@
-// One idempotent producer of each client library writes on while its topic is re-created, emptied and moved to another leader.
+// One idempotent producer of each client library keeps producing while its topic is re-created, emptied and moved to another leader.
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
@@ -12,7 +12,7 @@ import { ask } from '../rig/wire.mjs'
 
 const timeoutMs = 20_000
 
-/** A producer in a process of its own, which reads a topic and values per line and prints the delivery errors. @param {string[]} command */
+/** A producer in a child process. It reads a topic and values per line, and prints the delivery errors. @param {string[]} command */
 function producerProcess(command) {
   const child = spawnBound(command, { stdio: ['pipe', 'pipe', 'pipe'] })
   let stderr = ''

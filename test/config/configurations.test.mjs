@@ -1,5 +1,5 @@
-// Every configuration of Kafka, as its own jar defines it, against the tables in src/config: names, types, defaults, update modes, synonyms,
-// and what happens to samples of values. Needs Kafka's jars (KAFKA_JARS, or those that scripts/peers.mjs fetches) and Java.
+// Compares the tables in src/config with the definitions in Kafka's jars: names, types, defaults, update modes, synonyms, and the
+// validation of sample values. Needs Java and Kafka's jars (KAFKA_JARS, or those that scripts/peers.mjs fetches).
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,7 +13,7 @@ const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
 const config = (module) => import(pathToFileURL(join(built, 'config', `${module}.js`)).href)
 
-/** Where our default is not Kafka's on purpose. The rows say why. */
+/** Defaults that deliberately differ from Kafka's. Each row in src/config gives its reason. */
 const differences = {
   'broker.heartbeat.interval.ms': '200',
   'broker.session.timeout.ms': '1300',
@@ -28,11 +28,14 @@ const differences = {
   'zookeeper.session.timeout.ms': '6000',
 }
 
-/** Values that Kafka judges elsewhere than in the definition (quorum), or takes by an accident of a regular expression. */
-const judgedElsewhere = new Set(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])
+/**
+ * Keys that Kafka validates outside their ConfigDef. `accidents` are samples that Kafka accepts only through a quirk of a regular
+ * expression.
+ */
+const validatedElsewhere = new Set(['controller.quorum.voters', 'controller.quorum.bootstrap.servers'])
 const accidents = new Set([','])
 
-function facts() {
+function kafkaDefinitions() {
   const classes = mkdtempSync(join(tmpdir(), 'odradek-config-facts-'))
   const classPath = join(jarsFolder(), '*')
   try {
@@ -60,7 +63,7 @@ describe('configurations', { skip: without('java') }, () => {
   let tables
 
   before(async () => {
-    const all = facts()
+    const all = kafkaDefinitions()
     keys = all.filter((it) => it.fact === 'key')
     values = all.filter((it) => it.fact === 'value')
     const { brokerConfigs, dynamicOnlyBrokerConfigs } = await config('broker-configs')
@@ -74,16 +77,16 @@ describe('configurations', { skip: without('java') }, () => {
     }
   })
 
-  test('each configuration of Kafka has a row, and no row is made up but those that are named after us', () => {
+  test("the tables have exactly Kafka's keys, plus odradek.* and zookeeper.*", () => {
     for (const [scope, table] of Object.entries(tables)) {
       const theirs = keys.filter((it) => it.scope === scope).map((it) => it.name)
-      // Those of ZooKeeper are of Kafka 3.9, the last release that had them
+      // The ZooKeeper keys come from Kafka 3.9, the last release that had them.
       const rows = [...table.keys()].filter((name) => !name.startsWith('odradek.') && !name.startsWith('zookeeper.'))
       assert.deepEqual(new Set(rows), new Set(theirs), scope)
     }
   })
 
-  test('type, default, importance, update mode and visibility are those of Kafka', () => {
+  test('type, default, importance, update mode and visibility match Kafka', () => {
     for (const it of keys) {
       const row = tables[it.scope]?.get(it.name)
       const fallback = it.required ? undefined : it.default
@@ -97,13 +100,13 @@ describe('configurations', { skip: without('java') }, () => {
     }
   })
 
-  test('defaults that differ on purpose are listed here and give a reason', () => {
+  test('each default that differs from Kafka is listed here and has a reason', () => {
     const found = Object.values(tables).flatMap((table) => [...table.values()].filter((row) => row.default !== row.kafkaDefault))
     assert.deepEqual(Object.fromEntries(found.map((row) => [row.name, row.default])), differences)
     for (const row of found) assert.notEqual(row.because, undefined, row.name)
   })
 
-  test('synonyms are those of Kafka, in its order', async () => {
+  test('synonyms and their order match Kafka', async () => {
     const { brokerSynonyms } = await config('broker-configs')
     const { topicSynonyms } = await config('topic-configs')
     for (const it of keys.filter((key) => key.scope === 'broker')) assert.deepEqual(brokerSynonyms(it.name), it.synonyms, it.name)
@@ -116,10 +119,10 @@ describe('configurations', { skip: without('java') }, () => {
     }
   })
 
-  test('a value is taken, told again, or refused with the sentence of Kafka', async () => {
+  test("sample values are normalized as in Kafka, or rejected with Kafka's message", async () => {
     const { canonical, parseValue } = await config('values')
     for (const it of values) {
-      if (judgedElsewhere.has(it.name) || accidents.has(it.sample)) continue
+      if (validatedElsewhere.has(it.name) || accidents.has(it.sample)) continue
       const row = tables[it.scope]?.get(it.name)
       const parsed = parseValue(row, it.sample)
       const ours = 'problem' in parsed ? { problem: parsed.problem } : { value: canonical(parsed.value, row.type) }
@@ -128,7 +131,7 @@ describe('configurations', { skip: without('java') }, () => {
   })
 })
 
-/** A row may write a default in a shorter form than Kafka prints it. @param {string} type @param {string | null} text */
+/** Converts a default as Kafka prints it to the shorter form that the rows use. @param {string} type @param {string | null} text */
 function asRow(type, text) {
   return type === 'double' && text !== null && Number.isInteger(Number(text)) && !text.includes('E') ? String(Number(text)) : text
 }

@@ -1,6 +1,6 @@
-// What becomes of a partition, beside Kafka's own PartitionChangeBuilder, over random partitions and wishes: elections of every kind, members that leave the
-// ISR or join it, lossy restarts, with eligible leader replicas and without. Left out is where this controller differs on purpose: the election of the last
-// known leader without anybody's wish, partitions of a single replica, and reassignments.
+// Compares partition changes with Kafka's PartitionChangeBuilder on random input: all election types, ISR shrinks and expansions, and
+// unclean restarts, with and without ELR. It omits the cases where the controller deliberately differs: automatic election of the last
+// known leader, partitions with one replica, and reassignments.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -12,7 +12,7 @@ const casesMax = 20_000
 
 const ascending = (ids) => [...ids].sort((a, b) => a - b)
 
-/** A partition as it can come to be, and what is wanted of it. */
+/** A reachable partition state and a requested change. */
 function randomCase(prng) {
   const some = (ids, chance) => ids.filter(() => prng.chance(chance))
   const replicas = prng.pick([
@@ -42,7 +42,7 @@ function randomCase(prng) {
   }
 }
 
-/** Members that are gone leave, one that is there joins, or nothing is said. */
+/** A target ISR: inactive replicas leave, an active replica joins, or the ISR is not specified. */
 function randomTarget(prng, replicas, isr, active, lossy) {
   if (lossy.length > 0) return isr.filter((id) => !lossy.includes(id))
   if (prng.chance(0.3)) return undefined
@@ -97,8 +97,8 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
   return [sorted(change.isr), number(change.leader, -2), number(change.leaderRecoveryState, -1), ...lists].join(' ')
 }
 
-describe('changes of partitions', { skip: without('java') }, () => {
-  test(`${casesMax} of them are Kafka's`, async () => {
+describe('partition changes', { skip: without('java') }, () => {
+  test(`${casesMax} random changes match Kafka`, async () => {
     const { partitionChange } = await load('controller', 'partitions', 'partition-change.js')
     const { Prng } = await load('base', 'prng.js')
     const prng = new Prng(seed)
@@ -109,7 +109,7 @@ describe('changes of partitions', { skip: without('java') }, () => {
       const ours = oursOf(partitionChange, one)
       return ours === theirs[at] ? [] : [`${lines[at]}\n  Kafka: ${theirs[at]}\n  here:  ${ours}`]
     })
-    assert.deepEqual(different.slice(0, 5), [], `${different.length} are different (seed ${seed})`)
+    assert.deepEqual(different.slice(0, 5), [], `${different.length} changes differ (seed ${seed})`)
     const kinds = new Set(theirs.map((it) => it.replaceAll(/\d/g, 'n')))
     assert.ok(kinds.size > 20, `${kinds.size} kinds of changes`)
   })

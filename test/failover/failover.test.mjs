@@ -1,18 +1,18 @@
-// The promise of the service, on real processes under a stock Java producer (acks=all): whichever node dies, stops or is restarted, what was
-// acknowledged is read back once and in order, and the producer stands still for less than a moment. A few rounds of each here;
-// `node test/failover/measure.mjs` gives the figures of many.
+// Failover on real processes under a stock Java producer (acks=all). Whichever node is killed, paused or restarted, every acknowledged
+// record must be read back once and in order, and the producer may stall only briefly. This file runs one round of each case; `node
+// test/failover/measure.mjs` measures many.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { agreesThrough, underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
-import { breaches, LoadedCluster, longestSilence } from './load.mjs'
+import { violations, LoadedCluster, longestSilence } from './load.mjs'
 
-/** What a busy machine may take; the goals themselves are an idle machine's (measure.mjs). Apache Kafka waits for its session timeout. */
+/** Limits that allow for a busy machine; measure.mjs gives the figures of an idle one. Apache Kafka waits for its session timeout. */
 const limitsMs = underTest === 'kafka' ? { kill: 30_000, stop: 30_000, term: 5000 } : { kill: 1500, stop: 3500, term: 500 }
-/** That a controller is gone is told by the end of its session with ZooKeeper alone. */
+/** In ZooKeeper mode, a lost controller is detected only when its session expires. */
 if (agreesThrough === 'zookeeper') Object.assign(limitsMs, { kill: 4500, stop: 5500 })
 
-test('the longest silence is found between two instants, edges included', () => {
+test('longestStall finds the longest interval without an acknowledgement, including the edges of the range', () => {
   const times = [10, 20, 50, 60, 200]
   assert.deepEqual(longestSilence(times, 15, 100), { begin: 60, end: 100 })
   assert.deepEqual(longestSilence(times, 15, 65), { begin: 20, end: 50 })
@@ -25,54 +25,54 @@ describe('failover under load', { skip: without('java') }, () => {
   /** @type {LoadedCluster} */
   let load
   before(async () => {
-    // a client that waits 30 s for a stopped broker would hide the failover
+    // With the default request timeout, the client would wait 30 s for a paused broker and hide the failover time.
     load = await LoadedCluster.start({ producer: { 'request.timeout.ms': 1500 } })
   })
   after(() => load?.stop())
 
   /** @param {import('node:test').TestContext} t @param {import('./load.mjs').Round} round */
-  const tell = (t, { gapMs, silenceMs, returnMs, backMs }) =>
+  const report = (t, { gapMs, stallMs, returnMs, backMs }) =>
     t.diagnostic(
-      `gap ${gapMs.toFixed(0)} ms, silence ${silenceMs.toFixed(0)} ms, on return ${returnMs.toFixed(0)} ms, in sync after ${backMs.toFixed(0)} ms`,
+      `gap ${gapMs.toFixed(0)} ms, stall ${stallMs.toFixed(0)} ms, stall on rejoin ${returnMs.toFixed(0)} ms, in sync after ${backMs.toFixed(0)} ms`,
     )
 
   for (const role of /** @type {const} */ (['controller', 'other'])) {
-    const who = role === 'controller' ? 'the leader that is the active controller' : 'a leader that is not the active controller'
-    test(`${who} is killed: another takes over and it comes back in sync`, async (t) => {
+    const subject = role === 'controller' ? 'the leader that is the active controller' : 'a leader that is not the active controller'
+    test(`${subject} is killed: another replica takes over, and the node rejoins the ISR after a restart`, async (t) => {
       const round = await load.round('SIGKILL', role)
-      tell(t, round)
+      report(t, round)
       assert.ok(round.gapMs <= limitsMs.kill, `gap ${round.gapMs} ms`)
     })
 
-    test(`${who} is stopped by SIGSTOP: another takes over, and it follows when it goes on`, async (t) => {
+    test(`${subject} is paused by SIGSTOP: another replica takes over, and the node resumes as a follower`, async (t) => {
       const round = await load.round('SIGSTOP', role)
-      tell(t, round)
+      report(t, round)
       assert.ok(round.gapMs <= limitsMs.stop, `gap ${round.gapMs} ms`)
     })
 
-    test(`${who} is asked to end by SIGTERM: it hands over first`, async (t) => {
+    test(`${subject} gets SIGTERM: it transfers leadership before it exits`, async (t) => {
       const round = await load.round('SIGTERM', role)
-      tell(t, round)
-      assert.ok(round.silenceMs <= limitsMs.term, `silence ${round.silenceMs} ms`)
+      report(t, round)
+      assert.ok(round.stallMs <= limitsMs.term, `stall ${round.stallMs} ms`)
     })
   }
 
-  test('a rolling restart of all nodes lets the producer go on', async (t) => {
-    const { silenceMs, tookMs } = await load.rollingRestart()
-    t.diagnostic(`longest silence ${silenceMs.toFixed(0)} ms in ${tookMs.toFixed(0)} ms`)
+  test('a rolling restart causes no send errors', async (t) => {
+    const { stallMs, tookMs } = await load.rollingRestart()
+    t.diagnostic(`longest stall ${stallMs.toFixed(0)} ms in ${tookMs.toFixed(0)} ms`)
     assert.deepEqual(load.errors, [])
   })
 
-  test('all nodes are killed at once and started again: they go on where they were', async (t) => {
-    const { silenceMs } = await load.killAll()
-    t.diagnostic(`silence ${silenceMs.toFixed(0)} ms`)
+  test('the cluster recovers after all nodes are killed at once', async (t) => {
+    const { stallMs } = await load.killAll()
+    t.diagnostic(`stall ${stallMs.toFixed(0)} ms`)
   })
 
-  test('after all that every acknowledged record is read back exactly once, in order, and no send has failed', async (t) => {
-    const verdict = await load.verify()
-    t.diagnostic(`${verdict.acknowledged} acknowledged, ${verdict.read} read`)
-    assert.ok(verdict.acknowledged > 1000)
-    assert.equal(verdict.acknowledged, verdict.sent)
-    assert.deepEqual(breaches(verdict), [])
+  test('after all faults, no send has failed and every acknowledged record is read exactly once, in order', async (t) => {
+    const result = await load.verify()
+    t.diagnostic(`${result.acknowledged} acknowledged, ${result.read} read`)
+    assert.ok(result.acknowledged > 1000)
+    assert.equal(result.acknowledged, result.sent)
+    assert.deepEqual(violations(result), [])
   })
 })

@@ -1,10 +1,10 @@
-// The figures of failover: many rounds of each signal, half of them with the leader as the active controller.
+// Measures failover over many rounds of each signal. In half of the rounds, the partition leader is also the active controller.
 //   node test/failover/measure.mjs [--rounds 30] [--signals KILL,STOP,TERM] [--roles controller,other] [--rolling 3] [--all 3] [--json FILE]
-// CLUSTER=kafka measures Apache Kafka in the same way. Prints a table; the exit status says whether anything was lost, doubled or out of order.
+// CLUSTER=kafka measures Apache Kafka. Prints a table, and exits with 1 if a record was lost, duplicated or reordered.
 import { writeFileSync } from 'node:fs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { underTest } from '../rig/cluster.mjs'
-import { breaches, LoadedCluster } from './load.mjs'
+import { violations, LoadedCluster } from './load.mjs'
 
 const values = optionsOf({
   rounds: { type: 'string', default: '30' },
@@ -15,7 +15,7 @@ const values = optionsOf({
   json: { type: 'string' },
 })
 
-/** A SIGSTOPped broker answers nothing and closes nothing: a client that waits 30 s for it would hide the failover. */
+/** A paused broker neither responds nor closes its connections. The default 30 s request timeout would hide the failover time. */
 const producers = { KILL: {}, TERM: {}, STOP: { 'request.timeout.ms': 1500 } }
 
 function quantile(numbers, share) {
@@ -26,15 +26,15 @@ function quantile(numbers, share) {
 const ms = (value) => value.toFixed(value < 100 ? 1 : 0).padStart(8)
 const rows = []
 const failures = []
-let title = false
+let hasTitle = false
 
 /** @param {string} name @param {number[]} numbers @param {number[]} returns @param {number[]} backs */
 function report(name, numbers, returns, backs) {
-  if (!title)
+  if (!hasTitle)
     process.stdout.write(
       `${underTest}\n${'scenario'.padEnd(30)}  rounds      p50      p99      max   return p50/max     in sync again p50/max   (ms)\n`,
     )
-  title = true
+  hasTitle = true
   const figures = [quantile(numbers, 0.5), quantile(numbers, 0.99), Math.max(...numbers)]
   const rest = [returns, backs].map((list) => `${ms(quantile(list, 0.5))} /${ms(Math.max(...list))}`).join('  ')
   process.stdout.write(`${name.padEnd(30)}  ${String(numbers.length).padStart(6)} ${figures.map(ms).join(' ')}  ${rest}\n`)
@@ -42,20 +42,20 @@ function report(name, numbers, returns, backs) {
 }
 
 /** @param {string} name @param {LoadedCluster} load */
-async function judge(name, load) {
-  const verdict = await load.verify()
-  const found = breaches(verdict)
-  const state = found.length === 0 ? 'none lost, doubled or out of order' : found.join('; ')
-  process.stdout.write(`  ${name}: ${verdict.acknowledged} acknowledged, ${verdict.read} read: ${state}\n`)
+async function verify(name, load) {
+  const result = await load.verify()
+  const found = violations(result)
+  const state = found.length === 0 ? 'none lost, duplicated or reordered' : found.join('; ')
+  process.stdout.write(`  ${name}: ${result.acknowledged} acknowledged, ${result.read} read: ${state}\n`)
   if (found.length > 0) failures.push(`${name}: ${state}`)
 }
 
 /** @param {string} name @param {Record<string, string | number>} producer @param {(load: LoadedCluster) => Promise<void>} work */
-async function under(name, producer, work) {
+async function withLoad(name, producer, work) {
   const load = await LoadedCluster.start({ producer })
   try {
     await work(load)
-    await judge(name, load)
+    await verify(name, load)
   } catch (error) {
     process.stdout.write(`${name}: ${error instanceof Error ? error.message : String(error)}\n${load.cluster.logTails()}\n`)
     failures.push(name)
@@ -66,13 +66,13 @@ async function under(name, producer, work) {
 
 const roles = values.roles.split(',')
 for (const signal of values.signals.split(',').filter((it) => it !== '')) {
-  await under(`SIG${signal}`, producers[signal], async (load) => {
+  await withLoad(`SIG${signal}`, producers[signal], async (load) => {
     for (const role of roles) {
       const rounds = []
       for (let i = 0; i < Math.ceil(Number(values.rounds) / roles.length); i += 1) rounds.push(await load.round(`SIG${signal}`, role))
       report(
         `SIG${signal}, leader is ${role === 'controller' ? 'controller' : role === 'other' ? 'not controller' : 'any'}`,
-        rounds.map(({ gapMs, silenceMs }) => (signal === 'TERM' ? silenceMs : gapMs)),
+        rounds.map(({ gapMs, stallMs }) => (signal === 'TERM' ? stallMs : gapMs)),
         rounds.map(({ returnMs }) => returnMs),
         rounds.map(({ backMs }) => backMs),
       )
@@ -84,17 +84,17 @@ for (const [name, count] of [
   ['killAll', Number(values.all)],
 ]) {
   if (count === 0) continue
-  await under(name, {}, async (load) => {
+  await withLoad(name, {}, async (load) => {
     const runs = []
     for (let i = 0; i < count; i += 1) runs.push(await (name === 'killAll' ? load.killAll() : load.rollingRestart()))
     report(
-      name === 'killAll' ? 'SIGKILL of all, started again' : 'rolling restart of all',
-      runs.map(({ silenceMs }) => silenceMs),
+      name === 'killAll' ? 'SIGKILL and restart of all' : 'rolling restart of all',
+      runs.map(({ stallMs }) => stallMs),
       [NaN],
       runs.map(({ tookMs }) => tookMs),
     )
   })
 }
 if (values.json !== undefined) writeFileSync(values.json, JSON.stringify({ underTest, rows, failures }, null, 2))
-if (failures.length > 0) process.stdout.write(`\nBroken promises:\n${failures.join('\n')}\n`)
+if (failures.length > 0) process.stdout.write(`\nViolations:\n${failures.join('\n')}\n`)
 process.exit(failures.length > 0 ? 1 : 0)

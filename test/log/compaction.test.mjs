@@ -1,6 +1,7 @@
-// The same log, compacted by Apache Kafka and by us, holds the same records; what we make of it passes Kafka's DumpLogSegments. A partition is written by our
-// log (every codec, idempotent producers, transactions that commit and abort), put into a Kafka broker's log directory, and cleaned there by Kafka's LogCleaner,
-// once as it is and again after each of some produced batches, so that tombstones and markers outlive their horizon; the same on our side. Needs Kafka's jars and Java.
+// Compacts the same log with Apache Kafka and with Odradek, and compares the records. Odradek's result must also pass Kafka's
+// DumpLogSegments. Odradek writes the partition (several codecs, idempotent producers, committed and aborted transactions), and the test
+// copies it into a Kafka broker's log directory. Both sides clean it once, and again after each of several more batches, so that tombstones
+// and markers pass their delete horizon. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
@@ -16,16 +17,16 @@ import { removeFolder } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 
 /** @param {string} module */
-const ours = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
-const { SystemDisk } = await ours('node/system/disk')
-const { PartitionLog } = await ours('log/partition-log')
-const { OpenFiles } = await ours('log/open-files')
-const { TailBudget } = await ours('log/tail')
-const { defaultLogConfig } = await ours('log/log-config')
-const { CleanerThrottle } = await ours('log/compaction/cleaning-run')
-const { controlKey } = await ours('protocol/records/control-batches')
-const { decodeRecords } = await ours('protocol/records/records')
-const { Prng } = await ours('base/prng')
+const load = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
+const { SystemDisk } = await load('node/system/disk')
+const { PartitionLog } = await load('log/partition-log')
+const { OpenFiles } = await load('log/open-files')
+const { TailBudget } = await load('log/tail')
+const { defaultLogConfig } = await load('log/log-config')
+const { CleanerThrottle } = await load('log/compaction/cleaning-run')
+const { controlKey } = await load('protocol/records/control-batches')
+const { decodeRecords } = await load('protocol/records/records')
+const { Prng } = await load('base/prng')
 
 const segmentBytes = 4000
 const deleteRetentionMs = 1500
@@ -43,13 +44,13 @@ const clock = {
   endOfIteration: (run) => queueMicrotask(run),
 }
 
-/** @param {string} folder @param {object} [config] */
-function openLog(folder, config = {}) {
+/** @param {string} directory @param {object} [config] */
+function openLog(directory, config = {}) {
   const disk = new SystemDisk()
   return PartitionLog.open(
     { clock: clock, disk, log: { write: () => undefined } },
     {
-      directory: join(folder, 't-0'),
+      directory: join(directory, 't-0'),
       topic: 't',
       partition: 0,
       topicId,
@@ -72,8 +73,8 @@ function openLog(folder, config = {}) {
   )
 }
 
-/** @param {any} log @param {object} [means] */
-async function clean(log, means = {}) {
+/** @param {any} log @param {object} [options] */
+async function clean(log, options = {}) {
   const outcome = await log.clean(
     {
       dedupeBytesMax: 1 << 24,
@@ -83,7 +84,7 @@ async function clean(log, means = {}) {
       bytesPerSecondMax: Infinity,
       hashSecret: Buffer.alloc(16, 1),
       isStopped: () => false,
-      ...means,
+      ...options,
     },
     log.logEndOffset,
     Date.now(),
@@ -92,8 +93,8 @@ async function clean(log, means = {}) {
   return outcome
 }
 
-/** Random batches, and at the end a segment of one batch that grows. @param {any} log @param {number} seed */
-function writeStory(log, seed) {
+/** Appends random batches, then rolls and appends one batch to the active segment. @param {any} log @param {number} seed */
+function writeRandomBatches(log, seed) {
   const prng = new Prng(seed)
   const open = new Set()
   const sequences = new Map()
@@ -129,7 +130,7 @@ function writeStory(log, seed) {
   append({}, [{ key: Buffer.from('active'), value: Buffer.from('0') }])
 }
 
-/** A batch that makes a segment of its own, whatever comes before it. @param {number} round */
+/** A batch large enough to force a segment roll. @param {number} round */
 function trigger(round) {
   const values =
     round === 1
@@ -143,13 +144,13 @@ function trigger(round) {
   return buildBatch({ timestamp: Date.now() }, [...records, { key: Buffer.from('filling'), value: Buffer.alloc(segmentBytes - 170, 'f') }])
 }
 
-/** Every record of every segment in a folder, markers by their type; and the batches that have any. @param {string} folder */
-function contentOf(folder) {
+/** Describes the records, markers and non-empty batches of all segments in a directory. @param {string} directory */
+function contentOf(directory) {
   const records = []
   const batches = []
-  for (const name of readdirSync(folder).sort()) {
+  for (const name of readdirSync(directory).sort()) {
     if (!name.endsWith('.log')) continue
-    const bytes = readFileSync(join(folder, name))
+    const bytes = readFileSync(join(directory, name))
     for (const { at, header } of batchHeader.batchHeaders(bytes)) {
       assert.ok(batchHeader.batchCrcIsValid(bytes, at, header.sizeBytes))
       if (header.recordCount === 0) continue
@@ -165,8 +166,8 @@ function contentOf(folder) {
   return { records, batches }
 }
 
-/** @param {string} folder */
-function dumpLog(folder) {
+/** @param {string} directory */
+function dumpLog(directory) {
   const run = (/** @type {string[]} */ ...args) => {
     const { status, stdout, stderr } = dumpLogSegments(...args)
     assert.equal(status, 0, stderr)
@@ -175,16 +176,16 @@ function dumpLog(folder) {
     return stdout
   }
   const paths = (/** @type {RegExp} */ pattern) =>
-    readdirSync(folder)
+    readdirSync(directory)
       .filter((name) => pattern.test(name))
-      .map((name) => join(folder, name))
+      .map((name) => join(directory, name))
       .join(',')
   run('--index-sanity-check', '--files', paths(/\.(time)?index$/))
   run('--verify-index-only', '--files', paths(/\.(time)?index$/))
   return run('--deep-iteration', '--print-data-log', '--files', paths(/\.log$/))
 }
 
-/** A broker with a compacted topic whose only partition is our log in `source`. @param {string} source */
+/** Prepares a stopped Kafka broker with a compacted topic whose only partition is a copy of `source`. @param {string} source */
 async function kafkaWith(source) {
   const properties = {
     'log.cleaner.backoff.ms': 100,
@@ -204,32 +205,32 @@ async function kafkaWith(source) {
   const created = await cluster.ask('createTopics', 7, { topics: [topic], timeoutMs: 10_000 })
   assert.equal(created.topics[0].errorCode, ErrorCode.NONE, created.topics[0].errorMessage)
   const data = join(cluster.folder, 'data-1')
-  const folder = join(data, 't-0')
-  await until('the partition has its folder', () => Promise.resolve(existsSync(join(folder, 'partition.metadata'))))
+  const partitionDirectory = join(data, 't-0')
+  await until('the partition directory exists', () => Promise.resolve(existsSync(join(partitionDirectory, 'partition.metadata'))))
   const [node] = cluster.nodes
   assert.ok(node !== undefined)
   node.kill('SIGKILL')
   await node.waitDown()
-  for (const name of readdirSync(folder)) if (name !== 'partition.metadata') rmSync(join(folder, name))
+  for (const name of readdirSync(partitionDirectory)) if (name !== 'partition.metadata') rmSync(join(partitionDirectory, name))
   for (const name of readdirSync(source))
-    if (/\.(log|index|timeindex)$|^leader-epoch/.test(name)) cpSync(join(source, name), join(folder, name))
-  return { cluster, node, data, folder }
+    if (/\.(log|index|timeindex)$|^leader-epoch/.test(name)) cpSync(join(source, name), join(partitionDirectory, name))
+  return { cluster, node, data, partitionDirectory }
 }
 
-/** How far Kafka's cleaner has come. @param {string} data */
+/** The offset up to which Kafka has cleaned the partition. @param {string} data */
 function cleanedBelow(data) {
   const path = join(data, 'cleaner-offset-checkpoint')
   return existsSync(path) ? Number(/^t 0 (\d+)$/m.exec(readFileSync(path, 'utf8'))?.[1] ?? -1) : -1
 }
 
 test(
-  "a log compacted by Kafka and by us holds the same records, round after round, and Kafka's dump-log reads ours",
+  "Kafka and Odradek compact a log to the same records in every round, and Kafka's dump-log reads the result",
   { skip: without('java') },
   async (t) => {
-    const folder = temporaryFolder('compaction')
-    const log = await openLog(folder)
-    writeStory(log, 11)
-    const { cluster, node, data, folder: theirs } = await kafkaWith(join(folder, 't-0'))
+    const directory = temporaryFolder('compaction')
+    const log = await openLog(directory)
+    writeRandomBatches(log, 11)
+    const { cluster, node, data, partitionDirectory: theirs } = await kafkaWith(join(directory, 't-0'))
     try {
       await node.restart()
       for (let round = 0; round < 4; round += 1) {
@@ -238,35 +239,35 @@ test(
           const batch = trigger(round)
           const leader = await cluster.leaderOf('t')
           const body = { acks: -1, timeoutMs: 5000, topicData: [{ name: 't', partitionData: [{ index: 0, records: Buffer.from(batch) }] }] }
-          const answer = await ask(leader.port, 'produce', 12, body, 10_000)
-          assert.equal(answer.responses[0].partitionResponses[0].errorCode, ErrorCode.NONE)
+          const response = await ask(leader.port, 'produce', 12, body, 10_000)
+          assert.equal(response.responses[0].partitionResponses[0].errorCode, ErrorCode.NONE)
           assert.equal(log.appendAsLeader(batch, 1, Date.now()).kind, 'appended')
         }
         const done = await clean(log)
         await until(`Kafka has cleaned below ${done.cleanedOffset}`, () => Promise.resolve(cleanedBelow(data) === done.cleanedOffset), {
           timeoutMs: 60_000,
         })
-        const [mine, other] = [contentOf(join(folder, 't-0')), contentOf(theirs)]
-        assert.deepEqual(mine.records, other.records, `records after round ${round}`)
-        assert.deepEqual(mine.batches, other.batches, `batches after round ${round}`)
-        t.diagnostic(`round ${round}: ${mine.records.length} records in ${mine.batches.length} batches, ${log.sizeBytes} bytes`)
+        const [odradek, other] = [contentOf(join(directory, 't-0')), contentOf(theirs)]
+        assert.deepEqual(odradek.records, other.records, `records after round ${round}`)
+        assert.deepEqual(odradek.batches, other.batches, `batches after round ${round}`)
+        t.diagnostic(`round ${round}: ${odradek.records.length} records in ${odradek.batches.length} batches, ${log.sizeBytes} bytes`)
       }
-      assert.match(dumpLog(join(folder, 't-0')), new RegExp(`lastOffset: ${log.logEndOffset - 1} `))
+      assert.match(dumpLog(join(directory, 't-0')), new RegExp(`lastOffset: ${log.logEndOffset - 1} `))
     } catch (error) {
       t.diagnostic(node.logTail())
       throw error
     } finally {
       await cluster.stop()
       await log.close()
-      removeFolder(folder)
+      removeFolder(directory)
     }
   },
 )
 
-test('1,000,000 commits of 100 keys become a few KiB, and the event loop is never held up for long', async (t) => {
-  const folder = temporaryFolder('compaction')
+test('1,000,000 commits of 100 keys compact to a few KiB without a long event-loop stall', async (t) => {
+  const directory = temporaryFolder('compaction')
   try {
-    const log = await openLog(folder, { segmentBytes: 16 * 1024 * 1024, indexIntervalBytes: 4096 })
+    const log = await openLog(directory, { segmentBytes: 16 * 1024 * 1024, indexIntervalBytes: 4096 })
     const records = Array.from({ length: 100 }, (_, i) => ({
       key: Buffer.from(`offset-commit of group-${i} topic t partition 0`),
       value: Buffer.alloc(30, i),
@@ -285,13 +286,13 @@ test('1,000,000 commits of 100 keys become a few KiB, and the event loop is neve
     const ms = performance.now() - started
     delay.disable()
     t.diagnostic(
-      `${before} bytes became ${log.sizeBytes} in ${Math.round(ms)} ms; the loop stood still for ${(delay.max / 1e6).toFixed(1)} ms at most, ${(delay.percentile(99) / 1e6).toFixed(1)} ms at the 99th percentile`,
+      `compacted ${before} bytes to ${log.sizeBytes} in ${Math.round(ms)} ms; event-loop delay max ${(delay.max / 1e6).toFixed(1)} ms, p99 ${(delay.percentile(99) / 1e6).toFixed(1)} ms`,
     )
     assert.ok(log.sizeBytes < 16 * 1024, `${log.sizeBytes} bytes`)
     assert.equal(log.logEndOffset, 1_000_000)
     assert.ok(delay.max / 1e6 < 100, `${delay.max / 1e6} ms`)
     await log.close()
   } finally {
-    removeFolder(folder)
+    removeFolder(directory)
   }
 })

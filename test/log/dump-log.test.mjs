@@ -1,5 +1,5 @@
-// The files of a partition as we write them, read by Kafka's own DumpLogSegments: segments, both indexes, producer snapshots; after a roll, a
-// truncation, a clean close, and as a killed process leaves them. Needs Kafka's jars and Java.
+// Kafka's DumpLogSegments reads the segments, indexes and producer snapshots that Odradek writes, after rolls and a truncation, both
+// cleanly closed and as a crash leaves them. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,7 +11,7 @@ import { root, without } from '../rig/peers.mjs'
 
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 /** @param {string} module */
-const ours = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
+const load = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
 
 /** @param {...string} args */
 function dumpLog(...args) {
@@ -30,19 +30,19 @@ const clock = {
   endOfIteration: (run) => queueMicrotask(run),
 }
 
-/** A log in `folder`/t-0 with many kinds of batches. @param {string} folder */
-async function writeLog(folder) {
-  const { SystemDisk } = await ours('node/system/disk')
-  const { PartitionLog } = await ours('log/partition-log')
-  const { OpenFiles } = await ours('log/open-files')
-  const { TailBudget } = await ours('log/tail')
-  const { defaultLogConfig } = await ours('log/log-config')
-  const { buildBatch } = await ours('protocol/records/batch-builder')
+/** Writes partition t-0 with many kinds of batches. @param {string} directory */
+async function writeLog(directory) {
+  const { SystemDisk } = await load('node/system/disk')
+  const { PartitionLog } = await load('log/partition-log')
+  const { OpenFiles } = await load('log/open-files')
+  const { TailBudget } = await load('log/tail')
+  const { defaultLogConfig } = await load('log/log-config')
+  const { buildBatch } = await load('protocol/records/batch-builder')
   const disk = new SystemDisk()
   const log = await PartitionLog.open(
     { clock, disk, log: { write: () => undefined } },
     {
-      directory: join(folder, 't-0'),
+      directory: join(directory, 't-0'),
       topic: 't',
       partition: 0,
       topicId: 'AbCdEfGhIjKlMnOpQrStUv',
@@ -81,16 +81,16 @@ async function writeLog(folder) {
   return log
 }
 
-/** @param {string} folder @param {number} logEndOffset */
-function checkWithKafka(folder, logEndOffset) {
-  const names = readdirSync(folder).sort()
-  const paths = (suffix) => names.filter((name) => name.endsWith(suffix)).map((name) => join(folder, name))
-  const complaints = /exception|corrupt|mismatch|out of order|isvalid: false|Found timestamp|not found|failed/gi
+/** @param {string} directory @param {number} logEndOffset */
+function checkWithKafka(directory, logEndOffset) {
+  const names = readdirSync(directory).sort()
+  const paths = (suffix) => names.filter((name) => name.endsWith(suffix)).map((name) => join(directory, name))
+  const errorPattern = /exception|corrupt|mismatch|out of order|isvalid: false|Found timestamp|not found|failed/gi
   const logs = dumpLog('--deep-iteration', '--print-data-log', '--files', paths('.log').join(','))
-  assert.deepEqual(logs.match(complaints), null, logs.slice(0, 2000))
+  assert.deepEqual(logs.match(errorPattern), null, logs.slice(0, 2000))
   const last = [...logs.matchAll(/lastOffset: (\d+)/g)].at(-1)
   assert.equal(Number(last?.[1]) + 1, logEndOffset)
-  // Both checks of an index: against its own rules, and entry by entry against the segment.
+  // The first flag checks an index by itself; the second checks each entry against the segment.
   for (const flag of ['--index-sanity-check', '--verify-index-only']) {
     const indexes = dumpLog(flag, '--files', [...paths('.index'), ...paths('.timeindex')].join(','))
     assert.deepEqual(
@@ -100,34 +100,34 @@ function checkWithKafka(folder, logEndOffset) {
     )
   }
   const snapshots = dumpLog('--files', paths('.snapshot').join(','))
-  assert.deepEqual(snapshots.match(complaints), null)
+  assert.deepEqual(snapshots.match(errorPattern), null)
   return { logs: paths('.log').length, indexes: paths('.index').length, snapshots: (snapshots.match(/producerId: /g) ?? []).length }
 }
 
 const needs = { skip: without('java') }
 
-test("Kafka's dump-log reads a cleanly closed partition without complaint", needs, async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-log-'))
+test("Kafka's dump-log finds no errors in a cleanly closed partition", needs, async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-log-'))
   try {
-    const log = await writeLog(folder)
+    const log = await writeLog(directory)
     const end = log.logEndOffset
     await log.close()
-    const seen = checkWithKafka(join(folder, 't-0'), end)
+    const seen = checkWithKafka(join(directory, 't-0'), end)
     assert.ok(seen.logs >= 3 && seen.indexes === seen.logs && seen.snapshots > 0, JSON.stringify(seen))
-    assert.match(readFileSync(join(folder, 't-0', 'leader-epoch-checkpoint'), 'utf8'), /^0\n7\n0 0\n/)
-    assert.equal(readFileSync(join(folder, 't-0', 'partition.metadata'), 'utf8'), 'version: 0\ntopic_id: AbCdEfGhIjKlMnOpQrStUv')
+    assert.match(readFileSync(join(directory, 't-0', 'leader-epoch-checkpoint'), 'utf8'), /^0\n7\n0 0\n/)
+    assert.equal(readFileSync(join(directory, 't-0', 'partition.metadata'), 'utf8'), 'version: 0\ntopic_id: AbCdEfGhIjKlMnOpQrStUv')
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 })
 
-test("Kafka's dump-log reads what a killed process leaves without complaint", needs, async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-log-'))
+test("Kafka's dump-log finds no errors in a partition that was not closed", needs, async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-log-'))
   try {
-    const log = await writeLog(folder)
-    checkWithKafka(join(folder, 't-0'), log.logEndOffset)
+    const log = await writeLog(directory)
+    checkWithKafka(join(directory, 't-0'), log.logEndOffset)
     log.abandon()
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 })

@@ -1,7 +1,8 @@
-// How long a cleaning of a compacted log keeps the event loop at a time, and how much it cleans in a second. One log in this process, on the real disk.
-//   node test/measure/compaction.mjs [--megabytes 256] [--batch 100] [--dir FOLDER]     --batch: records of 1,000 bytes in each; --dir: on which disk
-// Between two turns the processor time of the process is taken, not the clock's: others on the machine do not count, and threads of the pool do, so that a turn is
-// rather shorter than what is shown.
+// Measures the cleaner's longest time slice and its throughput, on one log in this process and on a real disk.
+//   node test/measure/compaction.mjs [--megabytes 256] [--batch 100] [--dir DIRECTORY]
+// --batch is the number of 1,000-byte records per batch; --dir selects the disk.
+// Slices are measured in process CPU time, not wall time. That excludes other processes but includes the thread pool, so real slices are
+// somewhat shorter than reported.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -29,11 +30,11 @@ const keys = 20_000
 
 /** @param {string} codec */
 async function measure(codec) {
-  const folder = mkdtempSync(join(values.dir ?? tmpdir(), 'odradek-compaction-'))
+  const directory = mkdtempSync(join(values.dir ?? tmpdir(), 'odradek-compaction-'))
   try {
     const ports = systemPorts({ write: () => {} })
     const log = await PartitionLog.open(ports, {
-      directory: join(folder, 't-0'),
+      directory: join(directory, 't-0'),
       topic: 't',
       partition: 0,
       topicId: 'AbCdEfGhIjKlMnOpQrStUv',
@@ -46,18 +47,18 @@ async function measure(codec) {
       onCorruption: 'refuse',
     })
     const bytes = fill(log, codec)
-    const { turns, ms, outcome } = await cleaned(log, new CleanerThrottle(ports.clock))
+    const { slices, ms, outcome } = await timeCleaning(log, new CleanerThrottle(ports.clock))
     await log.close()
-    const at = (/** @type {number} */ share) => (turns[Math.ceil(turns.length * share) - 1] ?? 0).toFixed(1)
+    const at = (/** @type {number} */ share) => (slices[Math.ceil(slices.length * share) - 1] ?? 0).toFixed(1)
     const before = Math.round(outcome.bytesBefore / 1e6)
     const speed = Math.round(bytes / 1000 / ms)
-    return `${codec.padEnd(7)} ${Math.round(bytes / 1e6)} MB of records, ${before} MB in the log: longest turns ${at(1)} and ${at(0.999)} ms (p99.9); ${speed} MB of records/s`
+    return `${codec.padEnd(7)} ${Math.round(bytes / 1e6)} MB of records, ${before} MB in the log: time slice max ${at(1)} ms, p99.9 ${at(0.999)} ms; ${speed} MB of records/s`
   } finally {
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
 }
 
-/** Values of which half can be compressed. @param {any} log @param {string} codec */
+/** Fills the log with values that are half compressible. @param {any} log @param {string} codec */
 function fill(log, codec) {
   let bytes = 0
   for (let number = 0; bytes < Number(values.megabytes) * 1e6; number += recordsPerBatch) {
@@ -74,9 +75,9 @@ function fill(log, codec) {
 }
 
 /** @param {any} log @param {any} throttle */
-async function cleaned(log, throttle) {
+async function timeCleaning(log, throttle) {
   /** @type {number[]} */
-  const turns = []
+  const slices = []
   let isOver = false
   const watch = (async () => {
     let before = process.cpuUsage()
@@ -84,11 +85,11 @@ async function cleaned(log, throttle) {
       await new Promise((resolve) => void setImmediate(resolve))
       const { user, system } = process.cpuUsage(before)
       before = process.cpuUsage()
-      turns.push((user + system) / 1000)
+      slices.push((user + system) / 1000)
     }
   })()
   const began = process.cpuUsage()
-  const means = {
+  const options = {
     dedupeBytesMax: 64 * 1024 * 1024,
     loadFactor: 0.9,
     ioBufferBytes: 256 * 1024,
@@ -97,12 +98,12 @@ async function cleaned(log, throttle) {
     hashSecret: Buffer.alloc(16, 7),
     isStopped: () => false,
   }
-  const outcome = await log.clean(means, log.logEndOffset, Date.now())
+  const outcome = await log.clean(options, log.logEndOffset, Date.now())
   const { user, system } = process.cpuUsage(began)
   isOver = true
   await watch
-  if (outcome.kind !== 'cleaned') throw new Error(`the cleaning ended with ${JSON.stringify(outcome)}`)
-  return { turns: turns.sort(ascending), ms: (user + system) / 1000, outcome }
+  if (outcome.kind !== 'cleaned') throw new Error(`cleaning failed: ${JSON.stringify(outcome)}`)
+  return { slices: slices.sort(ascending), ms: (user + system) / 1000, outcome }
 }
 
 for (const codec of ['none', 'lz4', 'snappy', 'gzip']) process.stdout.write(`${await measure(codec)}\n`)

@@ -1,12 +1,16 @@
-// What a sync before each acknowledgement costs: acks=all on one cluster of three, topics with and without flush.messages=1, by turns.
-//   node test/measure/durable.mjs [--seconds 3] [--turns 3] [--dir FOLDER]     --dir: on which disk
-// Latency: one producer, one record at a time. Many: 64 producers, one record each at a time, all to one partition (what group commit is for).
-// Bulk: 12 partitions, each with a batch of 100 records of 1,000 bytes under way. The producers are ours, in this process: it shares the machine.
+// Measures the cost of an fsync before each acknowledgement: acks=all on three nodes, alternating between topics with and without
+// flush.messages=1.
+//   node test/measure/durable.mjs [--seconds 3] [--turns 3] [--dir DIRECTORY]     --dir selects the disk
+// Workloads:
+//   latency   one producer with one record in flight
+//   many      64 producers on one partition, each with one record in flight (exercises group commit)
+//   bulk      12 partitions, each with a batch of 100 records of 1,000 bytes in flight
+// The producers use Odradek's own client and run in this process, so they share the machine with the cluster.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { optionsOf } from '../../scripts/options.mjs'
 import { ascending, startCluster } from '../rig/cluster.mjs'
-import { clusterClient } from '../storage/build.mjs'
+import { clusterClient } from '../storage/cluster-client.mjs'
 
 const values = optionsOf({ seconds: { type: 'string', default: '3' }, turns: { type: 'string', default: '3' }, dir: { type: 'string' } })
 const seconds = Number(values.seconds)
@@ -46,8 +50,8 @@ async function run(cluster, topic, { producers, partitions, records, bytes }) {
   return { times, perSecond: (times.length * records * 1000) / ms, megabytes: (times.length * records * bytes) / 1000 / ms }
 }
 
-const folder = values.dir === undefined ? undefined : mkdtempSync(join(values.dir, 'odradek-durable-'))
-const cluster = await startCluster({ kind: 'odradek', ...(folder === undefined ? {} : { dir: folder }) })
+const directory = values.dir === undefined ? undefined : mkdtempSync(join(values.dir, 'odradek-durable-'))
+const cluster = await startCluster({ kind: 'odradek', ...(directory === undefined ? {} : { dir: directory }) })
 try {
   const client = clusterClient(cluster.nodes)
   for (const mode of modes) {
@@ -57,10 +61,10 @@ try {
   }
   client.close()
   for (const name of Object.keys(loads)) await cluster.waitInSync(...modes.map((mode) => `${name}-${mode}`))
-  process.stdout.write('               ms to the answer: p50      p99      max     records/s     MB/s\n')
+  process.stdout.write('                   latency (ms): p50      p99      max     records/s     MB/s\n')
   for (const [name, load] of Object.entries(loads)) {
     const found = new Map(modes.map((mode) => [mode, { times: /** @type {number[]} */ ([]), perSecond: 0, megabytes: 0 }]))
-    for (let turn = 0; turn < Number(values.turns); turn += 1)
+    for (let round = 0; round < Number(values.turns); round += 1)
       for (const [mode, sum] of found) {
         const one = await run(cluster, `${name}-${mode}`, load)
         sum.times.push(...one.times)
@@ -76,6 +80,6 @@ try {
   }
 } finally {
   await cluster.stop()
-  if (folder !== undefined) rmSync(folder, { recursive: true, force: true })
+  if (directory !== undefined) rmSync(directory, { recursive: true, force: true })
 }
 process.exit(0)

@@ -1,7 +1,9 @@
-// The gaps of the event loops of three nodes while they have large things to do (the benchmark's cases `gaps-…`), seen from within by Node's `monitorEventLoopDelay`.
-//   node test/measure/loop.mjs [--rounds 3] [--only creation]      (cases in whose name that stands; TMPDIR says where the data are, and only a disk has cold reads)
-// Each case has a new cluster in each round, and a line: the gaps of the thread that has the worst, and beside them the benchmark's own figure. That one is stricter: a gap
-// counts once here however long it is, there it counts for every question that falls into it, and so does the time for which whoever asks has no processor.
+// Measures event-loop delay inside three nodes with `monitorEventLoopDelay`, during the benchmark's heavy `gaps-…` cases.
+//   node test/measure/loop.mjs [--rounds 3] [--only creation]
+// --only selects cases by substring. TMPDIR sets the data location; cold reads need a real disk.
+// Each case gets a new cluster per round and prints one line: the delay of the worst thread, and the benchmark's own latency figure. The
+// latter is stricter. It counts a stall once for every request that it delays, not just once, and includes time in which the client waits
+// for a CPU.
 import { tmpdir } from 'node:os'
 import { chosen } from '../../bench/cases.mjs'
 import { fileSystemOf, settle } from '../../bench/machine.mjs'
@@ -10,7 +12,7 @@ import { properties, Subject } from '../../bench/subject.mjs'
 import { warmUp, works } from '../../bench/works.mjs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
-import { askThreads, loadIntoThreads } from './threads.mjs'
+import { sampleThreads, loadIntoThreads } from './threads.mjs'
 
 const warmUpSeconds = 5
 const values = optionsOf({ rounds: { type: 'string', default: '3' }, only: { type: 'string', default: '' } })
@@ -19,22 +21,22 @@ const cases = chosen(['gaps'], false).filter(({ name, needsDisk }) => name.inclu
 
 /** @param {Subject} subject @param {import('../../bench/cases.mjs').Case} given */
 async function measure(subject, { tool, settings, unit, amount }) {
-  const ask = async () => (await Promise.all(subject.cluster.nodes.map(askThreads))).flat()
-  let told = ''
+  const sample = async () => (await Promise.all(subject.cluster.nodes.map(sampleThreads))).flat()
+  let summary = ''
   const watch = async () => {
-    await ask()
+    await sample()
     return async () => {
-      const threads = await ask()
+      const threads = await sample()
       const worst = (/** @type {string} */ what) => Math.max(...threads.map((it) => it[what])).toFixed(1)
-      told = `gap p99 ${worst('p99')} ms, longest ${worst('max')}`
+      summary = `event-loop delay p99 ${worst('p99')} ms, max ${worst('max')} ms`
     }
   }
   const before = await subject.epochs()
   await settle()
-  const strangers = new Strangers(() => subject.pids)
+  const otherProcesses = new Strangers(() => subject.pids)
   const { value } = await works[tool]({ subject, settings, unit, amount: amount.full, scale: 1, watch })
-  const others = strangers.processors().toFixed(2)
-  return `${told}; answers p99 ${value.toFixed(1)} ms; ${(await subject.epochs()) - before} elections; others had ${others} processors`
+  const others = otherProcesses.processors().toFixed(2)
+  return `${summary}; request latency p99 ${value.toFixed(1)} ms; ${(await subject.epochs()) - before} elections; other processes used ${others} CPUs`
 }
 
 for (let round = 1; round <= Number(values.rounds); round += 1) {

@@ -1,8 +1,11 @@
-// Whether a cluster grows: resident memory and open files of three nodes while 5,000 records of 1 KiB are written a second, and read as they come.
-//   node test/measure/memory.mjs [--minutes 60] [--warm-up 40] [--dir FOLDER] [--collect]      FOLDER keeps some 500 MB for each node
-// The nodes are left alone, so this is what an operator sees. Every five minutes a line with the medians of these minutes: what is resident, and how much of that is
-// anonymous (the rest is the program's file, which the system takes and gives as it likes). The warm-up is long: V8 goes on compiling what is done once in some seconds.
-// Where that grows, --collect tells garbage from a leak: all threads collect theirs every minute, and what is left is told in its place.
+// Looks for leaks: tracks the resident memory and open files of three nodes while 5,000 records of 1 KiB per second are produced and
+// consumed.
+//   node test/measure/memory.mjs [--minutes 60] [--warm-up 40] [--dir DIRECTORY] [--collect]      needs about 500 MB of disk per node
+// By default the nodes are not instrumented, so the figures are those an operator sees. Every five minutes it prints the median resident
+// and anonymous memory; the difference is the mapped executable, which the kernel pages in and out. The warm-up is long because V8 keeps
+// compiling code that runs only every few seconds.
+// If memory grows, --collect distinguishes garbage from a leak: it collects garbage in all threads every minute and reports the live memory
+// instead.
 import { readdirSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,7 +15,7 @@ import { median } from '../../bench/results.mjs'
 import { checked } from '../../bench/work.mjs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
-import { heapLeft, makeMeasurable } from './heap.mjs'
+import { sampleHeap, enableHeapSampling } from './heap.mjs'
 
 const spanMinutes = 5
 const requestsPerSecond = 500
@@ -20,7 +23,7 @@ const content = { batchBytes: 10_600, recordSize: 1024, codec: 'none' }
 const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
 const topicSettings = { 'segment.bytes': 16_000_000, 'retention.bytes': 32_000_000 }
 
-/** Of the line that fits best, by least squares. @param {readonly (readonly [number, number])[]} points */
+/** The slope of the least-squares line. @param {readonly (readonly [number, number])[]} points */
 function slopeOf(points) {
   const mean = (/** @type {0 | 1} */ at) => points.reduce((sum, point) => sum + point[at], 0) / points.length
   const [x, y] = [mean(0), mean(1)]
@@ -28,12 +31,12 @@ function slopeOf(points) {
   return points.reduce((sum, [at, value]) => sum + (at - x) * (value - y), 0) / covered
 }
 
-/** MiB, by what they are. @typedef {Record<string, number>} Figures */
+/** MiB by category. @typedef {Record<string, number>} Figures */
 
 /** @param {import('../rig/node.mjs').Node} node @returns {Promise<Figures>} */
 async function afterCollection(node) {
-  const { objects, buffers, heap } = await heapLeft(node)
-  return { objects: objects / 2 ** 20, buffers: buffers / 2 ** 20, 'beside the heaps': node.rssMiB() - heap / 2 ** 20 }
+  const { objects, buffers, heap } = await sampleHeap(node)
+  return { objects: objects / 2 ** 20, buffers: buffers / 2 ** 20, 'outside the heaps': node.rssMiB() - heap / 2 ** 20 }
 }
 
 /** @param {import('../rig/node.mjs').Node} node @returns {Promise<Figures>} */
@@ -42,10 +45,13 @@ async function fromOutside(node) {
   return { resident: node.rssMiB(), anonymous: Number(anonymousKiB) / 1024 }
 }
 
-/** Each figure of each node over several looks, made into one. @param {Figures[][]} looks @param {(series: number[]) => number} summary @returns {Figures[]} */
-function summarized(looks, summary) {
-  return looks[0].map((figures, node) =>
-    Object.fromEntries(Object.keys(figures).map((name) => [name, summary(looks.map((look) => look[node][name]))])),
+/**
+ * Reduces several samples to one value per node and category.
+ * @param {Figures[][]} samples @param {(series: number[]) => number} summary @returns {Figures[]}
+ */
+function summarized(samples, summary) {
+  return samples[0].map((figures, node) =>
+    Object.fromEntries(Object.keys(figures).map((name) => [name, summary(samples.map((sample) => sample[node][name]))])),
   )
 }
 
@@ -64,13 +70,13 @@ const values = optionsOf({
 const { figuresOf, everyMs } = values.collect ? { figuresOf: afterCollection, everyMs: 60_000 } : { figuresOf: fromOutside, everyMs: 5_000 }
 const warmUpSpans = Math.ceil(Number(values['warm-up']) / spanMinutes)
 const spans = Math.ceil(Number(values.minutes) / spanMinutes) + warmUpSpans
-/** The load goes on for a little longer than is looked at. */
+/** The load runs slightly longer than the sampling. */
 const seconds = spans * spanMinutes * 60 + 20
 const properties = { 'log.retention.check.interval.ms': 10_000, 'log.segment.delete.delay.ms': 1_000 }
 const cluster = await startCluster({
   kind: 'odradek',
   properties,
-  ...(values.collect ? { prepare: makeMeasurable } : {}),
+  ...(values.collect ? { prepare: enableHeapSampling } : {}),
   ...(values.dir === undefined ? {} : { dir: values.dir }),
 })
 try {
@@ -91,20 +97,20 @@ try {
     generate({ ...common, kind: 'fetch', from: 'tail', limits }),
   ])
   const early = load.then(() => {
-    throw new Error('the load has ended before its time')
+    throw new Error('the load generator stopped early')
   })
   early.catch(() => {})
-  /** @type {Figures[][]} of each span, node by node */
+  /** @type {Figures[][]} by span, then by node */
   const seen = []
   let until = performance.now()
   for (let span = 1; span <= spans; span += 1) {
-    const looks = []
-    while (looks.length * everyMs < spanMinutes * 60_000) {
+    const samples = []
+    while (samples.length * everyMs < spanMinutes * 60_000) {
       until += everyMs
       await Promise.race([sleep(Math.max(0, until - performance.now())), early])
-      looks.push(await Promise.all(cluster.nodes.map(figuresOf)))
+      samples.push(await Promise.all(cluster.nodes.map(figuresOf)))
     }
-    const usual = summarized(looks, median)
+    const usual = summarized(samples, median)
     const files = cluster.nodes.map(({ pid }) => readdirSync(`/proc/${pid}/fd`).length)
     process.stdout.write(
       `${span * spanMinutes} min, MiB: ${listed(usual)}; open files ${files.join(', ')}${span <= warmUpSpans ? ' (warm-up)' : ''}\n`,
@@ -113,10 +119,10 @@ try {
   }
   const [produced, fetched] = await load
   const slopes = summarized(seen, (series) => slopeOf(series.map((MiB, span) => [(span * spanMinutes) / 60, MiB])))
-  process.stdout.write(`MiB more in an hour: ${listed(slopes)}\n`)
+  process.stdout.write(`growth in MiB per hour: ${listed(slopes)}\n`)
   const { p50, p99, max } = checked(produced).latency
   process.stdout.write(
-    `${Math.round(produced.bytes / 1e6)} MB written, ${Math.round(checked(fetched).bytes / 1e6)} MB read; acknowledged after ${p50}, 99 % ${p99}, at most ${max} ms\n`,
+    `${Math.round(produced.bytes / 1e6)} MB written, ${Math.round(checked(fetched).bytes / 1e6)} MB read; produce latency p50 ${p50}, p99 ${p99}, max ${max} ms\n`,
   )
 } finally {
   await cluster.stop()

@@ -1,28 +1,30 @@
-// The side of `threads.mjs` that is in the node.
+// The counterpart of threads.mjs that runs inside the node.
 import { BroadcastChannel, isMainThread } from 'node:worker_threads'
 
-/** To be called in each thread: at SIGUSR2 all of them look, and the node says in one line what they have seen. @param {() => object} look */
-export function lookOnSignal(look) {
-  const threads = new BroadcastChannel('looks')
+/**
+ * Call this in each thread. On SIGUSR2 every thread takes a sample, and the node prints all samples on one line. @param {() => object} sample
+ */
+export function sampleOnSignal(sample) {
+  const threads = new BroadcastChannel('samples')
   threads.unref()
   if (!isMainThread) {
-    threads.onmessage = ({ data }) => data === 'look' && threads.postMessage(look())
+    threads.onmessage = ({ data }) => data === 'sample' && threads.postMessage(sample())
     return threads.postMessage('here')
   }
   let others = 0
   /** @type {object[]} */
-  let seen = []
-  const hear = (/** @type {object} */ what) => {
-    seen.push(what)
-    if (seen.length > others) process.stdout.write(`SEEN ${JSON.stringify(seen)}\n`)
+  let samples = []
+  const collect = (/** @type {object} */ what) => {
+    samples.push(what)
+    if (samples.length > others) process.stdout.write(`SEEN ${JSON.stringify(samples)}\n`)
   }
   threads.onmessage = ({ data }) => {
     if (data === 'here') others += 1
-    else hear(data)
+    else collect(data)
   }
   process.on('SIGUSR2', () => {
-    seen = []
-    threads.postMessage('look')
-    hear(look())
+    samples = []
+    threads.postMessage('sample')
+    collect(sample())
   })
 }

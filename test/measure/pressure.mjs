@@ -1,7 +1,7 @@
-// Whether a crowd makes a cluster grow or stumble: 500 connections keep as many requests on their way as a broker takes of each. First they write, then they ask for what was
-// written and read nothing of it, or a little now and then.
-//   node test/measure/pressure.mjs [--seconds 15] [--only read]      (crowds in whose name that stands)
-// For each crowd a line: the most resident memory of each node in the first half of its time and in the second, and whether leaders or the controller have changed.
+// Checks memory and stability under overload: 500 connections each keep as many requests in flight as a broker accepts. Some workloads
+// produce; others fetch and read the responses slowly or not at all.
+//   node test/measure/pressure.mjs [--seconds 15] [--only read]      --only selects workloads by substring
+// Prints one line per workload: each node's peak resident memory in the first and second half of the run, and the number of elections.
 import { createConnection } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fetchFrame } from '../../bench/generator/frames.mjs'
@@ -17,8 +17,8 @@ const values = optionsOf({ seconds: { type: 'string', default: '15' }, only: { t
 const seconds = Number(values.seconds)
 const subject = await Subject.start('odradek')
 
-/** Of each node, in each half of the time. */
-async function mostResident() {
+/** The peak resident memory of each node, in each half of the run. */
+async function peakResident() {
   const halves = []
   while (halves.length < 2) {
     let most = subject.cluster.nodes.map(() => 0)
@@ -32,12 +32,12 @@ async function mostResident() {
 /** @param {string} topic @param {number} batchBytes */
 async function write(topic, batchBytes) {
   const plan = await producePlan(subject, topic, { connections, window, batchBytes, recordSize: 1024 }, seconds)
-  const [memory, load] = await Promise.all([mostResident(), generate({ ...plan, warmUpSeconds: 0 })])
+  const [memory, load] = await Promise.all([peakResident(), generate({ ...plan, warmUpSeconds: 0 })])
   return `${memory}; ${Math.round(load.bytes / million / load.seconds)} MB/s, errors by code ${JSON.stringify(load.errors)}`
 }
 
-/** @param {string} topic @param {number} sipBytes what each reads at a time */
-async function read(topic, sipBytes) {
+/** @param {string} topic @param {number} readBytes bytes that each connection reads at a time */
+async function read(topic, readBytes) {
   await fill(topic, { subject, settings: { batchBytes: 900_000, recordSize: 1024 } }, 300 * million)
   const led = await subject.led(topic)
   const sockets = Array.from({ length: connections }, (_, index) => {
@@ -47,15 +47,15 @@ async function read(topic, sipBytes) {
     socket.write(Buffer.concat(Array.from({ length: window }, () => frame)))
     return socket
   })
-  const sipping = setInterval(() => sockets.forEach((socket) => socket.read(sipBytes)), everyMs)
-  const memory = await mostResident()
-  clearInterval(sipping)
+  const reading = setInterval(() => sockets.forEach((socket) => socket.read(readBytes)), everyMs)
+  const memory = await peakResident()
+  clearInterval(reading)
   for (const socket of sockets) socket.destroy()
   return memory
 }
 
 /** @type {Record<string, (topic: string) => Promise<string>>} */
-const crowds = {
+const workloads = {
   'write single records': (topic) => write(topic, 1_200),
   'write batches of 16 KB': (topic) => write(topic, 16_000),
   'write batches of 128 KB': (topic) => write(topic, 128_000),
@@ -65,10 +65,10 @@ const crowds = {
 }
 
 try {
-  for (const [name, crowd] of Object.entries(crowds).filter(([it]) => it.includes(values.only))) {
+  for (const [name, workload] of Object.entries(workloads).filter(([it]) => it.includes(values.only))) {
     process.stdout.write(`${connections} connections ${name}: `)
     const before = await subject.epochs()
-    const seen = await withTopic(subject, 6, crowd)
+    const seen = await withTopic(subject, 6, workload)
     const elections = (await subject.epochs()) - before
     process.stdout.write(`${seen}; ${elections} elections\n`)
     if (elections > 0) process.stdout.write(`${subject.cluster.logTails()}\n`)

@@ -1,9 +1,9 @@
-// How long a node takes to come back to what it stores.
-//   node test/measure/recovery.mjs --killed [--mib 1024]                       one of three nodes with a partition of that size is killed (-9)
-//   node test/measure/recovery.mjs --stopped [--partitions 1000] [--mib 10240] a node alone with so many partitions is stopped in order
-// From spawn to: it listens; the partition is in sync again, or all partitions have a leader. What was written is in the page cache, as after the
-// death of a process; --cold asks the system to drop what it has of the files first (Linux, as root). CLUSTER=kafka measures Apache Kafka.
-// Needs room for the data (three times for --killed) in the folder for temporary files, and removes it.
+// Measures how long a node with stored data takes to restart.
+//   node test/measure/recovery.mjs --killed [--mib 1024]                       SIGKILL to one of three nodes, with one partition of that size
+//   node test/measure/recovery.mjs --stopped [--partitions 1000] [--mib 10240] clean shutdown of a single node with that many partitions
+// Reports the time from spawn until the node listens, and until all partitions have a leader and a full ISR. The data is in the page cache,
+// as after a process crash; --cold drops the cache first (Linux, as root). CLUSTER=kafka measures Apache Kafka.
+// Needs free space in the temporary directory for the data (three copies for --killed), and removes the data afterwards.
 import { statfsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { optionsOf } from '../../scripts/options.mjs'
@@ -21,9 +21,9 @@ const values = optionsOf({
 })
 const megabyte = 1 << 20
 const topic = 'stored'
-const say = (text) => process.stdout.write(`${text}\n`)
+const print = (text) => process.stdout.write(`${text}\n`)
 
-/** A little below what a message may have at most by default. */
+/** A batch of slightly less than `bytes`, so that 1 MiB fits the default max.message.bytes. */
 function batchOf(bytes) {
   const value = Buffer.alloc(1000, 'v')
   return buildBatch(
@@ -34,7 +34,7 @@ function batchOf(bytes) {
 
 /** @typedef {Awaited<ReturnType<typeof startCluster>>} Cluster */
 
-/** @param {Cluster} cluster @param {number} partitions @param {number} mib of all partitions together */
+/** @param {Cluster} cluster @param {number} partitions @param {number} mib the total over all partitions */
 async function fill(cluster, partitions, mib) {
   const leader = await cluster.leaderOf(topic)
   const wire = await connect(leader.port)
@@ -56,14 +56,14 @@ async function create(cluster, partitions) {
 }
 
 /** @param {number} mib */
-function checkRoom(mib) {
+function checkFreeSpace(mib) {
   const { bavail, bsize } = statfsSync(tmpdir())
   const free = Math.floor((bavail * bsize) / megabyte)
-  if (free < mib * 1.2) throw new Error(`${mib} MiB are needed in ${tmpdir()}, ${free} MiB are free`)
+  if (free < mib * 1.2) throw new Error(`${tmpdir()} needs ${mib} MiB of free space but has ${free} MiB`)
 }
 
-/** Ends one node, starts it again, and measures until all is in sync in its own eyes. @param {Cluster} cluster @param {NodeJS.Signals} signal */
-async function comeBack(cluster, signal) {
+/** Restarts one node and measures the time until all replicas are in sync. @param {Cluster} cluster @param {NodeJS.Signals} signal */
+async function restart(cluster, signal) {
   const node = signal === 'SIGKILL' ? await cluster.leaderOf(topic) : cluster.node(1)
   node.kill(signal)
   await node.waitDown(60_000)
@@ -78,20 +78,20 @@ async function comeBack(cluster, signal) {
 
 /** @param {{ nodes: number, partitions: number, mib: number, signal: NodeJS.Signals }} options */
 async function measure({ nodes, partitions, mib, signal }) {
-  checkRoom(mib * nodes)
+  checkFreeSpace(mib * nodes)
   const cluster = await startCluster({ nodes })
   try {
     await create(cluster, partitions)
     const begin = performance.now()
     await fill(cluster, partitions, mib)
-    say(
+    print(
       `${underTest}: ${partitions} partitions, ${mib} MiB on each of ${nodes} nodes, written in ${((performance.now() - begin) / 1000).toFixed(1)} s`,
     )
     for (let run = 0; run < Number(values.runs); run += 1) {
-      const { listening, ready } = await comeBack(cluster, signal)
-      say(`after ${signal}: listens after ${listening.toFixed(0)} ms, all in sync after ${ready.toFixed(0)} ms`)
+      const { listening, ready } = await restart(cluster, signal)
+      print(`after ${signal}: listens after ${listening.toFixed(0)} ms, all in sync after ${ready.toFixed(0)} ms`)
     }
-    for (const line of cluster.logTails().split('\n')) if (/logs-load|in service after/.test(line)) say(`  ${line.slice(26)}`)
+    for (const line of cluster.logTails().split('\n')) if (/logs-load|in service after/.test(line)) print(`  ${line.slice(26)}`)
   } finally {
     await cluster.stop()
   }

@@ -1,6 +1,6 @@
-// How large the cluster is: resident memory of its three nodes when idle and with 1,000 partitions of 3 replicas, and how long those take to make.
+// Measures the resident memory of three nodes, idle and with 1,000 partitions of 3 replicas, and the time to create those partitions.
 //   node test/measure/size.mjs [--partitions 1000] [--settle 10]
-// CLUSTER=kafka measures Apache Kafka (KAFKA_SERVER_HEAP as its own start script has it: 1g).
+// CLUSTER=kafka measures Apache Kafka. KAFKA_SERVER_HEAP defaults to 1g, as in Kafka's start script.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster, underTest } from '../rig/cluster.mjs'
@@ -28,7 +28,7 @@ try {
   process.stdout.write(`with ${count} partitions: ${rss()}\n`)
   await java.run('produceMany', { bootstrap: cluster.bootstrap, topic: 'many', count: count * 10, size: 100 })
   await sleep(settleMs)
-  process.stdout.write(`after ${count * 10} records over all of them: ${rss()}\n`)
+  process.stdout.write(`after ${count * 10} records across all partitions: ${rss()}\n`)
 } finally {
   await java.stop()
   await cluster.stop()

@@ -1,6 +1,6 @@
-// From starting the cluster to the first acknowledgement: spawns the nodes (formatted before), and a Java client that is already up waits for a
-// listener, creates a topic with 3 replicas and sends one record with acks=all.
-//   node test/measure/start.mjs [--runs 5] [--npm-start]     --npm-start: spawns `npm start` on free ports and an empty folder instead
+// Measures the time from spawning a formatted cluster to the first acknowledgement. A Java client that is already running waits for a
+// listener, creates a topic with 3 replicas, and sends one record with acks=all.
+//   node test/measure/start.mjs [--runs 5] [--npm-start]     --npm-start runs `npm start` with an empty data directory instead
 // CLUSTER=kafka measures Apache Kafka.
 import { join } from 'node:path'
 import { optionsOf } from '../../scripts/options.mjs'
@@ -20,7 +20,7 @@ async function firstAck(bootstrap, begin) {
   return [it.listeningMicros, it.createdMicros, it.ackMicros].map((at) => (at - begin) / 1000)
 }
 
-async function ofNodes() {
+async function timeNodes() {
   const cluster = await startCluster({ start: false })
   const begin = nowMicros()
   for (const node of cluster.nodes) node.spawn()
@@ -31,9 +31,8 @@ async function ofNodes() {
   }
 }
 
-async function ofNpmStart() {
-  // Three nodes take three neighbouring ports from this one on, and their controllers three more a thousand above: below the ports that
-  // systems give out by themselves.
+async function timeNpmStart() {
+  // The brokers use three consecutive ports from here, and the controllers three more, 1,000 higher. All are below the ephemeral range.
   const port = 20_000 + 10 * Math.floor(Math.random() * 1_000)
   const argv = ['npm', 'start', '--', '--port', String(port), '--data', temporaryFolder('start')]
   const begin = nowMicros()
@@ -51,7 +50,7 @@ process.stdout.write(
   `${values['npm-start'] ? join('npm start') : underTest}: ms from spawn to a listener, to the topic, to the first ack\n`,
 )
 for (let i = 0; i < Number(values.runs); i += 1) {
-  const figures = await (values['npm-start'] ? ofNpmStart() : ofNodes())
+  const figures = await (values['npm-start'] ? timeNpmStart() : timeNodes())
   totals.push(figures[2] ?? NaN)
   process.stdout.write(`${figures.map((it) => it.toFixed(0).padStart(8)).join('')}\n`)
 }

@@ -1,30 +1,30 @@
-// The most that one request may ask for, on three nodes that are all broker and controller: the work must hold up neither the quorum nor the heartbeats.
+// The largest allowed CreateTopics request, on three combined nodes. The work must not stall the quorum or the broker heartbeats.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startCluster } from '../rig/cluster.mjs'
 import { ask } from '../rig/wire.mjs'
 
-/** Kafka's QuorumController takes no more in one request. */
+/** The limit per request in Kafka's QuorumController. */
 const partitionsMax = 10_000
 const timeoutMs = 60_000
 
-/** Of the metadata quorum. @param {Awaited<ReturnType<typeof startCluster>>} cluster */
+/** The leader epoch of the metadata quorum. @param {Awaited<ReturnType<typeof startCluster>>} cluster */
 async function epochOf(cluster) {
   const partitions = [{ partitionIndex: 0 }]
-  const answer = await cluster.ask('describeQuorum', 1, { topics: [{ topicName: '__cluster_metadata', partitions }] })
-  return answer.topics[0]?.partitions[0]?.leaderEpoch
+  const response = await cluster.ask('describeQuorum', 1, { topics: [{ topicName: '__cluster_metadata', partitions }] })
+  return response.topics[0]?.partitions[0]?.leaderEpoch
 }
 
-test(`a topic of ${partitionsMax} partitions is made by one request, which hears so, and nobody else is elected for it`, async () => {
+test(`one request creates a topic of ${partitionsMax} partitions without causing an election or fencing`, async () => {
   const cluster = await startCluster()
   try {
     const controller = await cluster.activeController()
     const epoch = await epochOf(cluster)
-    // a broker that has to pass it on, on the connections that it has to the controller
+    // Use a broker that must forward the request over its existing connections to the controller.
     const other = cluster.nodes.find((node) => node !== controller) ?? controller
     const topic = { name: 'large', numPartitions: partitionsMax, replicationFactor: 3, assignments: [], configs: [] }
-    const answer = await ask(other.port, 'createTopics', 7, { topics: [topic], timeoutMs, validateOnly: false }, timeoutMs)
-    assert.deepEqual([answer.topics[0].errorCode, answer.topics[0].numPartitions], [0, partitionsMax], answer.topics[0].errorMessage)
+    const response = await ask(other.port, 'createTopics', 7, { topics: [topic], timeoutMs, validateOnly: false }, timeoutMs)
+    assert.deepEqual([response.topics[0].errorCode, response.topics[0].numPartitions], [0, partitionsMax], response.topics[0].errorMessage)
     await cluster.waitInSync('large')
     assert.equal(await epochOf(cluster), epoch, 'no election')
     assert.doesNotMatch(cluster.nodes.map((node) => node.logTail(1e7)).join('\n'), /\(broker-fenced\)/)

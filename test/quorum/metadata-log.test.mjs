@@ -1,5 +1,5 @@
-// The metadata log, its indexes and its snapshots as a controller of ours writes them, read by Kafka's own DumpLogSegments with the decoder of
-// metadata records. Needs Kafka's jars and Java.
+// Kafka's DumpLogSegments, with its metadata decoder, reads the metadata log, indexes and snapshots that an Odradek controller writes.
+// Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,20 +11,20 @@ import { root, without } from '../rig/peers.mjs'
 
 const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
-const ours = (module) => import(pathToFileURL(join(built, `${module}.js`)).href)
+const load = (module) => import(pathToFileURL(join(built, `${module}.js`)).href)
 
 const metadataVersion = 29
 const topicId = 'kBYLVjxSSpyvDvgUvO8PPQ'
 
 async function records() {
-  const { newRecord } = await ours('metadata/new-record')
-  const { encodeRecord } = await ours('metadata/record-frame')
-  const make = (type, draft) => encodeRecord(newRecord(type, metadataVersion, draft))
+  const { newRecord } = await load('metadata/new-record')
+  const { encodeRecord } = await load('metadata/record-frame')
+  const encode = (type, draft) => encodeRecord(newRecord(type, metadataVersion, draft))
   return [
-    make('featureLevel', { name: 'metadata.version', featureLevel: metadataVersion }),
-    make('topic', { name: 'orders', topicId }),
-    make('config', { resourceType: 2, resourceName: 'orders', name: 'retention.ms', value: '1000' }),
-    make('noOp', {}),
+    encode('featureLevel', { name: 'metadata.version', featureLevel: metadataVersion }),
+    encode('topic', { name: 'orders', topicId }),
+    encode('config', { resourceType: 2, resourceName: 'orders', name: 'retention.ms', value: '1000' }),
+    encode('noOp', {}),
   ]
 }
 
@@ -34,9 +34,12 @@ function dumpLog(...args) {
   return { status, out: stdout, err: stderr }
 }
 
-/** One controller on a disk in memory that takes a snapshot after every hundred batches; then the files, by name. @param {number} snapshots */
+/**
+ * Runs one controller on an in-memory disk, with a snapshot after every 100 batches, and returns its files by name. @param {number}
+ * snapshots
+ */
 async function metadataFiles(snapshots) {
-  const { QuorumWorld } = await ours('sim/quorum-world')
+  const { QuorumWorld } = await load('sim/quorum-world')
   const world = new QuorumWorld(1, 1)
   const controller = await world.start(1)
   await world.until(() => controller.witness.leading >= 0, 100)
@@ -56,16 +59,16 @@ async function metadataFiles(snapshots) {
   return new Map(controller.disk.list(directory).map((name) => [name, controller.disk.readSmall(`${directory}/${name}`)]))
 }
 
-/** @param {Map<string, Buffer>} files @param {(folder: string) => Promise<void>} use */
-async function inFolder(files, use) {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-metadata-'))
-  const partition = join(folder, '__cluster_metadata-0')
+/** @param {Map<string, Buffer>} files @param {(directory: string) => Promise<void>} use */
+async function withFiles(files, use) {
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-metadata-'))
+  const partition = join(directory, '__cluster_metadata-0')
   try {
     mkdirSync(partition)
     for (const [name, content] of files) writeFileSync(join(partition, name), content)
     await use(partition)
   } finally {
-    rmSync(folder, { recursive: true })
+    rmSync(directory, { recursive: true })
   }
 }
 
@@ -76,12 +79,12 @@ for (const expected of [
   { snapshots: 1, batches: 201, leaderChanges: 1 },
   { snapshots: 2, batches: 202, leaderChanges: 0 },
 ]) {
-  const what = `the metadata log, its indexes and what is left of ${expected.snapshots} snapshots`
-  test(`Kafka's dump-log reads ${what} without complaint`, { skip: without('java') }, async () => {
+  const what = `the metadata log, indexes and snapshots after ${expected.snapshots} snapshots`
+  test(`Kafka's dump-log finds no errors in ${what}`, { skip: without('java') }, async () => {
     const files = await metadataFiles(expected.snapshots)
-    await inFolder(files, async (folder) => {
+    await withFiles(files, async (directory) => {
       const paths = (...suffixes) =>
-        [...files.keys()].filter((name) => suffixes.some((it) => name.endsWith(it))).map((name) => join(folder, name))
+        [...files.keys()].filter((name) => suffixes.some((it) => name.endsWith(it))).map((name) => join(directory, name))
       assert.equal(paths('.checkpoint').length, expected.snapshots)
       const read = dumpLog('--cluster-metadata-decoder', '--deep-iteration', '--files', paths('.log', '.checkpoint').join(','))
       assert.equal(read.status, 0, read.err)
@@ -100,7 +103,7 @@ for (const expected of [
   })
 }
 
-test('quorum-state is one line of JSON in the fields of version 0', async () => {
+test('quorum-state is JSON with the fields of version 0', async () => {
   const state = JSON.parse(textOf(await metadataFiles(0), 'quorum-state'))
   assert.deepEqual(Object.keys(state), [
     'clusterId',

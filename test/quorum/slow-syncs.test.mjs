@@ -1,4 +1,4 @@
-// A disk that has gigabytes to write takes seconds for a sync. That is no reason to elect or to fence.
+// An fsync can take seconds on a disk with gigabytes of dirty data. That must not cause an election or fence a broker.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Subject } from '../../bench/subject.mjs'
@@ -6,7 +6,7 @@ import { injectInto, needsStrace } from '../chaos/machine.mjs'
 
 const syncMs = 3_000
 
-test('while syncs take seconds on all nodes a topic is made, and everybody leads on', { skip: needsStrace() }, async (t) => {
+test('a topic is created without any leader change while fsyncs take seconds on all nodes', { skip: needsStrace() }, async (t) => {
   const subject = await Subject.start('odradek')
   t.after(() => subject.stop())
   const before = await subject.epochs()
@@ -14,7 +14,7 @@ test('while syncs take seconds on all nodes a topic is made, and everybody leads
   const begun = performance.now()
   await subject.topic(3)
   await Promise.all(ends.map((end) => end()))
-  assert.ok(performance.now() - begun >= syncMs, 'it has waited for the disks')
+  assert.ok(performance.now() - begun >= syncMs, 'the creation waited for the fsync')
   assert.equal(await subject.epochs(), before, subject.cluster.logTails())
   assert.doesNotMatch(subject.cluster.logTails(), /heartbeat-unanswered/)
 })

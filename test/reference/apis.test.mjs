@@ -1,4 +1,4 @@
-// docs/reference/apis.md is what clients are told, API by API and version by version.
+// docs/reference/apis.md must list exactly the APIs and versions that ApiVersions advertises.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,15 +25,15 @@ function documented(listener) {
 }
 
 for (const listener of /** @type {const} */ (['broker', 'controller'])) {
-  test(`a ${listener} advertises what the page says, and nothing else`, async () => {
+  test(`a ${listener} advertises exactly the documented APIs and versions`, async () => {
     const node = cluster.nodes[0]
     const port = (listener === 'broker' ? node?.port : node?.controllerPort) ?? 0
     const { errorCode, apiKeys } = await ask(port, 'apiVersions', 4, { clientSoftwareName: 'odradek-rig', clientSoftwareVersion: '1' })
     assert.equal(errorCode, 0)
-    const told = apiKeys
-      // Produce is advertised from 0 (KAFKA-18659), and served from 3
+    const advertised = apiKeys
+      // Produce is advertised from version 0 (KAFKA-18659), but served only from version 3.
       .map(({ apiKey, minVersion, maxVersion }) => ({ apiKey, minVersion: apiKey === apis.produce.key ? 3 : minVersion, maxVersion }))
       .sort((a, b) => a.apiKey - b.apiKey)
-    assert.deepEqual(told, documented(listener))
+    assert.deepEqual(advertised, documented(listener))
   })
 }

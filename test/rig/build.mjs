@@ -1,4 +1,4 @@
-// What the rig takes from the project's build, in one place. ODRADEK_DIST names another build than dist/ (tsc --outDir).
+// The test harness imports product code only through this module. ODRADEK_DIST selects a build other than dist/ (tsc --outDir).
 import { resolve, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './peers.mjs'
@@ -16,7 +16,7 @@ export const batchHeader = await load('protocol/records/batch-header.js')
 export const { crc32c } = await load('protocol/records/crc32c.js')
 const { decodeRecords } = await load('protocol/records/records.js')
 
-/** The records of all whole batches. @param {Buffer} bytes */
+/** Decodes the records of all complete batches, skipping control batches. @param {Buffer} bytes */
 export function recordsOf(bytes) {
   return [...batchHeader.batchHeaders(bytes)].flatMap(({ at, header }) =>
     header.isControl

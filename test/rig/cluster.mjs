@@ -1,6 +1,6 @@
-// The cluster under test: real processes on 127.0.0.1, each both broker and controller, configured by a server.properties as an operator would
-// write it. CLUSTER=odradek (the default) runs this project's build, CLUSTER=kafka runs Apache Kafka from its jars: the tests are the same for
-// both, which is how we know that it is not the test that is wrong.
+// The cluster under test: real processes on 127.0.0.1, each both broker and controller, configured by an ordinary server.properties.
+// CLUSTER=odradek (the default) runs this project's build; CLUSTER=kafka runs Apache Kafka from its jars. Running a test against Kafka
+// validates the test itself.
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { dist } from './build.mjs'
@@ -11,30 +11,33 @@ import { ask } from './wire.mjs'
 export { freePorts, temporaryFolder, until }
 
 export const underTest = process.env.CLUSTER === 'kafka' ? 'kafka' : 'odradek'
-/** What the nodes agree through when a test does not say: ODRADEK_QUORUM=zookeeper gives each cluster an ensemble of its own. */
+/** The default metadata quorum of test clusters. ODRADEK_QUORUM=zookeeper gives each cluster its own ZooKeeper ensemble. */
 export const agreesThrough = underTest === 'odradek' && process.env.ODRADEK_QUORUM === 'zookeeper' ? 'zookeeper' : 'kraft'
 const zookeeperSessionMs = 2000
 const startTimeoutMs = 60_000
 const stopGraceMs = underTest === 'kafka' ? 100 : 3000
 
-/** For sorting numbers. @param {number} a @param {number} b */
+/** Comparator for numbers. @param {number} a @param {number} b */
 export const ascending = (a, b) => a - b
 
 /** @typedef {{ partition: number, leader: number, epoch: number, replicas: number[], isr: number[] }} Partition */
 
 class Cluster {
-  /** @param {Node[]} nodes @param {string} folder @param {boolean} ownsFolder @param {Ensemble | undefined} ensemble */
-  constructor(nodes, folder, ownsFolder, ensemble) {
+  /** @param {Node[]} nodes @param {string} directory @param {boolean} ownsFolder @param {Ensemble | undefined} ensemble */
+  constructor(nodes, directory, ownsFolder, ensemble) {
     this.nodes = nodes
     this.ensemble = ensemble
-    /** @type {import('../chaos/ensemble-roads.mjs').EnsembleRoads | undefined} the nodes' ways to the ensemble, where they can be cut */
+    /**
+     * @type {import('../chaos/ensemble-roads.mjs').EnsembleRoads | undefined} proxies between the nodes and the ensemble, for network
+     * partitions
+     */
     this.roads = undefined
-    this.folder = folder
+    this.folder = directory
     this.ownsFolder = ownsFolder
     this.bootstrap = nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
     this.bootstrapList = this.bootstrap.split(',')
     this.clusterId = clusterId
-    /** @type {Set<Node>} stopped by SIGSTOP: up, but not to be asked */
+    /** @type {Set<Node>} nodes paused by SIGSTOP; requests skip them */
     this.paused = new Set()
   }
 
@@ -45,7 +48,7 @@ class Cluster {
     return found
   }
 
-  /** Sends a signal and remembers who is stopped. @param {Node} node @param {NodeJS.Signals} signal */
+  /** Sends a signal and tracks which nodes are paused. @param {Node} node @param {NodeJS.Signals} signal */
   signal(node, signal) {
     if (signal === 'SIGSTOP') this.paused.add(node)
     if (signal === 'SIGCONT' || signal === 'SIGKILL') this.paused.delete(node)
@@ -57,7 +60,7 @@ class Cluster {
   }
 
   /**
-   * Asks the nodes in turn until one answers.
+   * Sends a request to one running node after another, and returns the first response.
    * @param {import('./wire.mjs').ApiName} name @param {number} version @param {object} body
    */
   async ask(name, version, body) {
@@ -73,11 +76,11 @@ class Cluster {
     throw failure
   }
 
-  /** @param {string} topic @param {{ port: number }} [node] whose view; any when absent @returns {Promise<Partition[]>} */
+  /** @param {string} topic @param {{ port: number }} [node] the broker to query; any broker by default @returns {Promise<Partition[]>} */
   async partitions(topic, node) {
     const body = { topics: [{ name: topic }], allowAutoTopicCreation: false }
-    const answer = await (node === undefined ? this.ask('metadata', 12, body) : ask(node.port, 'metadata', 12, body))
-    const found = answer.topics[0]
+    const response = await (node === undefined ? this.ask('metadata', 12, body) : ask(node.port, 'metadata', 12, body))
+    const found = response.topics[0]
     if (found.errorCode !== 0) throw new Error(`metadata of ${topic}: error ${found.errorCode}`)
     return found.partitions
       .map((it) => ({
@@ -90,7 +93,7 @@ class Cluster {
       .sort((a, b) => a.partition - b.partition)
   }
 
-  /** The node that leads a partition. @param {string} topic @param {number} [partition] */
+  /** Waits for a partition to have a leader, and returns that node. @param {string} topic @param {number} [partition] */
   leaderOf(topic, partition = 0) {
     return until(`${topic}-${partition} has a leader`, async () => {
       const leader = (await this.partitions(topic))[partition]?.leader ?? -1
@@ -98,7 +101,7 @@ class Cluster {
     })
   }
 
-  /** The node that leads the metadata quorum. */
+  /** Waits for the metadata quorum to have a leader, and returns that node. */
   activeController() {
     return until('the quorum has a leader', async () => {
       const leader = (await this.quorum())?.leaderId ?? -1
@@ -112,7 +115,7 @@ class Cluster {
     return (await this.ask('describeQuorum', 1, body)).topics[0]?.partitions[0]
   }
 
-  /** Waits until every replica of every partition of the topics is in sync, in the eyes of all nodes that are up. @param {...string} topics */
+  /** Waits until every running node reports a leader and a full ISR for every partition of the topics. @param {...string} topics */
   async waitInSync(...topics) {
     await until(
       `all replicas of ${topics.join(', ')} are in sync`,
@@ -130,14 +133,14 @@ class Cluster {
     )
   }
 
-  /** Waits until every node knows of every other as a live broker and the quorum has a leader. */
+  /** Waits until every node lists all brokers as live and the quorum has a leader. */
   async waitReady() {
     const ids = this.nodes
       .map(({ id }) => id)
       .sort(ascending)
       .join()
     await until(
-      'every node knows every broker',
+      'every node lists all brokers',
       async () => {
         for (const node of this.nodes) {
           if (!node.isUp) throw new Error(`node ${node.id} is not running`)
@@ -158,16 +161,16 @@ class Cluster {
     await this.activeController()
   }
 
-  /** Resident memory of all nodes together, in MiB. */
+  /** Total resident memory of all nodes, in MiB. */
   rssMiB() {
     return this.nodes.reduce((sum, node) => sum + node.rssMiB(), 0)
   }
 
-  /** Ends all nodes (in order, then by force) and removes their data. Safe to call twice. Rejects if a node contained an unexpected error. */
+  /** Stops all nodes (SIGTERM, then SIGKILL) and removes their data. Safe to call twice. Rejects if a node logged a contained error. */
   async stop() {
     for (const node of this.paused) node.kill('SIGCONT')
     for (const node of this.nodes) node.kill('SIGTERM')
-    // a cluster that is to be thrown away need not wait for its nodes to say goodbye to one another, which takes Kafka long
+    // The data is discarded anyway, so the grace period is short: Kafka's controlled shutdown is slow.
     await Promise.all(this.nodes.map((node) => node.waitDown(stopGraceMs).catch(() => node.kill('SIGKILL'))))
     await Promise.all(this.nodes.map((node) => node.waitDown()))
     this.roads?.stop()
@@ -191,14 +194,18 @@ class Cluster {
  * }} Ensemble
  */
 
-/** A real ensemble for a cluster. Kept out of the way of those who need none. @returns {Promise<Ensemble>} */
+/** Starts a real ensemble. The import is dynamic so that KRaft tests do not load it. @returns {Promise<Ensemble>} */
 async function startOwnEnsemble() {
   const { startEnsemble } = await import('../zookeeper/ensemble.mjs')
   return startEnsemble()
 }
 
-/** @param {Ensemble | undefined} ensemble @param {boolean} isGiven by the test itself @param {string} voters @returns {Record<string, string | number>} */
-function agreementOf(ensemble, isGiven, voters) {
+/**
+ * The properties that select the metadata quorum.
+ * @param {Ensemble | undefined} ensemble @param {boolean} isGiven whether the test sets zookeeper.connect itself @param {string} voters
+ * @returns {Record<string, string | number>}
+ */
+function quorumProperties(ensemble, isGiven, voters) {
   if (ensemble !== undefined)
     return { 'zookeeper.connect': `${ensemble.connect}/kafka`, 'zookeeper.session.timeout.ms': zookeeperSessionMs }
   return isGiven ? {} : { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
@@ -208,31 +215,33 @@ function agreementOf(ensemble, isGiven, voters) {
  * Formats and starts a cluster and waits until it is ready.
  * @param {object} [options]
  * @param {number} [options.nodes]
- * @param {string} [options.dir] where the data lie; a temporary folder, removed at the end, when absent
- * @param {Record<string, string | number>} [options.properties] further lines of every server.properties
- * @param {(addresses: readonly Address[], folder: string, ensemble: Ensemble | undefined) => Promise<readonly Record<string, string | number>[]>} [options.perNode] further lines of each one
- * @param {keyof typeof import('./node.mjs').programs} [options.kind] in place of the one under test
- * @param {(node: Node) => void} [options.prepare] told of each node before it starts
- * @param {boolean} [options.start] false: only formatted, `node.spawn()` is the caller's
+ * @param {string} [options.dir] data directory; by default a temporary one that `stop` removes
+ * @param {Record<string, string | number>} [options.properties] extra properties for all nodes
+ * @param {(addresses: readonly Address[], folder: string, ensemble: Ensemble | undefined) => Promise<readonly Record<string, string |
+ * number>[]>} [options.perNode]
+ *   returns extra properties for each node
+ * @param {keyof typeof import('./node.mjs').programs} [options.kind] overrides CLUSTER
+ * @param {(node: Node) => void} [options.prepare] called for each node before it starts
+ * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
 export async function startCluster({ nodes: count = 3, dir, properties = {}, perNode, prepare, start = true, kind = underTest } = {}) {
   const needsEnsemble = kind !== 'kafka' && agreesThrough === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
-    throw new Error('the project is not compiled: npm run build')
+    throw new Error('the project is not compiled; run npm run build')
   }
   const folder = dir ?? temporaryFolder('cluster')
   const ports = await freePorts(count * 2)
   const ids = Array.from({ length: count }, (_, index) => index + 1)
   const voters = ids.map((id) => `${id}@127.0.0.1:${ports[count + id - 1]}`).join(',')
   const addresses = ids.map((id) => ({ id, port: ports[id - 1] ?? 0, controllerPort: ports[count + id - 1] ?? 0 }))
-  const own = (await perNode?.(addresses, folder, ensemble)) ?? []
+  const nodeProperties = (await perNode?.(addresses, folder, ensemble)) ?? []
   const replicas = Math.min(3, count)
   const nodes = ids.map((id) => {
     mkdirSync(join(folder, `data-${id}`), { recursive: true })
-    const agreed = agreementOf(ensemble, 'zookeeper.connect' in properties, voters)
+    const quorum = quorumProperties(ensemble, 'zookeeper.connect' in properties, voters)
     const common = {
-      ...agreed,
+      ...quorum,
       'node.id': id,
       listeners: `PLAINTEXT://127.0.0.1:${ports[id - 1]},CONTROLLER://127.0.0.1:${ports[count + id - 1]}`,
       'controller.listener.names': 'CONTROLLER',
@@ -249,7 +258,7 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
       port: ports[id - 1] ?? 0,
       controllerPort: ports[count + id - 1] ?? 0,
       folder,
-      properties: { ...common, ...properties, ...own[id - 1] },
+      properties: { ...common, ...properties, ...nodeProperties[id - 1] },
     })
   })
   const cluster = new Cluster(nodes, folder, dir === undefined, ensemble)

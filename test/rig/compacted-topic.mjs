@@ -1,5 +1,5 @@
-// A compacted partition with every shape that has stopped a consumer: segments that are superseded as a whole, runs of empty batches of
-// idempotent producers, and batches that lost their first or last records.
+// Writes a compacted partition with the layouts that can stall a consumer: fully superseded segments, runs of empty batches from idempotent
+// producers, and batches that lost their first or last records.
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -43,7 +43,7 @@ export function recordsIn(written) {
     .map(({ key, value, timestamp = firstTimestamp, headers = {} }, offset) => ({ offset, key, value, timestamp, headers }))
 }
 
-/** What compaction leaves of the topic: the last record of each key. */
+/** The records that survive compaction: the last one of each key. */
 export const compactedRecords = recordsIn(batches).filter((record, _, all) => all.findLast(({ key }) => key === record.key) === record)
 export const compactedEndOffset = recordsIn(batches).length
 
@@ -96,7 +96,7 @@ export async function writeCompactedTopic(port, topic, logDirs) {
   await createTopic(port, topic, 1, { ...keepForever, ...settings })
   const leader = await leaderPort(port, topic)
   for (const batch of batches) assert.equal((await produce(leader, topic, 0, batch)).errorCode, 0)
-  // Compaction starts only here, so that one cleaning sees all segments and does not merge them.
+  // Compaction is enabled only now, so that one cleaner pass sees all segments and does not merge them.
   const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }]
   const resources = [{ resourceType: kafkajs.ConfigResourceTypes.TOPIC, resourceName: topic, configs }]
   assert.equal((await ask(port, 'incrementalAlterConfigs', 1, { resources }, requestTimeoutMs)).responses[0].errorCode, 0)
@@ -113,7 +113,8 @@ export function waitCompacted(topic, cleanedOffset, logDirs) {
 /**
  * Consumes with kafkajs until `count` records have arrived, and returns them in order of partition and offset.
  * @param {import('kafkajs').Kafka} kafka
- * @param {{ topic: string, groupId: string, count: number, from?: number, maxBytesPerPartition?: number }} options `from`: of partition 0
+ * @param {{ topic: string, groupId: string, count: number, from?: number, maxBytesPerPartition?: number }} options
+ *   `from` is the start offset in partition 0
  */
 export async function consumeWithKafkajs(kafka, { topic, groupId, count, from, maxBytesPerPartition = 1_048_576 }) {
   const consumer = kafka.consumer({ groupId, maxBytesPerPartition, maxWaitTimeInMs: 50, retry: { retries: 15, maxRetryTime: 1000 } })

@@ -1,5 +1,5 @@
-// What classic members say to one another through the coordinator: Kafka's ConsumerProtocolSubscription and ConsumerProtocolAssignment
-// (clients/src/main/resources/common/message), written by hand for the bare client and for sequences of requests.
+// Encodes Kafka's ConsumerProtocolSubscription and ConsumerProtocolAssignment (clients/src/main/resources/common/message), which classic
+// members exchange through the coordinator. The raw test client and the request sequences use them.
 
 /** @param {string | null} text */
 function string16(text) {
@@ -47,12 +47,12 @@ export function subscription(topics, { version = 1, owned = {}, generation = -1,
   return Buffer.concat(parts)
 }
 
-/** A member's share, as the leader gives it in SyncGroup. @param {Record<string, readonly number[]>} partitions by topic */
+/** A member's assignment, as the leader sends it in SyncGroup. @param {Record<string, readonly number[]>} partitions by topic */
 export function assignment(partitions, version = 1) {
   return Buffer.concat([int16(version), topicPartitions(partitions), bytes32(null)])
 }
 
-/** What `assignment` wrote. @param {Buffer} bytes @returns {Record<string, number[]>} */
+/** The inverse of `assignment`. @param {Buffer} bytes @returns {Record<string, number[]>} */
 export function readAssignment(bytes) {
   /** @type {Record<string, number[]>} */
   const found = {}

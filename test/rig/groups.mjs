@@ -1,10 +1,10 @@
-// Consumers of stock Java clients as members of groups, and what a test says about a group: who owns what, which records came, in which order.
+// Group members backed by the stock Java consumer, and assertions on their assignments and delivered records.
 import assert from 'node:assert/strict'
 import { until } from './cluster.mjs'
 
 /**
- * Lines of server.properties under which groups move in tenths of a second rather than in seconds: all legal, none a default of Kafka's.
- * A member that is gone without a word is missed after three seconds.
+ * Broker properties that make rebalances take tenths of a second. Kafka accepts all of them. A member that stops sending heartbeats expires
+ * after three seconds.
  */
 export const quickGroups = {
   'group.initial.rebalance.delay.ms': 100,
@@ -16,7 +16,7 @@ export const quickGroups = {
   'group.consumer.assignment.interval.ms': 100,
 }
 
-/** The same for a Java consumer of each protocol; in `consumer` the coordinator says how often and how long. */
+/** The matching Java consumer properties. In the `consumer` protocol the coordinator sets the heartbeat interval and session timeout. */
 export const quickMember = {
   classic: { 'group.protocol': 'classic', 'session.timeout.ms': '3000', 'heartbeat.interval.ms': '200', 'metadata.max.age.ms': '500' },
   consumer: { 'group.protocol': 'consumer', 'metadata.max.age.ms': '500' },
@@ -33,7 +33,7 @@ export class Member {
   constructor(java, name) {
     this.java = java
     this.name = name
-    /** @type {Delivered[]} all that poll() has returned so far */
+    /** @type {Delivered[]} all records that poll() has returned so far */
     this.records = []
     this.closed = false
     /** @type {{ assignment: string[], events: [string, string[]][], commits: number, commitErrors: string[], memberId: string, generation: number, error: string | null, ended: boolean }} */
@@ -50,10 +50,10 @@ export class Member {
     return this.take(await this.java.run('memberState', { member: this.name, from: this.records.length }))
   }
 
-  /** A state of a member that must be well: fails at once when poll() threw. @param {(state: Member['last']) => boolean} when */
+  /** Waits for a state of the member, and fails immediately if poll() threw. @param {(state: Member['last']) => boolean} when */
   waitUntil(what, when, timeoutMs = 30_000) {
     return until(
-      `${this.name} ${what}; it is ${JSON.stringify(this.last)} with ${this.records.length} records`,
+      `${this.name} ${what}; initial state ${JSON.stringify(this.last)} with ${this.records.length} records`,
       async () => {
         const state = await this.state()
         return (state.error !== null || when(state)) && state
@@ -65,7 +65,7 @@ export class Member {
         return state
       },
       async (error) => {
-        throw new Error(`${error.message}; at the end ${JSON.stringify(await this.state())} with ${this.records.length} records`, {
+        throw new Error(`${error.message}; final state ${JSON.stringify(await this.state())} with ${this.records.length} records`, {
           cause: error,
         })
       },
@@ -82,13 +82,13 @@ export class Member {
     return this.waitUntil(`has ${count} records`, () => this.records.length >= count)
   }
 
-  /** Waits for what poll() throws. @param {RegExp} what */
+  /** Waits until poll() throws, and checks the exception. @param {RegExp} what */
   async fails(what) {
     const { error } = await until(`${this.name} fails`, async () => (await this.state()).error !== null && this.last)
     assert.match(String(error), what)
   }
 
-  /** Something done on the member's own thread, between two polls. @param {string} what @param {object} [options] */
+  /** Runs an action on the member's thread, between two polls. @param {string} what @param {object} [options] */
   act(what, options = {}) {
     return this.java.run('memberDo', { ...options, member: this.name, act: what })
   }
@@ -101,8 +101,8 @@ export class Member {
   }
 }
 
-/** Opens members that are closed at the end of their test, if the test has not closed them. */
-export class Opener {
+/** Opens members, and closes any that are still open when their test ends. */
+export class MemberFactory {
   /** @param {Java} java @param {string} bootstrap */
   constructor(java, bootstrap) {
     this.java = java
@@ -110,10 +110,10 @@ export class Opener {
   }
 
   /**
-   * @param {{ after: (fn: () => Promise<void>) => void }} t the context of the test
+   * @param {{ after: (fn: () => Promise<void>) => void }} t the test context
    * @param {string} group
-   * @param {object} options as Members.java has them
-   * @param {Java} [java] another process than the usual
+   * @param {object} options see Members.java
+   * @param {Java} [java] the process that hosts the member, if not the shared one
    */
   async open(t, group, options, java = this.java) {
     opened += 1
@@ -129,8 +129,8 @@ const sameSet = (a, b) => a.length === b.length && a.every((one) => b.includes(o
 /** The names of a topic's partitions. @param {string} topic @param {number} count */
 export const partitionsOf = (topic, count) => Array.from({ length: count }, (_, partition) => `${topic}-${partition}`)
 
-/** Waits until the members own all of the partitions between them, none twice, and no one more than one more than another. */
-export function shareOut(members, partitions) {
+/** Waits until each partition has exactly one owner and the members' assignments differ in size by at most one. */
+export function waitAssigned(members, partitions) {
   return until(`${members.length} members share ${partitions.join(', ')}`, async () => {
     const owned = []
     for (const member of members) {
@@ -143,8 +143,11 @@ export function shareOut(members, partitions) {
   })
 }
 
-/** Waits until the members have so many records between them; then no more than that. @param {Member[]} members @param {number} count */
-export async function together(members, count) {
+/**
+ * Waits until the members have received `count` records in total, and asserts that they have no more. @param {Member[]} members @param
+ * {number} count
+ */
+export async function waitForRecords(members, count) {
   await until(`${members.map(({ name }) => name).join(', ')} have ${count} records`, async () => {
     for (const member of members) if (!member.closed) await member.state()
     return members.reduce((sum, { records }) => sum + records.length, 0) >= count
@@ -155,7 +158,7 @@ export async function together(members, count) {
   )
 }
 
-/** Every record once: the values of each partition, whoever got them, are `partition:0`, `partition:1`, … to `count`. */
+/** Asserts that the members together received each of the first `count` records of each partition exactly once. */
 export function assertExactly(members, partitions, count) {
   const seen = new Map(partitions.map((name) => [name, []]))
   for (const { records } of members) for (const [partition, offset, value] of records) seen.get(partition)?.push([offset, value])
@@ -166,7 +169,7 @@ export function assertExactly(members, partitions, count) {
   }
 }
 
-/** Within each member a partition's offsets only go up, without a gap. @param {Member[]} members */
+/** Asserts that each member received each partition's offsets in increasing order. @param {Member[]} members */
 export function assertInOrder(...members) {
   for (const { name, records } of members) {
     const next = new Map()
@@ -178,7 +181,7 @@ export function assertInOrder(...members) {
   }
 }
 
-/** Sends `count` records to each partition of a topic, numbered on from `from`: `topic-0:0`, `topic-0:1`, … @param {Java} java */
+/** Produces `count` records to each partition, numbered from `from`: `topic-0:0`, `topic-0:1`, … @param {Java} java */
 export async function fill(java, bootstrap, topic, partitions, count, from = 0) {
   const records = Array.from({ length: count }, (_, i) =>
     Array.from({ length: partitions }, (__, partition) => ({ partition, value: `${topic}-${partition}:${from + i}` })),

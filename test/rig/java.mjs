@@ -1,11 +1,11 @@
-// A Java process (test/java) that runs Kafka's own clients and tools, step by step.
+// Drives a Java process (test/java) that runs Kafka's own clients and tools, one command at a time.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { spawnBound } from './processes.mjs'
 import { jarsFolder, javaClassPath, log4j } from './peers.mjs'
 
-/** Short names of Kafka's tools, as the scripts of its distribution have them. */
+/** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
   'broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
   cluster: 'org.apache.kafka.tools.ClusterTool',
@@ -34,11 +34,11 @@ function commandLine(classPath = javaClassPath()) {
   return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath]
 }
 
-/** The arguments that run a program of test/java. @param {string} name of its class */
+/** The command line that runs a program of test/java. @param {string} name the main class */
 export const javaProgram = (name) => [...commandLine(), name]
 
 /**
- * Runs one of Kafka's tools in a process of its own: for those that do their last work in a hook of the JVM's end.
+ * Runs one of Kafka's tools in its own process. Needed for tools that finish their work in a JVM shutdown hook.
  * @param {keyof typeof tools} name @param {...string} args
  * @returns {Promise<{ status: number, out: string, err: string }>}
  */
@@ -51,19 +51,19 @@ export async function toolProcess(name, ...args) {
   return { status, out: texts[0] ?? '', err: texts[1] ?? '' }
 }
 
-/** Runs Kafka's DumpLogSegments to its end; it needs Kafka's jars and nothing of test/java. @param {...string} args */
+/** Runs Kafka's DumpLogSegments synchronously. Needs Kafka's jars, but not test/java. @param {...string} args */
 export function dumpLogSegments(...args) {
   const [java, ...options] = commandLine(join(jarsFolder(), '*'))
   return spawnSync(java, [...options, tools['dump-log'], ...args], { encoding: 'utf8', maxBuffer: 1 << 29 })
 }
 
 /**
- * Starts one of Kafka's tools that runs until it is ended, in a process of its own.
+ * Starts a long-running Kafka tool in its own process.
  * @param {keyof typeof tools} name @param {...string} args
  */
 export function startTool(name, ...args) {
   const child = spawnBound([...commandLine(), tools[name], ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
-  /** @type {{ child: typeof child, lines: string[], err: string, gone: Promise<number> }} what it has printed so far; its exit status */
+  /** @type {{ child: typeof child, lines: string[], err: string, gone: Promise<number> }} the output so far, and the exit status */
   const tool = { child, lines: [], err: '', gone: new Promise((resolve) => child.once('close', (code) => resolve(code ?? -1))) }
   if (child.stdout !== null) createInterface({ input: child.stdout }).on('line', (line) => tool.lines.push(line))
   child.stderr?.on('data', (chunk) => {
@@ -76,13 +76,16 @@ export class Java {
   constructor() {
     this.child = spawnBound(javaProgram('odradek.peer.Peer'), { stdio: ['pipe', 'pipe', 'pipe'] })
     this.number = 0
-    /** `failure` was made where the step was asked for, so that its stack says which. @type {Map<number, { resolve: (value: any) => void, reject: (error: Error) => void, failure: Error }>} */
+    /**
+     * Pending commands. `failure` is created at the call site, so that its stack shows the caller.
+     * @type {Map<number, { resolve: (value: any) => void, reject: (error: Error) => void, failure: Error }>}
+     */
     this.waiting = new Map()
     /** @type {Map<string, (event: any) => void>} */
     this.listeners = new Map()
     this.stderr = ''
     const { stdin, stdout, stderr } = this.child
-    if (stdin === null || stdout === null || stderr === null) throw new Error('no pipes')
+    if (stdin === null || stdout === null || stderr === null) throw new Error('the Java process has no standard streams')
     this.stdin = stdin
     stdin.on('error', () => {})
     stderr.on('data', (chunk) => {
@@ -92,7 +95,7 @@ export class Java {
     this.gone = new Promise((resolve) => this.child.once('close', resolve))
     this.gone.then(
       () => {
-        for (const { reject } of this.waiting.values()) reject(new Error(`the Java process ended:\n${this.stderr}`))
+        for (const { reject } of this.waiting.values()) reject(new Error(`the Java process exited:\n${this.stderr}`))
         this.waiting.clear()
       },
       () => {},
@@ -117,7 +120,7 @@ export class Java {
     this.listeners.set(event, listener)
   }
 
-  /** One step; rejects with Kafka's exception. @param {string} what @param {object} [options] @returns {Promise<any>} */
+  /** Runs one command; rejects with Kafka's exception. @param {string} what @param {object} [options] @returns {Promise<any>} */
   run(what, options = {}) {
     this.number += 1
     const id = this.number
@@ -136,7 +139,7 @@ export class Java {
     return this.run('tool', { class: tools[name], args })
   }
 
-  /** Ends it as a crash would: nothing is said to anyone. */
+  /** Simulates a crash: the clients get no chance to leave their groups or close. */
   async kill() {
     this.child.kill('SIGKILL')
     await this.gone

@@ -1,4 +1,4 @@
-// One process of the cluster under test, of either kind: how it is formatted, started, signalled and waited for.
+// Formats, starts, signals and waits for one process of the cluster under test, Odradek or Kafka.
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,11 +12,11 @@ export const clusterId = 'b2RyYWRlazEyMzQ1Njc4OQ'
 const startTimeoutMs = 60_000
 const stopTimeoutMs = 20_000
 
-/** How each kind of cluster is run: the arguments after the program name. */
+/** The command lines of each kind of node. */
 export const programs = {
-  // As it is installed, in few files, wherever the bundler has run
+  // The bundled build, as installed, if the bundler has run.
   odradek: odradek(existsSync(join(dist, 'app')) ? 'app' : 'cli'),
-  // The same with a module for each source file, whose names profiles and stack traces tell
+  // The unbundled build, so that profiles and stack traces name the source files.
   modules: odradek('cli'),
   kafka: {
     server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', 'log4j2-server.yaml'), 'kafka.Kafka', file],
@@ -24,9 +24,9 @@ export const programs = {
   },
 }
 
-/** @param {'cli' | 'app'} folder */
-function odradek(folder) {
-  const program = [process.execPath, join(dist, folder, 'main.js')]
+/** @param {'cli' | 'app'} directory */
+function odradek(directory) {
+  const program = [process.execPath, join(dist, directory, 'main.js')]
   return {
     /** @param {string} file */
     server: (file) => [...program, 'server', file],
@@ -35,7 +35,10 @@ function odradek(folder) {
   }
 }
 
-/** Whatever is measured has Kafka as its own scripts start it. In a test it lives for seconds: Java's best compiler would take a third of that, and never pay. */
+/**
+ * Measurements run Kafka with the JVM flags of its own scripts. In a test Kafka lives for seconds, and the optimizing JIT compiler would
+ * cost a third of that time for no gain.
+ */
 const javaTuning =
   process.env.NODE_TEST_CONTEXT === undefined
     ? ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
@@ -67,13 +70,13 @@ export class Node {
     /** @type {import('node:child_process').ChildProcess | undefined} */
     this.child = undefined
     this.down = Promise.resolve()
-    /** @type {{ code: number | null, signal: string | null } | undefined} how the last run ended */
+    /** @type {{ code: number | null, signal: string | null } | undefined} how the process last exited */
     this.ended = undefined
-    /** @type {Record<string, string>} of the runs to come, on top of ours */
+    /** @type {Record<string, string>} extra environment variables for later starts */
     this.environment = {}
-    /** @type {readonly string[]} of Node.js (or Java), for the runs to come: --cpu-prof */
+    /** @type {readonly string[]} extra Node.js or Java flags for later starts, such as --cpu-prof */
     this.flags = []
-    /** @type {readonly string[]} what the runs to come are started by: a command that takes another one and becomes it */
+    /** @type {readonly string[]} a wrapper command for later starts; it must exec its arguments */
     this.startedBy = []
     const lines = Object.entries(properties).map(([key, value]) => `${key}=${value}`)
     writeFileSync(this.file, `${lines.join('\n')}\n`)
@@ -87,13 +90,13 @@ export class Node {
     return this.child !== undefined && this.child.exitCode === null && this.child.signalCode === null
   }
 
-  /** Runs a program of this node's with its output appended to the node's log. @param {string[]} argv */
+  /** Runs a program and appends its output to the node's log file. @param {string[]} argv */
   run(argv) {
     const log = openSync(this.logFile, 'a')
     const child = spawnBound([...this.startedBy, ...argv], {
       stdio: ['ignore', log, log],
       cwd: this.folder,
-      // Certificates that a machine gives to Node for HTTPS cost each start 0.15 s, and no node asks for them
+      // Loading extra CA certificates adds 0.15 s to each start, and nodes do not use them.
       env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, ...this.environment },
     })
     closeSync(log)
@@ -114,7 +117,7 @@ export class Node {
     if (child.exitCode !== 0) throw new Error(`storage format of node ${this.id} failed:\n${this.logTail()}`)
   }
 
-  /** Spawns the process; does not wait for anything. */
+  /** Spawns the process without waiting for it. */
   spawn() {
     const [program = '', ...args] = programs[this.kind].server(this.file)
     const { child, gone } = this.run([program, ...this.flags, ...args])
@@ -127,14 +130,14 @@ export class Node {
     if (this.isUp) process.kill(this.pid, signal)
   }
 
-  /** Waits for the end of the process. */
+  /** Waits for the process to exit. */
   async waitDown(timeoutMs = stopTimeoutMs) {
     const timeout = new AbortController()
     try {
       await Promise.race([
         this.down,
         sleep(timeoutMs, undefined, { signal: timeout.signal }).then(() => {
-          throw new Error(`node ${this.id} still runs after ${timeoutMs} ms`)
+          throw new Error(`node ${this.id} is still running after ${timeoutMs} ms`)
         }),
       ])
     } finally {
@@ -160,7 +163,7 @@ export class Node {
       },
       { timeoutMs: startTimeoutMs, everyMs: 10 },
     )
-    if (!this.isUp) throw new Error(`node ${this.id} ended while starting:\n${this.logTail()}`)
+    if (!this.isUp) throw new Error(`node ${this.id} exited during startup:\n${this.logTail()}`)
   }
 
   /** The log lines, in text or JSON format, that report a contained bug, each with the start of its stack. */

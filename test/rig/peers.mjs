@@ -1,5 +1,5 @@
-// The stock clients and tools that the tests run Odradek against. None of them is needed to build or run it: a test whose tool is missing is
-// skipped and says which one; with ODRADEK_REQUIRE_PEERS=1 it fails instead. `node scripts/peers.mjs` fetches and builds what can be fetched.
+// Locates, fetches and builds the stock clients and tools that the tests use. Odradek itself needs none of them. A test whose tool is
+// missing is skipped with the reason, or fails if ODRADEK_REQUIRE_PEERS=1. `node scripts/peers.mjs` installs the tools that can be fetched.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,22 +9,22 @@ import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 export const kafkaVersion = '4.3.1'
-const javaFolder = join(root, 'test', 'java')
-const goFolder = join(root, 'test', 'go')
-const pythonFolder = join(root, 'test', 'python')
+const javaDirectory = join(root, 'test', 'java')
+const goDirectory = join(root, 'test', 'go')
+const pythonDirectory = join(root, 'test', 'python')
 const builds = join(root, '.build', 'peers')
 const cache = process.env.ODRADEK_PEERS ?? join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'odradek-peers')
 const FETCH = 'run: node scripts/peers.mjs'
 
-/** Where a program lies, or undefined. @param {string} name */
+/** The path of a program on PATH, or undefined. @param {string} name */
 export function onPath(name) {
   return (process.env.PATH ?? '')
     .split(delimiter)
-    .map((folder) => join(folder, name))
+    .map((directory) => join(directory, name))
     .find((path) => existsSync(path))
 }
 
-/** The folder with Kafka's jars: KAFKA_JARS, or the one that scripts/peers.mjs fills. */
+/** The directory of Kafka's jars: KAFKA_JARS, or the one that scripts/peers.mjs fills. */
 export function jarsFolder() {
   return process.env.KAFKA_JARS ?? join(cache, `test-jars-${kafkaVersion}`)
 }
@@ -43,32 +43,32 @@ function runOrThrow(command, args, options = {}) {
 
 /** Copies the jars named by test/java/pom.xml from Maven's repositories. */
 export function fetchJars() {
-  const folder = jarsFolder()
-  rmSync(folder, { recursive: true, force: true })
-  mkdirSync(folder, { recursive: true })
-  runOrThrow('mvn', ['-q', '-B', '-f', join(javaFolder, 'pom.xml'), 'dependency:copy-dependencies', `-DoutputDirectory=${folder}`])
-  writeFileSync(join(folder, '.complete'), '')
+  const directory = jarsFolder()
+  rmSync(directory, { recursive: true, force: true })
+  mkdirSync(directory, { recursive: true })
+  runOrThrow('mvn', ['-q', '-B', '-f', join(javaDirectory, 'pom.xml'), 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
+  writeFileSync(join(directory, '.complete'), '')
 }
 
-/** The folder with the jars of Kafka 3.9, which still decodes znodes: KAFKA39_JARS, or the one that scripts/peers.mjs fills. */
+/** The directory of the jars of Kafka 3.9, the last release that decodes znodes: KAFKA39_JARS, or the one that scripts/peers.mjs fills. */
 export const zkDataJars = () => process.env.KAFKA39_JARS ?? join(cache, 'zkdata-jars-3.9.1')
 
 export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined || existsSync(join(zkDataJars(), '.complete'))
 
 export function fetchZkDataJars() {
-  const folder = zkDataJars()
-  rmSync(folder, { recursive: true, force: true })
-  mkdirSync(folder, { recursive: true })
+  const directory = zkDataJars()
+  rmSync(directory, { recursive: true, force: true })
+  mkdirSync(directory, { recursive: true })
   const pom = join(root, 'test', 'zookeeper', 'zkdata', 'pom.xml')
-  runOrThrow('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${folder}`])
-  writeFileSync(join(folder, '.complete'), '')
+  runOrThrow('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
+  writeFileSync(join(directory, '.complete'), '')
 }
 
-/** @param {string} folder @param {string} suffix @returns {string[]} */
-function filesBelow(folder, suffix) {
-  return readdirSync(folder, { withFileTypes: true })
+/** @param {string} directory @param {string} suffix @returns {string[]} */
+function filesBelow(directory, suffix) {
+  return readdirSync(directory, { withFileTypes: true })
     .flatMap((entry) => {
-      const path = join(folder, entry.name)
+      const path = join(directory, entry.name)
       if (entry.isDirectory()) return filesBelow(path, suffix)
       return entry.name.endsWith(suffix) ? [path] : []
     })
@@ -76,15 +76,15 @@ function filesBelow(folder, suffix) {
 }
 
 /** @param {string[]} files */
-function stampOf(files) {
+function hashOf(files) {
   const hash = createHash('sha1')
   for (const file of files) hash.update(file).update('\0').update(readFileSync(file)).update('\0')
   return hash.digest('hex').slice(0, 16)
 }
 
-/** Builds into a fresh folder named by the sources' stamp, once; two test files that come at the same time do not disturb each other. */
-function built(name, files, build) {
-  const target = join(builds, `${name}-${stampOf(files)}`)
+/** Builds once per hash of the sources. The build goes to a temporary directory first, so concurrent test files do not interfere. */
+function buildOnce(name, files, build) {
+  const target = join(builds, `${name}-${hashOf(files)}`)
   if (!existsSync(target)) {
     const draft = `${target}.${process.pid}`
     mkdirSync(draft, { recursive: true })
@@ -100,23 +100,25 @@ function built(name, files, build) {
   return target
 }
 
-/** The class path for the programs in test/java/src, compiled when their sources changed. */
+/** The class path of the programs in test/java/src. Recompiles them if their sources changed. */
 export function javaClassPath() {
-  const sources = filesBelow(join(javaFolder, 'src'), '.java')
-  const classes = built('java', sources, (out) => runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsFolder(), '*'), ...sources]))
+  const sources = filesBelow(join(javaDirectory, 'src'), '.java')
+  const classes = buildOnce('java', sources, (out) =>
+    runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsFolder(), '*'), ...sources]),
+  )
   return [classes, join(jarsFolder(), '*')].join(delimiter)
 }
 
-/** The franz-go program of test/go as a binary. */
+/** Builds the franz-go program in test/go if needed, and returns its path. */
 export function franzBinary() {
-  const sources = [...filesBelow(goFolder, '.go'), join(goFolder, 'go.mod'), join(goFolder, 'go.sum')]
-  const folder = built('go', sources, (out) =>
+  const sources = [...filesBelow(goDirectory, '.go'), join(goDirectory, 'go.mod'), join(goDirectory, 'go.sum')]
+  const directory = buildOnce('go', sources, (out) =>
     runOrThrow('go', ['build', '-o', join(out, 'franz'), '.'], {
-      cwd: goFolder,
+      cwd: goDirectory,
       env: { ...process.env, GOFLAGS: '-mod=readonly -buildvcs=false' },
     }),
   )
-  return join(folder, 'franz')
+  return join(directory, 'franz')
 }
 
 /** Two versions of kafka-python cannot share a virtual environment, so the old one has its own requirements file. */
@@ -124,44 +126,45 @@ export const oldPythonRequirements = 'requirements-old.txt'
 
 /** The Python of the virtual environment for a requirements file of test/python; undefined if scripts/peers.mjs has not created it. */
 export function python(requirements = 'requirements.txt') {
-  const folder = pythonEnvironment(requirements)
-  return existsSync(join(folder, '.complete')) ? join(folder, 'bin', 'python') : undefined
+  const directory = pythonEnvironment(requirements)
+  return existsSync(join(directory, '.complete')) ? join(directory, 'bin', 'python') : undefined
 }
 
 /** @param {string} requirements */
 function pythonEnvironment(requirements) {
-  const hash = createHash('sha1').update(readFileSync(join(pythonFolder, requirements)))
+  const hash = createHash('sha1').update(readFileSync(join(pythonDirectory, requirements)))
   return join(cache, `test-python-${hash.digest('hex').slice(0, 16)}`)
 }
 
-/** Makes that environment, with pip. */
+/** Creates the virtual environment and installs its requirements with pip. */
 export function makePython(requirements = 'requirements.txt') {
-  const folder = pythonEnvironment(requirements)
-  const file = join(pythonFolder, requirements)
-  rmSync(folder, { recursive: true, force: true })
-  runOrThrow('python3', ['-m', 'venv', folder])
-  runOrThrow(join(folder, 'bin', 'python'), ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '-r', file])
-  writeFileSync(join(folder, '.complete'), '')
+  const directory = pythonEnvironment(requirements)
+  const file = join(pythonDirectory, requirements)
+  rmSync(directory, { recursive: true, force: true })
+  runOrThrow('python3', ['-m', 'venv', directory])
+  runOrThrow(join(directory, 'bin', 'python'), ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '-r', file])
+  writeFileSync(join(directory, '.complete'), '')
 }
 
-/** The arguments that run a program of test/python. @param {string} program @param {...string} args */
-export const pythonProgram = (program, ...args) => [python() ?? 'python3', join(pythonFolder, program), ...args]
+/** The command line that runs a program of test/python. @param {string} program @param {...string} args */
+export const pythonProgram = (program, ...args) => [python() ?? 'python3', join(pythonDirectory, program), ...args]
 
-export const log4j = (file) => join(javaFolder, file)
+export const log4j = (file) => join(javaDirectory, file)
 
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
   java() {
     if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'
-    if (!jarsComplete()) return `needs the jars of Apache Kafka ${kafkaVersion}; ${FETCH} (wants Maven), or name their folder in KAFKA_JARS`
+    if (!jarsComplete())
+      return `needs the jars of Apache Kafka ${kafkaVersion}; ${FETCH} (requires Maven), or set KAFKA_JARS to their directory`
     return undefined
   },
   python() {
     if (onPath('python3') === undefined) return 'needs Python 3 (for confluent-kafka and kafka-python)'
-    return python() === undefined ? `needs confluent-kafka and kafka-python; ${FETCH} (wants pip and venv)` : undefined
+    return python() === undefined ? `needs confluent-kafka and kafka-python; ${FETCH} (requires pip and venv)` : undefined
   },
   oldPython() {
-    return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (wants Python 3, pip and venv)` : undefined
+    return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
@@ -183,11 +186,11 @@ const missing = {
   },
 }
 
-/** What this machine lacks for it; undefined: nothing. @param {keyof typeof missing} tool */
+/** Why a tool is unavailable, or undefined if it is installed. @param {keyof typeof missing} tool */
 export const missingTool = (tool) => missing[tool]()
 
 /**
- * For a test's `skip` option: false when all tools are there, else the reason.
+ * The value for a test's `skip` option: false if all tools are installed, otherwise the reason.
  * @param {...keyof typeof missing} tools
  * @returns {false | string}
  */
@@ -196,6 +199,6 @@ export function without(...tools) {
     throw new Error(`This test needs ${tools.join(', ')}, but npm test needs only Node. Move it to another tier in scripts/test-tiers.mjs.`)
   const reasons = tools.map((tool) => missing[tool]()).filter((reason) => reason !== undefined)
   if (reasons.length === 0) return false
-  if (process.env.ODRADEK_REQUIRE_PEERS === '1') throw new Error(`ODRADEK_REQUIRE_PEERS=1, but this ${reasons.join('; ')}`)
+  if (process.env.ODRADEK_REQUIRE_PEERS === '1') throw new Error(`ODRADEK_REQUIRE_PEERS=1, but this test ${reasons.join('; ')}`)
   return reasons.join('; ')
 }

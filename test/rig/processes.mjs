@@ -1,5 +1,5 @@
-// Processes, folders and ports of a test. No process outlives the one that started it: each is killed by its recorded pid when this process
-// exits or is told to, and where the system has setpriv it also dies with its parent should that be killed outright.
+// Child processes, temporary directories and ports for tests. No child outlives the test process: each is killed by pid when the test
+// process exits or is signalled. Where setpriv exists, a child also dies if the test process gets SIGKILL.
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -11,33 +11,33 @@ import { onPath } from './peers.mjs'
 /** @type {Set<number>} */
 const running = new Set()
 /** @type {Set<string>} */
-const folders = new Set()
+const directories = new Set()
 
 function killAll() {
   for (const pid of running) {
     try {
       process.kill(pid, 'SIGKILL')
     } catch {
-      // gone already
+      // The process has already exited.
     }
   }
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
+  for (const directory of directories) rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
 }
 
 process.on('exit', killAll)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1))
 
-/** A temporary folder that is removed when this process ends. @param {string} name */
+/** Creates a temporary directory that is removed when this process exits. @param {string} name */
 export function temporaryFolder(name) {
-  const folder = mkdtempSync(join(tmpdir(), `odradek-${name}-`))
-  folders.add(folder)
-  return folder
+  const directory = mkdtempSync(join(tmpdir(), `odradek-${name}-`))
+  directories.add(directory)
+  return directory
 }
 
-/** Removes a folder of `temporaryFolder` before the end. @param {string} folder */
-export function removeFolder(folder) {
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
-  folders.delete(folder)
+/** Removes a temporary directory early. @param {string} directory */
+export function removeFolder(directory) {
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
+  directories.delete(directory)
 }
 
 /** Spawns a process that cannot outlive this one. @param {string[]} argv @param {import('node:child_process').SpawnOptions} options */
@@ -65,32 +65,32 @@ function isFree(port) {
   })
 }
 
-/** What this process has given out, and may not have opened yet. @type {Set<number>} */
-const given = new Set()
+/** Ports that this process has allocated but may not have bound yet. @type {Set<number>} */
+const allocated = new Set()
 
 /**
- * Ports below the range from which the system takes those of outgoing connections, so that none is taken while its node is down. None is given out
- * twice, before they run short.
+ * Allocates ports below the ephemeral range, so that no outgoing connection takes a port while its node is down. A port is not reused until
+ * half of the range has been allocated.
  * @param {number} count
  */
 export async function freePorts(count) {
   /** @type {number[]} */
   const found = []
-  if (given.size > portRange / 2) given.clear()
+  if (allocated.size > portRange / 2) allocated.clear()
   while (found.length < count) {
     const port = firstPort + Math.floor(Math.random() * portRange)
-    if (given.has(port)) continue
-    given.add(port)
+    if (allocated.has(port)) continue
+    allocated.add(port)
     if (await isFree(port)) found.push(port)
   }
   return found
 }
 
 /**
- * Waits until `probe` gives something other than undefined or false.
+ * Polls `probe` until it returns a value other than undefined or false, and returns that value.
  * @template T
- * @param {string} what
- * @param {() => Promise<T> | T} probe failures count as "not yet"
+ * @param {string} what the awaited condition, for the timeout message
+ * @param {() => Promise<T> | T} probe retried if it throws
  * @returns {Promise<Exclude<T, undefined | false>>}
  */
 export async function until(what, probe, { timeoutMs = 30_000, everyMs = 20 } = {}) {
@@ -101,9 +101,9 @@ export async function until(what, probe, { timeoutMs = 30_000, everyMs = 20 } = 
       const value = await probe()
       if (value !== undefined && value !== false) return /** @type {any} */ (value)
     } catch (error) {
-      last = ` (last: ${error instanceof Error ? error.message : String(error)})`
+      last = ` (last error: ${error instanceof Error ? error.message : String(error)})`
     }
-    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}${last}`)
+    if (performance.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting until: ${what}${last}`)
     await sleep(everyMs)
   }
 }

@@ -1,13 +1,13 @@
-// A bare client over one socket, on the project's own schemas: for what the rig must ask a cluster itself, and for tests that say things no
-// decent client says. Every wait has an end.
+// A raw Kafka client over one socket, built on the project's own schemas. The harness uses it to query clusters, and tests use it to send
+// requests that no stock client would. Every wait has a timeout.
 import { createConnection } from 'node:net'
 import { apis, readResponse, writeRequest } from './build.mjs'
 
 export { apis }
 
-const replyTimeoutMs = 10_000
+const responseTimeoutMs = 10_000
 
-/** @typedef {string} ApiName the name of an API as src/protocol/apis.ts has it */
+/** @typedef {string} ApiName a key of `apis` in src/protocol/apis.ts */
 
 export class Wire {
   /** @param {import('node:net').Socket} socket */
@@ -48,23 +48,26 @@ export class Wire {
     }
   }
 
-  /** The next response frame (without its size). @returns {Promise<Buffer>} */
-  nextFrame(timeoutMs = replyTimeoutMs) {
+  /** The next response frame, without its length prefix. @returns {Promise<Buffer>} */
+  nextFrame(timeoutMs = responseTimeoutMs) {
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.failAll(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+      const timer = setTimeout(() => this.failAll(new Error(`no response within ${timeoutMs} ms`)), timeoutMs)
       this.waiting.push({ resolve, reject, timer })
       if (this.socket.destroyed) this.failAll(new Error('the broker closed the connection'))
     })
   }
 
-  /** One request and its answer. @param {ApiName} name @param {number} version @param {object} body @returns {Promise<any>} */
-  async call(name, version, body, timeoutMs = replyTimeoutMs) {
-    const answer = this.nextFrame(timeoutMs)
+  /**
+   * Sends a request and returns the response body.
+   * @param {ApiName} name @param {number} version @param {object} body @returns {Promise<any>}
+   */
+  async call(name, version, body, timeoutMs = responseTimeoutMs) {
+    const response = this.nextFrame(timeoutMs)
     this.send(name, version, body)
-    return readResponse(apis[name], version, await answer).body
+    return readResponse(apis[name], version, await response).body
   }
 
-  /** A request whose answer nobody waits for. @param {ApiName} name @param {number} version @param {object} body */
+  /** Sends a request without waiting for a response. @param {ApiName} name @param {number} version @param {object} body */
   send(name, version, body) {
     this.correlation += 1
     this.socket.write(Buffer.concat(writeRequest(apis[name], version, this.correlation, this.clientId, body)))
@@ -81,7 +84,7 @@ export class Wire {
 }
 
 /**
- * Ports of this machine that are not on its loopback address but in a network of their own, and who dials there.
+ * Dial functions for ports that are in another network namespace instead of on the loopback address.
  * @type {Map<number, (timeoutMs: number) => Promise<import('node:net').Socket>>}
  */
 export const elsewhere = new Map()
@@ -89,14 +92,14 @@ export const elsewhere = new Map()
 /** @param {number} port @returns {Promise<Wire>} */
 export async function connect(port, timeoutMs = 2000) {
   const dial = elsewhere.get(port)
-  return new Wire(await (dial === undefined ? dialHere(port, timeoutMs) : dial(timeoutMs)))
+  return new Wire(await (dial === undefined ? dialLoopback(port, timeoutMs) : dial(timeoutMs)))
 }
 
 /** @param {number} port @param {number} timeoutMs @returns {Promise<import('node:net').Socket>} */
-function dialHere(port, timeoutMs) {
+function dialLoopback(port, timeoutMs) {
   return new Promise((resolve, reject) => {
     const socket = createConnection({ host: '127.0.0.1', port })
-    const timer = setTimeout(() => socket.destroy(new Error(`connecting to port ${port}: no answer within ${timeoutMs} ms`)), timeoutMs)
+    const timer = setTimeout(() => socket.destroy(new Error(`connecting to port ${port} timed out after ${timeoutMs} ms`)), timeoutMs)
     socket.once('error', (error) => {
       clearTimeout(timer)
       reject(error)
@@ -109,7 +112,7 @@ function dialHere(port, timeoutMs) {
 }
 
 /**
- * One request on a connection of its own. One that says how long its work may take is given that time as well.
+ * Sends one request on a new connection. The request's own `timeoutMs`, if any, extends the wait for the response.
  * @param {number} port @param {ApiName} name @param {number} version @param {{ timeoutMs?: number }} body
  */
 export async function ask(port, name, version, body, timeoutMs = 2000) {

@@ -1,5 +1,5 @@
-// Kafka's own dump-log over every file of a cluster that was busy: producers in all codecs, groups, compaction, retention and DeleteRecords while
-// it ran, killed at the end. And a node that may open fewer files than it has segments. The first needs Kafka's jars and Java.
+// Runs Kafka's dump-log on every file of a node that was killed after a busy workload: all codecs, offset commits, compaction, retention
+// and DeleteRecords. That test needs Java and Kafka's jars. A second test runs a node with more segments than file descriptors.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -10,43 +10,43 @@ import { buildBatch } from '../rig/build.mjs'
 import { dumpLogSegments, Java } from '../rig/java.mjs'
 import { onPath, without } from '../rig/peers.mjs'
 import { connect } from '../rig/wire.mjs'
-import { Story, storyProperties } from './story.mjs'
+import { SampleData, sampleProperties } from './sample-data.mjs'
 
-const complaints = /exception|corrupt|mismatch|out of order|isvalid: false|Found timestamp|not found|failed|Could not/gi
+const errorPattern = /exception|corrupt|mismatch|out of order|isvalid: false|Found timestamp|not found|failed|Could not/gi
 
 /** @param {...string} args */
 function dumpLog(...args) {
   const { status, stdout, stderr } = dumpLogSegments(...args)
   assert.equal(status, 0, stderr)
-  // what clients wrote is not ours to judge
+  // Record payloads may contain any words, so they are not searched for errors.
   const text = stdout.replace(/ payload: .*$/gm, '')
   assert.deepEqual(
-    text.match(complaints),
+    text.match(errorPattern),
     null,
-    text.split('\n').find((line) => line.match(complaints) !== null),
+    text.split('\n').find((line) => line.match(errorPattern) !== null),
   )
   return stdout
 }
 
-/** Files of all partitions whose folder the pattern takes. @param {string} data @param {RegExp} folders @param {string} suffix */
-function filesOf(data, folders, suffix) {
+/** The files with this suffix in all matching partition directories. @param {string} data @param {RegExp} directories @param {string} suffix */
+function filesOf(data, directories, suffix) {
   return readdirSync(data, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && folders.test(entry.name))
+    .filter((entry) => entry.isDirectory() && directories.test(entry.name))
     .flatMap((entry) => readdirSync(join(data, entry.name)).map((name) => join(data, entry.name, name)))
     .filter((path) => path.endsWith(suffix))
 }
 
-test("Kafka's dump-log finds nothing wrong in any file of a busy cluster", { skip: without('java') }, async () => {
-  const properties = { ...storyProperties, 'log.retention.check.interval.ms': 200 }
+test("Kafka's dump-log finds no errors in any file of a busy cluster", { skip: without('java') }, async () => {
+  const properties = { ...sampleProperties, 'log.retention.check.interval.ms': 200 }
   const cluster = await startCluster({ kind: 'odradek', nodes: 1, properties })
   const java = new Java()
   try {
-    const story = new Story(cluster, java)
-    await story.makeTopics()
-    await story.write()
-    await story.run('alterConfigs', { type: 'TOPIC', name: 'segments', set: { 'retention.bytes': 1 << 20 } })
-    await until('retention has been at work', async () => (await story.run('offsets', { topic: 'segments' })).beginning['0'] > 0)
-    await story.write()
+    const sample = new SampleData(cluster, java)
+    await sample.createTopics()
+    await sample.write()
+    await sample.run('alterConfigs', { type: 'TOPIC', name: 'segments', set: { 'retention.bytes': 1 << 20 } })
+    await until('retention has deleted a segment', async () => (await sample.run('offsets', { topic: 'segments' })).beginning['0'] > 0)
+    await sample.write()
     const [node] = cluster.nodes
     node?.kill('SIGKILL')
     await node?.waitDown()
@@ -71,7 +71,7 @@ test("Kafka's dump-log finds nothing wrong in any file of a busy cluster", { ski
 })
 
 test(
-  'a node with more segments than it may open files serves all of them, and starts again',
+  'a node with more segments than file descriptors restarts and serves all of them',
   { skip: onPath('prlimit') === undefined && 'needs prlimit' },
   async () => {
     const partitions = 300
@@ -91,7 +91,7 @@ test(
       const topic = { name: 'many', numPartitions: partitions, replicationFactor: 1, assignments: [], configs }
       await cluster.ask('createTopics', 6, { topics: [topic], timeoutMs: 10_000 })
       await cluster.waitInSync('many')
-      // two batches that do not fit into one segment together
+      // Two such batches do not fit into one segment.
       const value = Buffer.alloc(600_000, 'v')
       const wire = await connect(node.port)
       for (let i = 0; i < partitions * 2; i += 1) {
@@ -118,7 +118,7 @@ test(
   },
 )
 
-/** @param {number} port @param {number} partitions each of them has two records */
+/** @param {number} port @param {number} partitions each has two records */
 async function readEverything(port, partitions) {
   const wire = await connect(port)
   for (let partition = 0; partition < partitions; partition += 1) {

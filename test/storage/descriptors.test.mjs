@@ -89,7 +89,7 @@ test(
 )
 
 test(
-  'three nodes elect a controller and take back a killed node while idle connections hold every client slot',
+  'three nodes elect a controller and readmit a killed node while idle connections hold every client slot',
   { skip: needsUlimit },
   async () => {
     const cluster = await startLimited(3)
@@ -151,7 +151,7 @@ test(
       for (let i = 0; i < 3; i++) assert.equal((await produce(wire, 'old', 1))[0].errorCode, KAFKA_STORAGE_ERROR)
       // The controller needs a file for a snapshot, the broker one for each partition, and lz4 has not been loaded yet.
       const created = createTopic(admin, 'new', 50, 1)
-      await until('both threads have run out', () => (logOf(node).match(/Too many open files/g)?.length ?? 0) >= 2)
+      await until('both threads have run out of file descriptors', () => (logOf(node).match(/Too many open files/g)?.length ?? 0) >= 2)
       const compressed = produce(wire, 'old', 1, 'lz4')
       await new Promise((resolve) => setTimeout(resolve, 200))
       setLimit(limit)

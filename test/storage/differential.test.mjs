@@ -1,5 +1,5 @@
-// The same random sequence of produces, DeleteRecords, retention by time and size, rolls, compaction and changes of the configuration to Apache Kafka and
-// to this project: the same answers, and in the end the same start, end and records. Needs Kafka's jars and Java.
+// Applies the same random sequence of operations to Apache Kafka and to Odradek: produce, DeleteRecords, retention by time and size, rolls,
+// compaction and configuration changes. Responses, log start and end offsets, and records must match. Needs Java and Kafka's jars.
 //   node test/storage/differential.test.mjs --seeds 200 [--from 1]     more sequences
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
@@ -17,7 +17,7 @@ const { values } = parseArgs({
 const from = Number(values.from)
 const seeds = Array.from({ length: Number(values.seeds) }, (_, i) => from + i)
 
-/** Within it a change of the configuration is in force on both. */
+/** Time for a configuration change to take effect on both brokers. */
 const configuredMs = 700
 
 const properties = {
@@ -27,28 +27,31 @@ const properties = {
   'log.segment.delete.delay.ms': 100,
 }
 
-/** Retention, rolls and the cleaner come in their own time: what is seen must become the same and stay so. @param {readonly Side[]} sides @param {string} where */
-async function seeTheSame(sides, where) {
-  let seen = []
+/**
+ * Waits until both logs show the same content, because retention, rolls and cleaning are asynchronous.
+ * @param {readonly Side[]} sides @param {string} where
+ */
+async function waitUntilEqual(sides, where) {
+  let snapshots = []
   await until(
-    `the same is seen after ${where}`,
+    `both logs match after ${where}`,
     async () => {
-      seen = await Promise.all(sides.map((side) => side.look()))
-      return isDeepStrictEqual(seen[0], seen[1])
+      snapshots = await Promise.all(sides.map((side) => side.snapshot()))
+      return isDeepStrictEqual(snapshots[0], snapshots[1])
     },
     { timeoutMs: 12_000, everyMs: 300 },
-  ).catch(() => assert.fail(`after ${where}:\n${difference(seen[0], seen[1])}`))
+  ).catch(() => assert.fail(`after ${where}:\n${difference(snapshots[0], snapshots[1])}`))
 }
 
-/** What only one of them shows. @param {any} kafka @param {any} ours */
+/** Lists the records that only one side has. @param {any} kafka @param {any} ours */
 function difference(kafka, ours) {
   const only = (a, b) =>
     (a.records ?? [`error ${a.errorCode}`]).filter((line) => !(b.records ?? []).includes(line)).map((line) => `  ${line}`)
-  const of = (name, a, b) => [`only ${name} (${JSON.stringify(a.offsets)}):`, ...only(a, b)]
+  const of = (name, a, b) => [`only in ${name} log (${JSON.stringify(a.offsets)}):`, ...only(a, b)]
   return [...of("Kafka's", kafka, ours), ...of('ours', ours, kafka)].join('\n')
 }
 
-describe('the same is done to a log of Kafka and to ours', { skip: without('java'), concurrency: 1 }, () => {
+describe('the same operations on a Kafka log and an Odradek log', { skip: without('java'), concurrency: 1 }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>[]} */
   let clusters = []
   /** @type {import('../rig/wire.mjs').Wire[]} */
@@ -69,20 +72,20 @@ describe('the same is done to a log of Kafka and to ours', { skip: without('java
       const sides = wires.map((wire) => new Side(wire, topic))
       for (const side of sides) assert.equal(await side.create(configs), 0)
       await Promise.all(clusters.map((cluster) => cluster.waitInSync(topic)))
-      /** @type {Map<string, string | null>} what retention obeys, when it is not the default */
+      /** @type {Map<string, string | null>} the retention settings changed so far */
       const limits = new Map()
       for (const [i, step] of steps.entries()) {
         const where = `step ${i} (${JSON.stringify(step)}) of ${JSON.stringify(configs)}`
-        if (step.what === 'look') await seeTheSame(sides, where)
-        const answers = await Promise.all(sides.map((side) => side.carryOut(step)))
-        assert.deepEqual(answers[1], answers[0], `ours against Kafka's at ${where}`)
+        if (step.what === 'compare') await waitUntilEqual(sides, where)
+        const responses = await Promise.all(sides.map((side) => side.apply(step)))
+        assert.deepEqual(responses[1], responses[0], `Odradek's response differs from Kafka's at ${where}`)
         if (step.what === 'configure' && step.name.startsWith('retention.')) limits.set(step.name, step.value)
-        // the answer comes before the brokers have heard of it
+        // The response can arrive before the broker has applied the change.
         if (step.what === 'configure') await sleep(configuredMs)
-        // Retention that takes everything begins a new segment: where segments end must not depend on when it looks.
+        // Retention that deletes every segment also rolls a new one. Wait for it, so that segment boundaries do not depend on its timing.
         if ([...limits.values()].some((value) => value !== null && value !== '-1')) {
           await sleep(configuredMs)
-          await seeTheSame(sides, where)
+          await waitUntilEqual(sides, where)
         }
       }
     })

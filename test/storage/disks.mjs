@@ -1,9 +1,9 @@
-// A disk of its own for each node, an ext4 file system in an image file, which can lose its power: the image is copied as it is, with what the
-// system has written to it and without what it still holds in memory, and the node goes on with the copy.
+// Gives each node an ext4 file system in an image file, and simulates a power cut by copying the mounted image. The copy has the blocks
+// that the kernel has written but not its page cache, and the node restarts on the copy.
 //
-// What is modelled: all that was not synced, contents and names, is gone unless the system happened to write it. What is not: a cache of the disk
-// itself that forgets, and sectors that are torn (the simulation tears them). So that the file system does not write on its own while it is
-// copied, it commits its journal only when it is asked to (commit=300).
+// This models the loss of all unsynced data and directory entries, unless the kernel happened to write them. It does not model a volatile
+// disk cache or torn sectors; the simulation covers torn sectors. commit=300 keeps ext4 from committing its journal on its own during the
+// copy.
 import { spawnSync } from 'node:child_process'
 import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,10 +19,10 @@ function command(argv) {
   if (status !== 0) throw new Error(`${argv.join(' ')}: ${error?.message ?? stderr}`)
 }
 
-/** Why there can be no such disks here; undefined where there can. */
+/** Why loop-mounted disks are unavailable, or undefined if they work. */
 export function needsLoopDevices() {
   if (process.platform !== 'linux') return 'needs Linux'
-  if (process.getuid?.() !== 0) return 'needs the right to mount'
+  if (process.getuid?.() !== 0) return 'needs root to mount file systems'
   for (const name of ['mount', 'umount', 'mkfs.ext4', 'cp']) if (onPath(name) === undefined) return `needs ${name}`
   const disks = new PowerDisks(temporaryFolder('loop'), 8 * 1024 * 1024)
   try {
@@ -36,9 +36,9 @@ export function needsLoopDevices() {
 }
 
 export class PowerDisks {
-  /** @param {string} folder */
-  constructor(folder, bytes = imageBytes) {
-    this.folder = folder
+  /** @param {string} directory */
+  constructor(directory, bytes = imageBytes) {
+    this.folder = directory
     this.bytes = bytes
     /** @type {Set<number>} */
     this.mounted = new Set()
@@ -53,7 +53,7 @@ export class PowerDisks {
     return join(this.folder, `disk-${id}`)
   }
 
-  /** @param {number} id @returns {string} where the node's logs are to lie */
+  /** @param {number} id @returns {string} the node's log directory */
   mount(id) {
     const image = this.imageOf(id)
     const file = openSync(image, 'w')
@@ -75,18 +75,19 @@ export class PowerDisks {
     this.mounted.delete(id)
   }
 
-  /** The power goes at the same moment for all of them, whose processes are dead or stand still. @param {readonly number[]} ids */
+  /** Cuts the power of these disks at the same moment. Their processes must be dead or paused. @param {readonly number[]} ids */
   cut(ids) {
     for (const id of ids) command(['cp', '--sparse=always', this.imageOf(id), `${this.imageOf(id)}.cut`])
   }
 
-  /** The power is back. No process may use the disk as it was before. @param {readonly number[]} ids */
+  /** Remounts the disks from their copies. No process may still use the old mounts. @param {readonly number[]} ids */
   restore(ids) {
     for (const id of ids) {
       this.detach(id)
       renameSync(`${this.imageOf(id)}.cut`, this.imageOf(id))
       this.attach(id)
-      // A machine that has lost its power has another boot id, under which this mark says nothing. Here the id stays, and the node would believe that only its process had died
+      // A real power cut changes the boot id, which invalidates this marker. Here the boot id stays, so with the marker the node would
+      // assume that only its process had crashed.
       rmSync(join(this.pathOf(id), 'data', '.odradek_running'), { force: true })
     }
   }

@@ -17,17 +17,21 @@ async function lockFromJava(t, path) {
   return { child, outcome: String(line).trim() }
 }
 
-test('a node and a JVM exclude each other, and the file that a killed JVM leaves is no obstacle', { skip: without('java') }, async (t) => {
-  const { node, lockPath } = await singleNode(t)
-  await node.restart()
-  assert.equal((await lockFromJava(t, lockPath)).outcome, 'refused')
-  node.kill()
-  await node.waitDown()
+test(
+  'a node and a JVM exclude each other, and the lock file of a killed JVM does not block a start',
+  { skip: without('java') },
+  async (t) => {
+    const { node, lockPath } = await singleNode(t)
+    await node.restart()
+    assert.equal((await lockFromJava(t, lockPath)).outcome, 'refused')
+    node.kill()
+    await node.waitDown()
 
-  const { child, outcome } = await lockFromJava(t, lockPath)
-  assert.equal(outcome, 'locked')
-  await assertRefused(node)
-  child.kill('SIGKILL')
-  await once(child, 'exit')
-  await node.restart()
-})
+    const { child, outcome } = await lockFromJava(t, lockPath)
+    assert.equal(outcome, 'locked')
+    await assertRefused(node)
+    child.kill('SIGKILL')
+    await once(child, 'exit')
+    await node.restart()
+  },
+)

@@ -24,8 +24,8 @@ test('a node excludes a node in another pid namespace, until it is killed', { sk
 })
 
 test('a directory on a disk without a free block can be locked', { skip }, (t) => {
-  const folder = temporaryFolder('full')
-  t.after(() => removeFolder(folder))
+  const directory = temporaryFolder('full')
+  t.after(() => removeFolder(directory))
   const program = `
     import assert from 'node:assert/strict'
     import { writeFileSync } from 'node:fs'
@@ -34,7 +34,7 @@ test('a directory on a disk without a free block can be locked', { skip }, (t) =
     lockFile('.lock')
     assert.throws(() => lockFile('.lock'), { code: 'EAGAIN' })`
   const script = 'mount -t tmpfs -o size=64k tmpfs "$0" && cd "$0" && "$1" --input-type=module -e "$2"'
-  const { status, stderr } = spawnSync('unshare', [...namespaces, 'sh', '-c', script, folder, process.execPath, program], {
+  const { status, stderr } = spawnSync('unshare', [...namespaces, 'sh', '-c', script, directory, process.execPath, program], {
     encoding: 'utf8',
   })
   assert.equal(status, 0, stderr)

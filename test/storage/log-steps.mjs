@@ -1,13 +1,13 @@
-// Random sequences of what can be done to a partition's log from outside, the same for the same seed, and what can be seen of it afterwards.
+// Generates seeded sequences of client operations on one partition, applies them to a broker, and reads back the resulting log.
 import { batchHeader, buildBatch, recordsOf } from '../rig/build.mjs'
 
 const hour = 3_600_000
 const megabyte = 1 << 20
-/** Time stands still while the sequences are told: retention looks at hours. */
+/** One fixed time for all sequences. Retention limits are hours long, so the duration of a run does not matter. */
 const now = Math.floor(Date.now() / 1000) * 1000
 
 /** mulberry32 @param {number} seed */
-function randomOf(seed) {
+function seededRandom(seed) {
   let state = seed >>> 0
   const next = () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -20,7 +20,7 @@ function randomOf(seed) {
   return { below, between: (from, to) => from + below(to - from + 1), pick: (list) => list[below(list.length)], chance: (p) => next() < p }
 }
 
-/** With the configuration that each begins with. */
+/** The initial topic configurations. */
 const kinds = [
   { 'segment.bytes': megabyte, 'retention.ms': -1 },
   { 'segment.bytes': megabyte, 'retention.ms': -1, 'index.interval.bytes': 100 },
@@ -29,22 +29,22 @@ const kinds = [
   { 'segment.bytes': megabyte, 'cleanup.policy': 'compact,delete', 'retention.ms': -1, 'min.cleanable.dirty.ratio': 0.001 },
 ]
 
-/** What may be changed while it runs; `null` goes back to the default. */
+/** Configuration changes; `null` restores the default. */
 const changes = [
   ['retention.bytes', [-1, megabyte, 2 * megabyte, 1, 0, null]],
   ['retention.ms', [-1, 3 * hour, 30 * hour, null]],
   ['segment.bytes', [megabyte, 2 * megabyte]],
   ['segment.ms', [hour, 10 * hour, null]],
   ['max.message.bytes', [2000, null]],
-  // not gzip: two programs compress to different sizes, and segments end in other places
+  // No gzip: the two implementations compress to different sizes, so their segments would roll at different offsets.
   ['compression.type', ['producer', 'uncompressed']],
 ]
 
-/** @typedef {{ what: 'produce', records: number, bytes: number, codec: string, ageMs: number, fill: number, from: number, tombstones: boolean } | { what: 'deleteRecords', at: number } | { what: 'configure', name: string, value: string | null } | { what: 'look' }} Step */
+/** @typedef {{ what: 'produce', records: number, bytes: number, codec: string, ageMs: number, fill: number, from: number, tombstones: boolean } | { what: 'deleteRecords', at: number } | { what: 'configure', name: string, value: string | null } | { what: 'compare' }} Step */
 
 /** @param {number} seed @returns {{ configs: Record<string, string | number>, steps: Step[] }} */
 export function sequence(seed) {
-  const random = randomOf(seed)
+  const random = seededRandom(seed)
   const configs = kinds[seed % kinds.length] ?? {}
   const compacted = String(configs['cleanup.policy']).includes('compact')
   /** @type {Step[]} */
@@ -58,7 +58,7 @@ export function sequence(seed) {
       const [name, values] = random.pick(changes)
       const value = random.pick(values)
       steps.push({ what: 'configure', name, value: value === null ? null : String(value) })
-    } else if (dice === 2) steps.push({ what: 'look' })
+    } else if (dice === 2) steps.push({ what: 'compare' })
     else {
       steps.push({
         what: 'produce',
@@ -72,7 +72,7 @@ export function sequence(seed) {
       })
     }
   }
-  return { configs, steps: [...steps, { what: 'look' }] }
+  return { configs, steps: [...steps, { what: 'compare' }] }
 }
 
 /** @param {Extract<Step, { what: 'produce' }>} step */
@@ -81,14 +81,14 @@ function batchOf({ records, bytes, codec, ageMs, fill, from, tombstones }) {
     { timestamp: now - ageMs, codec },
     Array.from({ length: records }, (_, i) => ({
       key: Buffer.from(`k${from + i}`),
-      // no two bytes alike in a row: what is compressed should not become nothing
+      // Varying bytes keep the value from compressing to almost nothing.
       value: tombstones && i % 3 === 0 ? null : Buffer.from(Array.from({ length: bytes }, (_, n) => (fill * n * (i + 1)) & 0xff)),
       timestamp: now - ageMs + i,
     })),
   )
 }
 
-/** One of the two logs. */
+/** The partition on one of the two brokers. */
 export class Side {
   /** @param {import('../rig/wire.mjs').Wire} wire @param {string} topic */
   constructor(wire, topic) {
@@ -103,8 +103,8 @@ export class Side {
     return (await this.wire.call('createTopics', 6, { topics: [topic], timeoutMs: 10_000 })).topics[0].errorCode
   }
 
-  /** What is answered, as far as it is to be the same on both sides. @param {Step} step */
-  async carryOut(step) {
+  /** Applies a step, and returns the response fields that must match on both sides. @param {Step} step */
+  async apply(step) {
     switch (step.what) {
       case 'produce':
         return this.produce(step)
@@ -134,20 +134,20 @@ export class Side {
     return (await this.wire.call('incrementalAlterConfigs', 1, { resources, validateOnly: false })).responses[0].errorCode
   }
 
-  /** Earliest, latest, and the record with the greatest timestamp. */
+  /** The earliest and latest offsets, and the offset of the max timestamp. */
   async offsets() {
     const found = []
     for (const timestamp of [-2, -1, -3]) {
       const topics = [{ name: this.topic, partitions: [{ partitionIndex: 0, timestamp }] }]
-      const answer = await this.wire.call('listOffsets', 7, { replicaId: -1, isolationLevel: 0, topics })
-      found.push(answer.topics[0].partitions[0].offset)
+      const response = await this.wire.call('listOffsets', 7, { replicaId: -1, isolationLevel: 0, topics })
+      found.push(response.topics[0].partitions[0].offset)
     }
-    // Kafka answers with a record below the log start until its segment is removed
+    // For the max timestamp, Kafka returns a record below the log start offset until its segment is deleted.
     return { start: found[0], end: found[1], greatest: found[0] === 0 ? found[2] : undefined }
   }
 
-  /** Everything that a reader can see: offsets, and each record in few words. */
-  async look() {
+  /** The log as a consumer sees it: its offsets and a summary of each record. */
+  async snapshot() {
     const offsets = await this.offsets()
     const records = []
     for (let offset = offsets.start; offset < offsets.end;) {
@@ -156,8 +156,8 @@ export class Side {
       const { errorCode, records: bytes } = (await this.wire.call('fetch', 12, body)).responses[0].partitions[0]
       if (errorCode !== 0) return { offsets, errorCode }
       const all = recordsOf(bytes ?? Buffer.alloc(0))
-      for (const record of all) if (record.offset >= offset) records.push(shortly(record))
-      // A batch ends where it did before records were taken out of it.
+      for (const record of all) if (record.offset >= offset) records.push(summarize(record))
+      // Compaction preserves a batch's last offset, even if it removes that record.
       const next = ([...batchHeader.batchHeaders(bytes ?? Buffer.alloc(0))].at(-1)?.header.lastOffset ?? -1) + 1
       if (next <= offset) break
       offset = next
@@ -166,7 +166,7 @@ export class Side {
   }
 }
 
-function shortly({ offset, timestamp, key, value, stampedByLog }) {
+function summarize({ offset, timestamp, key, value, stampedByLog }) {
   const size = value === null ? 'null' : `${value.length} bytes of ${value[1] ?? ''}`
   return `${offset} ${stampedByLog ? 'stamped' : timestamp - now} ${key?.toString()} ${size}`
 }

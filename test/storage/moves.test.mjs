@@ -1,4 +1,4 @@
-// Replicas on their way between the log directories of their broker, under producers that keep books; asked for with Kafka's own tools where there is Java.
+// Moves replicas between the log directories of a broker under verifying producers. If Java is installed, it also uses Kafka's tools.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,9 +7,12 @@ import { until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 import { connect } from '../rig/wire.mjs'
-import { auditOf, busyCluster, directory, names, topic } from './two-directories.mjs'
+import { assertAllStored, busyCluster, directory, names, topic } from './two-directories.mjs'
 
-/** Where nothing of the topic is but whole replicas, and all of them. @param {any} cluster @param {string} which @param {string} otherwise */
+/**
+ * Whether every node has all replicas in directory `which`, and no current or future replica in `otherwise`.
+ * @param {any} cluster @param {string} which @param {string} otherwise
+ */
 const allAreIn = (cluster, which, otherwise) =>
   cluster.nodes.every(
     (/** @type {{ id: number }} */ { id }) =>
@@ -22,9 +25,9 @@ async function moveAll(cluster, which) {
   for (const { id, port } of cluster.nodes) {
     const wire = await connect(port)
     const topics = [{ name: topic, partitions: names.map((_, partition) => partition) }]
-    const answer = await wire.call('alterReplicaLogDirs', 2, { dirs: [{ path: directory(cluster.folder, id, which), topics }] })
+    const response = await wire.call('alterReplicaLogDirs', 2, { dirs: [{ path: directory(cluster.folder, id, which), topics }] })
     assert.deepEqual(
-      answer.results[0].partitions.map((/** @type {{ errorCode: number }} */ { errorCode }) => errorCode),
+      response.results[0].partitions.map((/** @type {{ errorCode: number }} */ { errorCode }) => errorCode),
       names.map(() => 0),
     )
     wire.close()
@@ -35,29 +38,29 @@ for (const [name, configs] of /** @type {const} */ ([
   ['by default', {}],
   ['with flush.messages=1', { 'flush.messages': '1' }],
 ]))
-  test(`no producer notices that all replicas of its partition move to and fro, ${name}`, async () => {
-    const { cluster, books } = await busyCluster(configs)
+  test(`producers see no errors while all replicas move back and forth, ${name}`, async () => {
+    const { cluster, producers } = await busyCluster(configs)
     try {
       await moveAll(cluster, 'a')
-      await until('all are in the first directory', async () => allAreIn(cluster, 'a', 'b'), { timeoutMs: 60_000 })
+      await until('all replicas are in the first directory', async () => allAreIn(cluster, 'a', 'b'), { timeoutMs: 60_000 })
       for (let round = 0; round < 3; round += 1) {
         for (const [which, otherwise] of /** @type {const} */ ([
           ['b', 'a'],
           ['a', 'b'],
         ])) {
           await moveAll(cluster, which)
-          await until(`all are in ${which}`, async () => allAreIn(cluster, which, otherwise), { timeoutMs: 60_000 })
+          await until(`all replicas are in directory ${which}`, async () => allAreIn(cluster, which, otherwise), { timeoutMs: 60_000 })
         }
       }
-      await auditOf(books)
+      await assertAllStored(producers)
     } finally {
-      await books.stop()
+      await producers.stop()
       await cluster.stop()
     }
   })
 
 test("Kafka's reassign-partitions moves replicas between log directories, and log-dirs shows them", { skip: without('java') }, async () => {
-  const { cluster, books } = await busyCluster({})
+  const { cluster, producers } = await busyCluster({})
   const java = new Java()
   const run = async (/** @type {any} */ tool, /** @type {string[]} */ ...args) => {
     const it = await java.tool(tool, '--bootstrap-server', cluster.bootstrap, ...args)
@@ -80,7 +83,7 @@ test("Kafka's reassign-partitions moves replicas between log directories, and lo
       const limit = ['--replica-alter-log-dirs-throttle', '20000000']
       assert.match(await run('reassign-partitions', '--execute', '--reassignment-json-file', plan, ...limit), /Successfully started/)
       await until(
-        'all are moved',
+        'all replicas have moved',
         async () => {
           const out = await run('reassign-partitions', '--verify', '--reassignment-json-file', plan)
           assert.doesNotMatch(out, /not found|dead|Exception|failed/i)
@@ -94,18 +97,18 @@ test("Kafka's reassign-partitions moves replicas between log directories, and lo
       const { brokers } = JSON.parse(out.split('\n').find((line) => line.startsWith('{')) ?? '{}')
       for (const { broker, logDirs } of brokers) {
         for (const { logDir, error, partitions: held } of logDirs) {
-          const isThere = logDir === directory(cluster.folder, broker, which)
+          const isTarget = logDir === directory(cluster.folder, broker, which)
           assert.deepEqual(
             [error, held.map((/** @type {{ partition: string }} */ it) => it.partition).sort()],
-            [null, isThere ? names : []],
+            [null, isTarget ? names : []],
           )
           assert.ok(held.every((/** @type {{ isFuture: boolean }} */ { isFuture }) => !isFuture))
         }
       }
     }
-    await auditOf(books)
+    await assertAllStored(producers)
   } finally {
-    await books.stop()
+    await producers.stop()
     await java.kill()
     await cluster.stop()
   }

@@ -1,16 +1,17 @@
-// Nodes lose their power under load: brokers on loop-mounted ext4 images (disks.mjs) and producers that keep exact books (books.mjs).
+// Cuts the power of nodes under load. The brokers run on loop-mounted ext4 images (disks.mjs), under verifying producers
+// (verifying-producers.mjs).
 //   node test/storage/power-cut.mjs [--rounds 3] [--all 3] [--mode durable|default|both] [--seconds 2]
-// --rounds: rounds in which one node at a time loses its power; --all: rounds in which all three lose it at once.
+// --rounds is the number of rounds that hit one node; --all is the number that hit all three at once.
 //
-// durable (flush.messages=1): nothing acknowledged is lost, whoever loses power and when. default: the same while one in-sync replica keeps its
-// memory; when all lose it at once nothing is promised, and the figure says what went.
+// In durable mode (flush.messages=1), no acknowledged record may ever be lost. In default mode, that holds as long as one in-sync replica
+// keeps its page cache. If all nodes lose power, nothing is guaranteed and the script only reports the loss.
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { temporaryFolder } from '../rig/processes.mjs'
-import { Books } from './books.mjs'
-import { clusterClient } from './build.mjs'
+import { VerifyingProducers } from './verifying-producers.mjs'
+import { clusterClient } from './cluster-client.mjs'
 import { needsLoopDevices, PowerDisks } from './disks.mjs'
 
 const partitions = 6
@@ -21,9 +22,9 @@ const modes = {
   default: {},
 }
 
-/** A cluster on such disks. */
+/** A cluster whose disks can lose power. */
 export class PowerRig {
-  /** @param {keyof typeof modes} mode @param {object} more properties */
+  /** @param {keyof typeof modes} mode @param {object} more extra broker properties */
   static async start(mode, more) {
     const disks = new PowerDisks(temporaryFolder('power'))
     try {
@@ -46,21 +47,21 @@ export class PowerRig {
   }
 
   /**
-   * One round: load, the power of some goes, it comes back, and all is counted.
-   * @param {number} seconds of load before @param {(id: number) => boolean} hits
+   * Produces to a new topic, cuts and restores the power of some nodes, and audits the topic.
+   * @param {number} seconds of load before the cut @param {(id: number) => boolean} hits selects the nodes
    */
   async round(seconds, hits) {
     const { cluster, disks } = this
     this.topics += 1
     const name = `${topic}-${this.topics}`
     await this.createTopic(name)
-    const books = new Books(cluster.nodes, name, partitions)
-    books.start()
+    const producers = new VerifyingProducers(cluster.nodes, name, partitions)
+    producers.start()
     await sleep(seconds * 1000)
     const nodes = cluster.nodes.filter(({ id }) => hits(id))
     const ids = nodes.map(({ id }) => id)
     const begin = performance.now()
-    // They stop at one moment, and nothing that they say afterwards comes from a disk that is copied later
+    // Pause all nodes first, so that none acknowledges a write that its copied disk lacks.
     for (const node of nodes) node.kill('SIGSTOP')
     disks.cut(ids)
     for (const node of nodes) node.kill('SIGKILL')
@@ -68,11 +69,11 @@ export class PowerRig {
     disks.restore(ids)
     await Promise.all(nodes.map((node) => node.restart()))
     await cluster.waitInSync(name)
-    const healedMs = performance.now() - begin
+    const recoveredMs = performance.now() - begin
     await sleep(500)
-    await books.stop()
-    const sum = await books.audit()
-    return { ...sum, unknown: books.unknown, healedMs, errors: books.errors }
+    await producers.stop()
+    const sum = await producers.audit()
+    return { ...sum, unknown: producers.unknown, recoveredMs, errors: producers.errors }
   }
 
   async createTopic(name) {
@@ -90,35 +91,35 @@ export class PowerRig {
 }
 
 const line = (name, it) =>
-  `${name}: ${it.acknowledged} acknowledged, ${it.lost} lost, ${it.doubled} doubled, ${it.moved} elsewhere, ${it.unknown} unknown; in sync after ${(it.healedMs / 1000).toFixed(1)} s\n`
+  `${name}: ${it.acknowledged} acknowledged, ${it.lost} lost, ${it.doubled} duplicated, ${it.moved} at another offset, ${it.unknown} unknown; in sync after ${(it.recoveredMs / 1000).toFixed(1)} s\n`
 
-/** What the disks have room for. */
+/** Limited by the size of the disk images. */
 const roundsPerCluster = 30
 
 /** @param {keyof typeof modes} mode @param {number} ones @param {number} alls @param {number} seconds */
-export async function rounds(mode, ones, alls, seconds, tell = (/** @type {string} */ _text) => {}) {
+export async function rounds(mode, ones, alls, seconds, print = (/** @type {string} */ _text) => {}) {
   const results = { one: [], all: [] }
   for (let done = 0; done < ones; done += roundsPerCluster)
-    await someRounds(mode, { ones: Math.min(roundsPerCluster, ones - done), alls: 0, seconds, results, tell })
+    await someRounds(mode, { ones: Math.min(roundsPerCluster, ones - done), alls: 0, seconds, results, print })
   for (let done = 0; done < alls; done += roundsPerCluster)
-    await someRounds(mode, { ones: 0, alls: Math.min(roundsPerCluster, alls - done), seconds, results, tell })
+    await someRounds(mode, { ones: 0, alls: Math.min(roundsPerCluster, alls - done), seconds, results, print })
   return results
 }
 
-/** Of one cluster. */
-async function someRounds(mode, { ones, alls, seconds, results, tell }) {
-  // Where all may have lost something nobody leads until an operator says so, and nothing could be counted
+/** Runs rounds on one cluster. */
+async function someRounds(mode, { ones, alls, seconds, results, print }) {
+  // If every replica may have lost data, only an unclean election gives the partition a leader, which the audit needs.
   const rig = await PowerRig.start(mode, mode === 'default' && alls > 0 ? { 'unclean.leader.election.enable': 'true' } : {})
   try {
     for (let i = 0; i < ones; i += 1) {
       const id = 1 + (i % 3)
-      // Not always after the same time: a sync, a roll or an election may be under way
+      // A random duration lets the cut hit different moments, such as an fsync, a roll or an election.
       results.one.push(await rig.round(seconds * (0.6 + 0.8 * Math.random()), (it) => it === id))
-      tell(line(`${mode}, node ${id} (${i + 1} of ${ones})`, results.one.at(-1)))
+      print(line(`${mode}, node ${id} (${i + 1} of ${ones})`, results.one.at(-1)))
     }
     for (let i = 0; i < alls; i += 1) {
       results.all.push(await rig.round(seconds * (0.6 + 0.8 * Math.random()), () => true))
-      tell(line(`${mode}, all at once (${i + 1} of ${alls})`, results.all.at(-1)))
+      print(line(`${mode}, all at once (${i + 1} of ${alls})`, results.all.at(-1)))
     }
   } catch (error) {
     throw new Error(`${error instanceof Error ? error.stack : String(error)}\n${rig.cluster.logTails()}`, { cause: error })
@@ -151,7 +152,7 @@ async function main() {
       const share = ((100 * sum('lost')) / Math.max(1, sum('acknowledged'))).toFixed(3)
       process.stdout.write(
         `${mode}, ${kind}: ${of.length} rounds, ${sum('acknowledged')} acknowledged, ${sum('lost')} lost (${share} %), ` +
-          `${sum('doubled')} doubled, ${sum('moved')} elsewhere\n`,
+          `${sum('doubled')} duplicated, ${sum('moved')} at another offset\n`,
       )
       if (mode === 'durable' || kind === 'one') lost += sum('lost') + sum('moved') + sum('doubled')
     }

@@ -1,4 +1,4 @@
-// A few losses of power in npm test; power-cut.mjs runs as many as it is told to.
+// A few power cuts. power-cut.mjs runs longer campaigns.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { needsLoopDevices } from './disks.mjs'
@@ -8,18 +8,18 @@ const skip = needsLoopDevices() ?? false
 const seconds = 1.5
 
 /** @param {{ acknowledged: number, lost: number, doubled: number, moved: number }} found */
-function holds(found) {
+function assertNoLoss(found) {
   const { acknowledged, lost, doubled, moved } = found
-  assert.deepEqual({ lost, doubled, moved }, { lost: 0, doubled: 0, moved: 0 }, `of ${acknowledged} acknowledged`)
+  assert.deepEqual({ lost, doubled, moved }, { lost: 0, doubled: 0, moved: 0 }, `out of ${acknowledged} acknowledged records`)
   assert.ok(acknowledged > 50, `${acknowledged} acknowledged`)
 }
 
-test('with flush.messages=1 nothing acknowledged is lost, whether one node loses its power or all of them at once', { skip }, async () => {
+test('with flush.messages=1, no acknowledged record is lost when one node or all nodes lose power', { skip }, async () => {
   const { one, all } = await rounds('durable', 1, 2, seconds)
-  for (const found of [...one, ...all]) holds(found)
+  for (const found of [...one, ...all]) assertNoLoss(found)
 })
 
-test('without it nothing acknowledged is lost when one node loses its power', { skip }, async () => {
+test('with default flush settings, no acknowledged record is lost when one node loses power', { skip }, async () => {
   const { one } = await rounds('default', 1, 0, seconds)
-  for (const found of one) holds(found)
+  for (const found of one) assertNoLoss(found)
 })

@@ -1,31 +1,32 @@
-// Damages files of one of three real replicas of many partitions at a time, one in each, under a producer with exact accounting; waits until all is well; says
-// what was detected how. Nothing rotten may be served, nothing acknowledged may be lost, every replica and every file has to be what it should be again.
+// A corruption campaign on three real nodes under a verifying producer. Each round corrupts one file in each of many partitions on one
+// node, and waits for the repair. No corrupt record may be served, no acknowledged record may be lost, and every replica and file must be
+// repaired. The report shows how each corruption was detected.
 //   node test/storage/rot.mjs --corruptions 2000 [--seed 1] [--partitions 400]
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
-import { damage, kinds, numbers } from './rot-damage.mjs'
-import { howFound, isWell } from './rot-judge.mjs'
-import { Load, msPerRecord } from './rot-load.mjs'
+import { damage, kinds, seededRandom } from './corruption-faults.mjs'
+import { classifyDetection, isRepaired } from './corruption-checker.mjs'
+import { Load, msPerRecord } from './corruption-load.mjs'
 
-const topic = 'rot'
-/** Of a partition before anything is damaged: four closed segments and what is being written. */
+const topic = 'scrubbed'
+/** Records per partition before the first corruption: four closed segments and an active one. */
 const recordsBefore = 30
 const recordsPerSegment = 7
-const healMsMax = 120_000
-const healMsEach = 300
-const lookMs = 1000
-/** A node that was stopped, killed, or that goes on while its files are damaged. */
+const repairMsMax = 120_000
+const repairMsEach = 300
+const pollMs = 1000
+/** The state of the node while its files are corrupted. */
 const modes = /** @type {const} */ (['running', 'stopped', 'killed'])
 
-/** Of each kind of damage, in what, to whom, and what became of it: how often. @typedef {Map<string, number>} Outcomes */
-/** @typedef {{ partition: number, name: string, type: string, kind: string }} Hurt */
+/** Counts by corruption kind, file type, node state and detection. @typedef {Map<string, number>} Outcomes */
+/** @typedef {{ partition: number, name: string, type: string, kind: string }} Corruption */
 
-/** @param {{ corruptions: number, seed: number, partitions: number, tell: (line: string) => void }} options */
-export async function rot({ corruptions, seed, partitions, tell }) {
-  const random = numbers(seed)
+/** @param {{ corruptions: number, seed: number, partitions: number, print: (line: string) => void }} options */
+export async function runCampaign({ corruptions, seed, partitions, print }) {
+  const random = seededRandom(seed)
   const cluster = await startCluster({
     properties: {
       'odradek.log.scrub.interval.ms': 15_000,
@@ -33,7 +34,7 @@ export async function rot({ corruptions, seed, partitions, tell }) {
       'log.roll.ms': recordsPerSegment * msPerRecord,
       'min.insync.replicas': 2,
       'replica.high.watermark.checkpoint.interval.ms': 1000,
-      // Kafka's own and longer: a busy machine is no fault that is tested here
+      // Timeouts at least as long as Kafka's defaults, so that a busy machine causes no failovers.
       'broker.session.timeout.ms': 9000,
       'controller.quorum.fetch.timeout.ms': 5000,
       'controller.quorum.election.timeout.ms': 2000,
@@ -46,15 +47,15 @@ export async function rot({ corruptions, seed, partitions, tell }) {
   try {
     await load.createTopic()
     await load.fill(recordsBefore)
-    load.start(numbers(seed + 1))
-    for (let group = 0; done < corruptions && load.problems.length === 0; group += 1) {
+    load.start(seededRandom(seed + 1))
+    for (let round = 0; done < corruptions && load.problems.length === 0; round += 1) {
       const began = Date.now()
       const victim = random.pick(cluster.nodes)
       const mode = random.pick(modes)
-      const hurt = await oneGroup({ cluster, load, victim, mode }, Math.min(partitions, corruptions - done), random, outcomes)
-      done += hurt
+      const corrupted = await runRound({ cluster, load, victim, mode }, Math.min(partitions, corruptions - done), random, outcomes)
+      done += corrupted
       const seconds = ((Date.now() - began) / 1000).toFixed(1)
-      tell(`group ${group}: node ${victim.id} ${mode}, ${hurt} files damaged, all well after ${seconds} s; ${done} in all`)
+      print(`round ${round}: node ${victim.id} ${mode}, ${corrupted} files corrupted, repaired after ${seconds} s; ${done} in total`)
     }
     await load.stop()
     await load.readAll(load.all)
@@ -67,64 +68,75 @@ export async function rot({ corruptions, seed, partitions, tell }) {
   }
 }
 
-/** @param {{ cluster: any, load: Load, victim: any, mode: typeof modes[number] }} around @param {number} count @param {ReturnType<typeof numbers>} random @param {Outcomes} outcomes */
-async function oneGroup({ cluster, load, victim, mode }, count, random, outcomes) {
+/**
+ * @param {{ cluster: any, load: Load, victim: any, mode: typeof modes[number] }} context
+ * @param {number} count @param {ReturnType<typeof seededRandom>} random @param {Outcomes} outcomes
+ */
+async function runRound({ cluster, load, victim, mode }, count, random, outcomes) {
   if (mode !== 'running') {
     victim.kill(mode === 'stopped' ? 'SIGTERM' : 'SIGKILL')
     await victim.waitDown()
   }
-  const saidBefore = readFileSync(victim.logFile, 'utf8').length
-  const hurt = hurtSome(victim, load.all, count, random)
+  const logLengthBefore = readFileSync(victim.logFile, 'utf8').length
+  const corrupted = corruptPartitions(victim, load.all, count, random)
   if (mode !== 'running') await victim.restart()
-  const partitions = hurt.map(({ partition }) => partition)
+  const partitions = corrupted.map(({ partition }) => partition)
   await load.readAll(partitions)
-  const problem = await healed(cluster, victim, hurt)
+  const problem = await waitRepaired(cluster, victim, corrupted)
   if (problem !== null) load.problems.push(problem)
   await load.readAll(partitions)
-  const lines = readFileSync(victim.logFile, 'utf8').slice(saidBefore).split('\n')
-  for (const { partition, type, kind } of hurt) {
-    const key = `${kind.padEnd(10)} ${type.padEnd(23)} ${mode.padEnd(8)} ${howFound(lines, `${topic}-${partition}`)}`
+  const lines = readFileSync(victim.logFile, 'utf8').slice(logLengthBefore).split('\n')
+  for (const { partition, type, kind } of corrupted) {
+    const key = `${kind.padEnd(10)} ${type.padEnd(23)} ${mode.padEnd(8)} ${classifyDetection(lines, `${topic}-${partition}`)}`
     outcomes.set(key, (outcomes.get(key) ?? 0) + 1)
   }
-  return hurt.length
+  return corrupted.length
 }
 
-/** One file of each partition, until there are enough. @param {any} victim @param {readonly number[]} partitions @param {number} count @param {ReturnType<typeof numbers>} random */
-function hurtSome(victim, partitions, count, random) {
-  /** @type {Hurt[]} */
-  const hurt = []
+/**
+ * Corrupts one file in each of up to `count` partitions.
+ * @param {any} victim @param {readonly number[]} partitions @param {number} count @param {ReturnType<typeof seededRandom>} random
+ */
+function corruptPartitions(victim, partitions, count, random) {
+  /** @type {Corruption[]} */
+  const corrupted = []
   const from = random.below(partitions.length)
   for (const partition of [...partitions.slice(from), ...partitions.slice(0, from)]) {
-    if (hurt.length === count) break
-    const found = damage(folderOf(victim, partition), random.pick(kinds), random)
-    if (found !== null) hurt.push({ ...found, partition })
+    if (corrupted.length === count) break
+    const found = damage(partitionDirectory(victim, partition), random.pick(kinds), random)
+    if (found !== null) corrupted.push({ ...found, partition })
   }
-  return hurt
+  return corrupted
 }
 
 /** @param {any} node @param {number} partition */
-function folderOf(node, partition) {
+function partitionDirectory(node, partition) {
   const dirs = /^log\.dirs=(.*)$/m.exec(readFileSync(node.file, 'utf8'))?.[1] ?? ''
   return join(dirs.trim(), `${topic}-${partition}`)
 }
 
-/** Waits until all replicas are in sync and those that were hurt are well; what is wrong if they do not get so. @param {any} cluster @param {any} victim @param {readonly Hurt[]} hurt */
-async function healed(cluster, victim, hurt) {
+/**
+ * Waits until all replicas are in sync and the corrupted ones are repaired. Returns null, or the problem after a timeout.
+ * @param {any} cluster @param {any} victim @param {readonly Corruption[]} corrupted
+ */
+async function waitRepaired(cluster, victim, corrupted) {
   const other = cluster.nodes.find((/** @type {any} */ it) => it !== victim)
-  let ill = hurt
+  let unrepaired = corrupted
   try {
     await until(
-      'the damaged replicas are well',
+      'the corrupted replicas are repaired',
       async () => {
-        ill = ill.filter(({ partition, name }) => !isWell(folderOf(victim, partition), folderOf(other, partition), name))
+        unrepaired = unrepaired.filter(
+          ({ partition, name }) => !isRepaired(partitionDirectory(victim, partition), partitionDirectory(other, partition), name),
+        )
         const found = await cluster.partitions(topic)
-        return ill.length === 0 && found.every((/** @type {any} */ { leader, isr }) => leader >= 0 && isr.length === 3)
+        return unrepaired.length === 0 && found.every((/** @type {any} */ { leader, isr }) => leader >= 0 && isr.length === 3)
       },
-      { timeoutMs: healMsMax + hurt.length * healMsEach, everyMs: lookMs },
+      { timeoutMs: repairMsMax + corrupted.length * repairMsEach, everyMs: pollMs },
     )
     return null
   } catch (error) {
-    return `node ${victim.id}: ${ill.map((it) => `${topic}-${it.partition} (${it.kind} in ${it.name})`).join(', ')}: ${String(error)}`
+    return `node ${victim.id}: ${unrepaired.map((it) => `${topic}-${it.partition} (${it.kind} in ${it.name})`).join(', ')}: ${String(error)}`
   }
 }
 
@@ -134,20 +146,20 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
     seed: { type: 'string', default: '1' },
     partitions: { type: 'string', default: '400' },
   })
-  const tell = (/** @type {string} */ line) => process.stdout.write(`${line}\n`)
+  const print = (/** @type {string} */ line) => process.stdout.write(`${line}\n`)
   const began = Date.now()
-  const report = await rot({
+  const report = await runCampaign({
     corruptions: Number(values.corruptions),
     seed: Number(values.seed),
     partitions: Number(values.partitions),
-    tell,
+    print,
   })
   for (const [key, count] of [...report.outcomes].sort(([one], [other]) => (one < other ? -1 : 1)))
-    tell(`${String(count).padStart(5)}  ${key}`)
-  tell(
+    print(`${String(count).padStart(5)}  ${key}`)
+  print(
     `${report.corruptions} corruptions; ${report.acknowledged} records acknowledged, ${report.read} read and compared; ${report.problems.length} problems; ${Math.round((Date.now() - began) / 1000)} s`,
   )
-  for (const problem of report.problems) tell(problem)
-  if (report.tails !== '') tell(report.tails)
+  for (const problem of report.problems) print(problem)
+  if (report.tails !== '') print(report.tails)
   process.exitCode = report.problems.length === 0 ? 0 : 1
 }

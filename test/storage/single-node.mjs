@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Node } from '../rig/node.mjs'
 import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
 
-/** @param {import('node:test').TestContext} t @param {string} [logDirectory] of another node, which has formatted it */
+/** @param {import('node:test').TestContext} t @param {string} [logDirectory] a directory that another node has already formatted */
 export async function singleNode(t, logDirectory) {
   const folder = temporaryFolder('lock')
   const directory = logDirectory ?? join(folder, 'data')

@@ -1,24 +1,24 @@
-// Three nodes with two log directories each, and producers at work that keep books.
+// A cluster of three nodes with two log directories each, under verifying producers.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster } from '../rig/cluster.mjs'
-import { Books } from './books.mjs'
-import { clusterClient } from './build.mjs'
+import { VerifyingProducers } from './verifying-producers.mjs'
+import { clusterClient } from './cluster-client.mjs'
 
 export const topic = 'moved'
 export const partitions = 4
 export const names = Array.from({ length: partitions }, (_, partition) => `${topic}-${partition}`)
 
-/** @param {string} folder @param {number} id @param {string} which */
-export const directory = (folder, id, which) => join(folder, `data-${id}-${which}`)
+/** @param {string} directory @param {number} id @param {string} which */
+export const directory = (directory, id, which) => join(directory, `data-${id}-${which}`)
 
-/** Three nodes with two log directories each, and producers at work. @param {Record<string, string>} configs */
+/** Starts the cluster and the producers. @param {Record<string, string>} configs of the topic */
 export async function busyCluster(configs) {
-  const perNode = async (/** @type {readonly { id: number }[]} */ addresses, /** @type {string} */ folder) =>
+  const perNode = async (/** @type {readonly { id: number }[]} */ addresses, /** @type {string} */ root) =>
     addresses.map(({ id }) => {
-      const both = ['a', 'b'].map((which) => directory(folder, id, which))
+      const both = ['a', 'b'].map((which) => directory(root, id, which))
       for (const path of both) mkdirSync(path, { recursive: true })
       return { 'log.dirs': both.join() }
     })
@@ -28,19 +28,19 @@ export async function busyCluster(configs) {
   await client.createTopics([{ name: topic, partitions, replicationFactor: 3, configs: all }], { timeoutMs: 10_000 })
   client.close()
   await cluster.waitInSync(topic)
-  const books = new Books(cluster.nodes, topic, partitions)
-  books.start()
+  const producers = new VerifyingProducers(cluster.nodes, topic, partitions)
+  producers.start()
   await sleep(1_000)
-  return { cluster, books }
+  return { cluster, producers }
 }
 
-/** @param {Books} books */
-export async function auditOf(books) {
-  await books.stop()
-  const sum = await books.audit()
+/** Stops the producers and asserts that every send succeeded and is stored exactly once. @param {VerifyingProducers} producers */
+export async function assertAllStored(producers) {
+  await producers.stop()
+  const sum = await producers.audit()
   console.log(
-    `${sum.acknowledged} acknowledged, ${books.unknown} unknown, ${sum.lost} lost, ${sum.doubled} doubled, ${sum.moved} elsewhere`,
+    `${sum.acknowledged} acknowledged, ${producers.unknown} unknown, ${sum.lost} lost, ${sum.doubled} duplicated, ${sum.moved} at another offset`,
   )
-  assert.deepEqual([sum.lost, sum.doubled, sum.moved, books.unknown, [...books.errors]], [0, 0, 0, 0, []])
+  assert.deepEqual([sum.lost, sum.doubled, sum.moved, producers.unknown, [...producers.errors]], [0, 0, 0, 0, []])
   assert.ok(sum.acknowledged > 500, `${sum.acknowledged} acknowledged`)
 }

@@ -14,7 +14,7 @@ import { formatVersions, readArchive } from './archive.mjs'
 import { committedOffsets, groupId, idempotentBatch, ordersStartOffset, topicsOf } from './content.mjs'
 import { startDev } from './dev-cluster.mjs'
 
-// kafkajs brings only gzip.
+// kafkajs supports only gzip by itself.
 const { decompress } = await import(pathToFileURL(join(dist, 'protocol/compression/compression.js')).href)
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes } = kafkajs
 for (const [type, codec] of [
@@ -90,7 +90,7 @@ for (const format of formatVersions) {
       )
     })
 
-    test('recognises a retry of its idempotent producer, and does not give out that producer id again', async () => {
+    test('recognizes a retry of its idempotent producer, and does not allocate that producer id again', async () => {
       const leader = await leaderPort(cluster.port, 'idempotent')
       const send = (sequence) => produce(leader, 'idempotent', 0, idempotentBatch(producerId, sequence))
       assert.deepEqual(await send(3), { errorCode: ErrorCode.NONE, baseOffset: 3 })

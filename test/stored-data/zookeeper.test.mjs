@@ -58,7 +58,7 @@ for (const format of formatVersions) {
     const clusterSettings = await settingsOf(world, resourceTypes.broker, '', configSources.clusterDefault)
     assert.equal(clusterSettings[clusterSetting.name], clusterSetting.value)
     const next = await ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 })
-    assert.ok(next.producerId > producerId, 'a producer id is not given out twice')
+    assert.ok(next.producerId > producerId, 'a producer id is not allocated twice')
 
     for (const [topic, { settings }] of Object.entries(zookeeperTopics)) {
       assert.deepEqual(await settingsOf(world, resourceTypes.topic, topic, configSources.topic), settings)

@@ -1,5 +1,4 @@
-// Record batches: those that Kafka makes, with each codec, say the same to us as to Kafka; those that we make say the same to Kafka as to us,
-// control batches of the metadata log included.
+// Kafka and Odradek must decode each other's record batches identically, for every codec and for the control batches of the metadata log.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -12,11 +11,11 @@ const hex = (bytes) => (bytes === null ? 'null' : bytes.toString('hex'))
 
 describe('record batches', { skip }, () => {
   let modules
-  let made
+  let kafkaBatches
   let ours
-  let answers
+  let kafkaDecoded
 
-  /** What we read in a batch, in the words of Batches.java. */
+  /** Decodes a batch with Odradek's code, into the text format of Batches.java. */
   function read(batch) {
     const header = modules.readBatchHeader(batch, 0)
     const {
@@ -69,8 +68,8 @@ describe('record batches', { skip }, () => {
       [...ours, controlBatch()].map((it) => it.toString('hex')),
     )
     const end = lines.indexOf('-')
-    made = lines.slice(0, end).map((line) => line.split('\t'))
-    answers = lines.slice(end + 1)
+    kafkaBatches = lines.slice(0, end).map((line) => line.split('\t'))
+    kafkaDecoded = lines.slice(end + 1)
   })
 
   function controlBatch() {
@@ -88,17 +87,17 @@ describe('record batches', { skip }, () => {
     ])
   }
 
-  test('those of Kafka, with each of its codecs, say to us what they say to Kafka', () => {
-    assert.equal(made.length, 50)
-    for (const [bytes, says] of made) assert.equal(read(Buffer.from(bytes, 'hex')), says)
+  test("Odradek decodes Kafka's batches as Kafka does, for every codec", () => {
+    assert.equal(kafkaBatches.length, 50)
+    for (const [bytes, decoded] of kafkaBatches) assert.equal(read(Buffer.from(bytes, 'hex')), decoded)
   })
 
-  test('ours say to Kafka what they say to us', () => {
-    ours.forEach((batch, i) => assert.equal(answers[i], read(batch)))
+  test("Kafka decodes Odradek's batches as Odradek does", () => {
+    ours.forEach((batch, i) => assert.equal(kafkaDecoded[i], read(batch)))
   })
 
-  test('control records of ours are those that Kafka knows', () => {
-    const [head, ...records] = answers.at(-1).split('|')
+  test("Kafka decodes Odradek's control records", () => {
+    const [head, ...records] = kafkaDecoded.at(-1).split('|')
     assert.equal(head, '9 13 2 none CreateTime 1000 -1 -1 -1 -1 false true 5')
     assert.deepEqual(records, [
       '9 LEADER_CHANGE LeaderChangeMessage(version=0, leaderId=3, voters=[Voter(voterId=1, voterDirectoryId=AAAAAAAAAAAAAAAAAAAAAA), Voter(voterId=3, voterDirectoryId=AAAAAAAAAAAAAAAAAAAAAA)], grantingVoters=[Voter(voterId=3, voterDirectoryId=AAAAAAAAAAAAAAAAAAAAAA)])',

@@ -1,5 +1,5 @@
-// The bytes of every message in every version, ours against those of Kafka's generated classes, both ways: what Kafka writes for the same JSON is
-// what we write, and what Kafka reads from our bytes it writes again as it was. Messages are drawn from a seed (WIRE_SEED=n for another one).
+// Compares the encoding of every message version with Kafka's generated classes, in both directions. Kafka must encode the same JSON to the
+// same bytes, and must decode and re-encode Odradek's bytes unchanged. Messages are random; WIRE_SEED=n selects another seed.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -10,7 +10,7 @@ const seed = Number(process.env.WIRE_SEED ?? 1)
 const samplesEach = 6
 const skip = without('java')
 
-/** As Kafka's JsonConverter classes want it. Unknown tags have no JSON. */
+/** Converts a struct to the JSON of Kafka's JsonConverter classes. Unknown tags have no JSON form. */
 function jsonStruct(fields, value) {
   const out = {}
   for (const [name, field] of Object.entries(fields)) {
@@ -39,7 +39,7 @@ function jsonPrimitive(type, value) {
   return type === 'bytes' || type === 'records' ? value.toString('base64') : value
 }
 
-/** Numbers that JavaScript cannot print as Kafka wants them go through JSON.stringify between marks. */
+/** Numbers that JSON.stringify cannot print in Kafka's format are passed as "#…#" strings and unquoted here. */
 const jsonText = (value) => JSON.stringify(value).replace(/"#([-+.e\d]+)#"/g, '$1')
 
 const hasUnknownTags = (value) =>
@@ -71,28 +71,28 @@ describe('bytes on the wire', { skip }, () => {
         }
       }
     }
-    const answers = runJava(
+    const outputs = runJava(
       'JsonBytes',
       [],
       cases.map((it) => it.line),
     )
-    assert.equal(answers.length, cases.length)
-    answers.forEach((answer, i) => (cases[i].answer = answer))
+    assert.equal(outputs.length, cases.length)
+    outputs.forEach((output, i) => (cases[i].kafkaOutput = output))
   })
 
   test("Kafka's classes write the same bytes for the same message", () => {
     const compared = cases.filter((it) => it.json !== '-')
     assert.ok(compared.length > 1000)
-    for (const { what, hex, json, answer } of compared) {
-      assert.ok(!answer.startsWith('!'), `${what}: ${answer} for ${json.slice(0, 1000)}`)
-      assert.equal(hex, answer.split('\t')[0], `${what}: ${json.slice(0, 1000)}`)
+    for (const { what, hex, json, kafkaOutput } of compared) {
+      assert.ok(!kafkaOutput.startsWith('!'), `${what}: ${kafkaOutput} for ${json.slice(0, 1000)}`)
+      assert.equal(hex, kafkaOutput.split('\t')[0], `${what}: ${json.slice(0, 1000)}`)
     }
   })
 
-  test("Kafka's classes read our bytes and write them again as they were, unknown tags included", () => {
-    for (const { what, hex, answer } of cases) {
-      assert.ok(!answer.startsWith('!'), `${what}: ${answer}`)
-      assert.equal(answer.split('\t')[1], hex, what)
+  test("Kafka's classes decode and re-encode Odradek's bytes unchanged, including unknown tags", () => {
+    for (const { what, hex, kafkaOutput } of cases) {
+      assert.ok(!kafkaOutput.startsWith('!'), `${what}: ${kafkaOutput}`)
+      assert.equal(kafkaOutput.split('\t')[1], hex, what)
     }
   })
 })

@@ -1,5 +1,5 @@
-// Every schema against Kafka's own definition of the same message (they lie in Kafka's jars): fields, order, types, versions, nullability,
-// defaults, tags. And the table of APIs against the keys, listeners and versions that Kafka gives them.
+// Compares every schema with the message definition in Kafka's jars: fields, order, types, versions, nullability, defaults and tags. Also
+// compares the keys, listeners and versions in the API table.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { allSchemas, definitions, load, ourName, withoutDefinitions } from './schemas.mjs'
@@ -10,7 +10,7 @@ const primitives = new Set(['bool', 'int8', 'int16', 'uint16', 'int32', 'uint32'
 
 const range = (text) => (text === undefined || text === 'none' ? undefined : versions(text))
 
-/** The shape of a field of a definition, in our words. */
+/** Converts the type of a Kafka field definition to a schema shape. */
 function shapeOf(type, field, structs) {
   const isArray = type.startsWith('[]')
   const element = isArray ? type.slice(2) : type
@@ -50,7 +50,7 @@ function ourDefault(field) {
   return type === 'bool' ? false : type === 'uuid' ? 'AAAAAAAAAAAAAAAAAAAAAA' : ['string', 'bytes', 'records'].includes(type) ? '' : 0
 }
 
-/** What of the field's versions matters: those that the message has. */
+/** Intersects a field's version range with `valid`. */
 function clip(found, valid) {
   if (found === undefined || found.from > valid.to || found.to < valid.from) return undefined
   return { from: Math.max(found.from, valid.from), to: Math.min(found.to, valid.to) }
@@ -84,7 +84,7 @@ function compareFields(ours, theirs, structs, valid, path) {
   }
 }
 
-test("every schema says what Kafka's definition says", { skip }, async (context) => {
+test("every schema matches Kafka's definition", { skip }, async (context) => {
   const theirs = definitions()
   for (const { schema } of await allSchemas()) {
     await context.test(schema.name, () => {
@@ -101,7 +101,7 @@ test("every schema says what Kafka's definition says", { skip }, async (context)
   }
 })
 
-test("the table of APIs has Kafka's keys, listeners and stable versions", { skip }, async () => {
+test("the API table has Kafka's keys, listeners and stable versions", { skip }, async () => {
   const { apis } = await load('protocol', 'apis.js')
   const theirs = definitions()
   for (const [name, api] of Object.entries(apis)) {

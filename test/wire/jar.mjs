@@ -1,4 +1,4 @@
-// Reads entries of a jar (a zip file), as little as is needed for Kafka's message definitions.
+// A minimal jar (zip) reader, sufficient for Kafka's message definitions.
 import { readFileSync } from 'node:fs'
 import { inflateRawSync } from 'node:zlib'
 

@@ -1,4 +1,4 @@
-// Compiles and runs a Java program of a test folder against Kafka's jars.
+// Compiles and runs a single-file Java test program against Kafka's jars.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -7,17 +7,17 @@ import { delimiter, join } from 'node:path'
 import { jarsFolder, root } from '../rig/peers.mjs'
 
 /**
- * @param {string} name of the class
+ * @param {string} name the class name
  * @param {string[]} args
- * @param {string[]} lines the input
- * @param {string} [folder] of `test/`
- * @returns {string[]} the lines of its output
+ * @param {string[]} lines the standard input
+ * @param {string} [directory] the subdirectory of `test/` that has the source
+ * @returns {string[]} the lines of standard output
  */
-export function runJava(name, args, lines, folder = 'wire') {
+export function runJava(name, args, lines, directory = 'wire') {
   const classes = mkdtempSync(join(tmpdir(), 'odradek-wire-'))
   const jars = join(jarsFolder(), '*')
   try {
-    const compiled = spawnSync('javac', ['-nowarn', '-d', classes, '-cp', jars, join(root, 'test', folder, `${name}.java`)], {
+    const compiled = spawnSync('javac', ['-nowarn', '-d', classes, '-cp', jars, join(root, 'test', directory, `${name}.java`)], {
       encoding: 'utf8',
     })
     assert.equal(compiled.status, 0, compiled.stderr)

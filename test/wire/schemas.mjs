@@ -9,21 +9,21 @@ const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string[]} path */
 export const load = (...path) => import(pathToFileURL(join(built, ...path)).href)
 
-/** @param {string[]} folder */
-async function schemasIn(...folder) {
+/** @param {string[]} directory */
+async function schemasIn(...directory) {
   const found = []
-  for (const file of readdirSync(join(built, ...folder)).sort()) {
+  for (const file of readdirSync(join(built, ...directory)).sort()) {
     if (!file.endsWith('.js') || file.endsWith('.test.js')) continue
-    const exported = await load(...folder, file)
+    const exported = await load(...directory, file)
     for (const value of Object.values(exported)) if (value?.validVersions !== undefined && value.fields !== undefined) found.push(value)
   }
   return found
 }
 
-/** Kafka's generator gives requests, responses and their headers a suffix. @param {string} name */
+/** Kafka's generator appends "Data" to the class names of requests, responses and headers. @param {string} name */
 const javaName = (name) => (/(Request|Response|Header)$/.test(name) ? `${name}Data` : name)
 
-/** With the class that Kafka generates for each. */
+/** Every schema, with the name of the class that Kafka generates for it. */
 export async function allSchemas() {
   const messages = await schemasIn('protocol', 'messages')
   const records = await schemasIn('metadata', 'records')
@@ -35,10 +35,10 @@ export async function allSchemas() {
 
 const jars = ['kafka-clients', 'kafka-metadata'].map((name) => join(jarsFolder(), `${name}-${kafkaVersion}.jar`))
 
-/** For a test's `skip` option: false when the jars with the definitions are there, else the reason. */
+/** The value for a test's `skip` option: false if the jars with the definitions are installed, otherwise the reason. */
 export function withoutDefinitions() {
   if (jarsComplete() && jars.every((jar) => existsSync(jar))) return false
-  return `needs the jars of Apache Kafka ${kafkaVersion}; run: node scripts/peers.mjs (wants Maven), or name their folder in KAFKA_JARS`
+  return `needs the jars of Apache Kafka ${kafkaVersion}; run: node scripts/peers.mjs (requires Maven), or set KAFKA_JARS to their directory`
 }
 
 /** Kafka's definitions by name. They are JSON with comment lines. */
@@ -48,5 +48,5 @@ export function definitions() {
   return new Map(parsed.map((definition) => [definition.name, definition]))
 }
 
-/** A field's name as we write it. @param {string} name */
+/** Converts a Kafka field name to camel case. @param {string} name */
 export const ourName = (name) => name.replace(/^[A-Z]+(?=[A-Z][a-z])|^[A-Z]/, (head) => head.toLowerCase())

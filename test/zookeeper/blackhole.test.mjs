@@ -1,4 +1,4 @@
-// A link that carries nothing and says nothing, between a client and a real ensemble over TCP: it must be noticed while the session still lives.
+// The TCP link between the client and a real ensemble silently drops all traffic. The client must detect that before its session expires.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -38,7 +38,7 @@ describe('a black hole between a client and the ensemble', { skip: withoutZooKee
 
   for (const direction of /** @type {const} */ (['both', 'forward', 'backward'])) {
     test(
-      `${direction}: noticed within two thirds of the timeout, and the session goes on at another server`,
+      `${direction}: the client detects it within two thirds of the session timeout and continues on another server`,
       { timeout: 60_000 },
       async () => {
         const { zk, states, proxy } = await connect()
@@ -50,33 +50,39 @@ describe('a black hole between a client and the ensemble', { skip: withoutZooKee
         proxy.shape(direction, { isBlocked: true })
         const lost = assert.rejects(zk.set(`/hole-${direction}`, Buffer.from('x'), -1), { code: 'connectionLoss' })
         await lost
-        const noticed = performance.now() - began
+        const detectedMs = performance.now() - began
         assert.equal(states.at(-1)?.state, 'disconnected')
-        assert.ok(noticed <= (sessionTimeoutMs * 2) / 3 + 150, `noticed after ${noticed} ms`)
+        assert.ok(detectedMs <= (sessionTimeoutMs * 2) / 3 + 150, `detected after ${detectedMs} ms`)
         assert.ok(performance.now() < zk.expiresAt)
         const stat = await zk.exists(`/hole-${direction}`)
-        const back = performance.now() - began
+        const reconnectedMs = performance.now() - began
         assert.equal(stat?.ephemeralOwner, sessionId)
-        assert.ok(back < sessionTimeoutMs, `back after ${back} ms`)
+        assert.ok(reconnectedMs < sessionTimeoutMs, `reconnected after ${reconnectedMs} ms`)
         proxy.clear()
-        process.stdout.write(`    noticed after ${noticed.toFixed(0)} ms, back after ${back.toFixed(0)} ms of ${sessionTimeoutMs}\n`)
+        process.stdout.write(
+          `    detected after ${detectedMs.toFixed(0)} ms, reconnected after ${reconnectedMs.toFixed(0)} ms, session timeout ${sessionTimeoutMs} ms\n`,
+        )
         await zk.close()
       },
     )
   }
 
-  test('all links dead: the own clock runs out before the session is told that it has expired', { timeout: 60_000 }, async () => {
-    const { zk, states } = await connect()
-    for (const proxy of proxies) proxy.freeze()
-    for (const proxy of proxies) proxy.isClosedToNew = true
-    await until('the own clock says so', () => performance.now() > zk.expiresAt, { timeoutMs: sessionTimeoutMs * 2 })
-    assert.deepEqual(
-      states.map(({ state }) => state),
-      ['connected', 'disconnected'],
-    )
-    await sleep(1_500)
-    for (const proxy of proxies) proxy.clear()
-    await assert.rejects(zk.exists('/'), { code: 'sessionExpired' })
-    assert.equal(states.at(-1)?.state, 'expired')
-  })
+  test(
+    "with all links blocked, the client's local deadline passes before a server reports the session as expired",
+    { timeout: 60_000 },
+    async () => {
+      const { zk, states } = await connect()
+      for (const proxy of proxies) proxy.freeze()
+      for (const proxy of proxies) proxy.isClosedToNew = true
+      await until('the local session deadline has passed', () => performance.now() > zk.expiresAt, { timeoutMs: sessionTimeoutMs * 2 })
+      assert.deepEqual(
+        states.map(({ state }) => state),
+        ['connected', 'disconnected'],
+      )
+      await sleep(1_500)
+      for (const proxy of proxies) proxy.clear()
+      await assert.rejects(zk.exists('/'), { code: 'sessionExpired' })
+      assert.equal(states.at(-1)?.state, 'expired')
+    },
+  )
 })

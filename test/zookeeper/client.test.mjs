@@ -1,9 +1,9 @@
-// Our client against a real ZooKeeper ensemble: the trials that it also goes through with the model.
+// Runs the ZooKeeper client's conformance scenarios against a real ensemble. The unit tests run the same scenarios against the model.
 import { after, before, describe, test } from 'node:test'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
-import { startEnsemble, trialEnsemble, withoutZooKeeper } from './ensemble.mjs'
+import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 const { runTrial, trials } = await import(pathToFileURL(join(dist, 'sim/zookeeper/trials.js')).href)
 
@@ -16,5 +16,5 @@ describe('the client and a real ensemble', { skip: withoutZooKeeper() }, () => {
   })
   after(() => ensemble?.remove())
 
-  for (const trial of trials) test(trial.name, { timeout: 120_000 }, () => runTrial(trial, trialEnsemble(ensemble)))
+  for (const trial of trials) test(trial.name, { timeout: 120_000 }, () => runTrial(trial, scenarioEnsemble(ensemble)))
 })

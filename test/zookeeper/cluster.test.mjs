@@ -1,4 +1,4 @@
-// A cluster of real processes that agrees through a real ZooKeeper: what is in the znodes, and that the death of the controller costs no more than its session.
+// A cluster of real processes in ZooKeeper mode, on a real ensemble. Checks the content of the znodes and controller failover.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { ascending, startCluster, until } from '../rig/cluster.mjs'
@@ -6,7 +6,7 @@ import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensem
 
 const sessionTimeoutMs = 3000
 
-describe('a cluster over ZooKeeper', { skip: withoutZooKeeper() }, () => {
+describe('a cluster in ZooKeeper mode', { skip: withoutZooKeeper() }, () => {
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
   let ensemble
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -30,17 +30,17 @@ describe('a cluster over ZooKeeper', { skip: withoutZooKeeper() }, () => {
   /** @param {string} path */
   const json = async (path) => JSON.parse((await zk.get(path)).data.toString())
 
-  test('brokers, topics and their leaders stand where Kafka has them', async () => {
+  test('brokers, topics and leaders are stored in the same znodes as in Kafka', async () => {
     const topics = [
       { name: 'orders', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [{ name: 'retention.ms', value: '60000' }] },
     ]
-    const { topics: made } = await cluster.ask('createTopics', 7, { topics, timeoutMs: 30_000, validateOnly: false })
-    assert.equal(made[0]?.errorCode, 0)
+    const { topics: created } = await cluster.ask('createTopics', 7, { topics, timeoutMs: 30_000, validateOnly: false })
+    assert.equal(created[0]?.errorCode, 0)
     await cluster.waitInSync('orders')
     assert.deepEqual([...(await zk.children('/brokers/ids'))].map(Number).sort(ascending), [1, 2, 3])
     assert.deepEqual((await json('/brokers/ids/1')).endpoints, [`PLAINTEXT://127.0.0.1:${cluster.node(1).port}`])
     const topic = await json('/brokers/topics/orders')
-    assert.equal(topic.topic_id, made[0]?.topicId)
+    assert.equal(topic.topic_id, created[0]?.topicId)
     assert.deepEqual(Object.keys(topic.partitions), ['0', '1', '2'])
     for (const { partition, leader, epoch, isr } of await cluster.partitions('orders')) {
       const state = await json(`/brokers/topics/orders/partitions/${partition}/state`)
@@ -50,13 +50,13 @@ describe('a cluster over ZooKeeper', { skip: withoutZooKeeper() }, () => {
     assert.equal((await json('/controller')).brokerid, (await cluster.activeController()).id)
   })
 
-  test('when the controller is killed another is elected with the next epoch, and the cluster is whole again when it is back', async () => {
+  test('a killed controller is replaced in the next epoch, and rejoins the ISR after a restart', async () => {
     const epoch = Number((await zk.get('/controller_epoch')).data)
     const controller = await cluster.activeController()
     controller.kill('SIGKILL')
     await controller.waitDown()
     await until(
-      'another controller',
+      'another controller is elected',
       async () => (await zk.exists('/controller')) !== null && (await json('/controller')).brokerid !== controller.id,
       {
         timeoutMs: 60_000,
@@ -64,7 +64,9 @@ describe('a cluster over ZooKeeper', { skip: withoutZooKeeper() }, () => {
     )
     assert.equal(Number((await zk.get('/controller_epoch')).data), epoch + 1)
     for (const partition of [0, 1, 2])
-      await until('another leader', async () => (await cluster.leaderOf('orders', partition)).id !== controller.id, { timeoutMs: 60_000 })
+      await until('another leader is elected', async () => (await cluster.leaderOf('orders', partition)).id !== controller.id, {
+        timeoutMs: 60_000,
+      })
     controller.spawn()
     await cluster.waitInSync('orders')
   })

@@ -1,10 +1,11 @@
-// The model of the simulation beside a real ensemble: the same requests of two clients, many of them wrong, get the same answers and events.
+// Compares the simulation's ZooKeeper model with a real ensemble. The same requests from two clients, many of them invalid, must produce
+// the same responses and watch events.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
-import { startEnsemble, trialEnsemble, withoutZooKeeper } from './ensemble.mjs'
+import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
 const { transcript } = await load('sim/zookeeper/transcript.js')
@@ -22,7 +23,7 @@ describe('the model and a real ensemble', { skip: withoutZooKeeper() }, () => {
 
   for (let seed = 1; seed <= 8; seed += 1) {
     test(`seed ${seed}: ${steps} requests`, { timeout: 120_000 }, async () => {
-      const real = await transcript(trialEnsemble(ensemble), seed, steps)
+      const real = await transcript(scenarioEnsemble(ensemble), seed, steps)
       const model = simulatedEnsemble(seed)
       const simulated = await drive(
         model.clock,

@@ -1,4 +1,4 @@
-// A real ZooKeeper ensemble of three servers for a test: started on free ports in a temporary folder, gone with the test's process. Clients of ours for it.
+// Starts a real ZooKeeper ensemble for a test, on free ports and in a temporary directory. Also exports Odradek's ZooKeeper client.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,12 +15,12 @@ const { systemPorts } = await load('node/system/ports.js')
 /** For a test's `skip` option. */
 export const withoutZooKeeper = () => without('zookeeper')
 
-/** Of this process. */
+/** The system I/O ports, with logging discarded. */
 export const ports = systemPorts({ write: () => {} })
 
 /**
- * Starts three servers (tick 500 ms: sessions from 1 s). `kill(at)`, `launch(at)`, `pause(at)`, `resume(at)`, `leader()`, `serve()`, `connect`; `remove()` ends
- * them and removes their folder.
+ * Starts the servers. The default tick of 500 ms allows session timeouts from 1 s. The result has `connect`, `kill(at)`, `launch(at)`,
+ * `pause(at)`, `resume(at)`, `leader()` and `serve()`; `remove()` stops the servers and deletes their directory.
  */
 export async function startEnsemble({ size = 3, tickMs = 500, ...rest } = {}) {
   const folder = temporaryFolder('zookeeper')
@@ -38,15 +38,17 @@ export async function startEnsemble({ size = 3, tickMs = 500, ...rest } = {}) {
   try {
     await ensemble.start()
   } catch (error) {
-    // Servers that are left would keep the process of the test from ending
+    // Leftover servers would keep the test process alive.
     await remove()
     throw error
   }
   return Object.assign(ensemble, { folder, members, remove })
 }
 
-/** The ensemble as the trials want it. @param {Awaited<ReturnType<typeof startEnsemble>>} ensemble */
-export function trialEnsemble(ensemble) {
+/**
+ * Adapts the ensemble to the interface of the scenarios in src/sim/zookeeper. @param {Awaited<ReturnType<typeof startEnsemble>>} ensemble
+ */
+export function scenarioEnsemble(ensemble) {
   return {
     connect: ensemble.connect,
     ports,

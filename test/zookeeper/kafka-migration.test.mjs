@@ -1,4 +1,4 @@
-// A cluster of Apache Kafka 3.9 over ZooKeeper becomes ours, in KRaft, with its log directories as they are, under a running producer.
+// Migrates an Apache Kafka 3.9 cluster in ZooKeeper mode to Odradek with KRaft, in the same log directories and under a running producer.
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { without } from '../rig/peers.mjs'
 import { until } from '../rig/processes.mjs'
 import { startEnsemble } from './ensemble.mjs'
 import { Kafka39, kafka39Tool } from './kafka39.mjs'
-import { configuration, migrate, patient, startOn, writeBothConfigurations } from './migrating.mjs'
+import { configuration, migrate, longTimeouts, startOn, writeBothConfigurations } from './migrating.mjs'
 
 const kafkaProperties = {
   'authorizer.class.name': 'kafka.security.authorizer.AclAuthorizer',
@@ -32,11 +32,11 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
   before(async () => {
     ensemble = await startEnsemble({ size: 1 })
     connect = `${ensemble.connect}/old/kafka`
-    const directories = (/** @type {number} */ id, /** @type {string} */ folder) =>
-      (id === 1 ? ['data-1', 'more-1'] : [`data-${id}`]).map((name) => join(folder, name))
+    const directories = (/** @type {number} */ id, /** @type {string} */ directory) =>
+      (id === 1 ? ['data-1', 'more-1'] : [`data-${id}`]).map((name) => join(directory, name))
     cluster = await startCluster({
       start: false,
-      perNode: (addresses, folder) => Promise.resolve(addresses.map(({ id }) => ({ 'log.dirs': directories(id, folder).join(',') }))),
+      perNode: (addresses, directory) => Promise.resolve(addresses.map(({ id }) => ({ 'log.dirs': directories(id, directory).join(',') }))),
     })
     writeBothConfigurations(cluster, connect)
     brokers = cluster.nodes.map(({ id, port, folder }) => {
@@ -59,32 +59,32 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     const { kept } = await run('tellTopics', { topics: [{ topic: 'kept' }] })
     return { ...kept, records: kept.records.sort((a, b) => a.partition - b.partition || a.offset - b.offset) }
   }
-  const told = async () => ({
+  const visibleState = async () => ({
     kept: await records(),
     topicIds: (await run('describeTopic', { topic: 'kept' })).topicId,
     cluster: (await run('describeCluster')).clusterId,
     groups: await run('groupOffsets', { groups: ['readers'] }),
     retention: (await run('describeConfigs', { type: 'TOPIC', name: 'kept' }))['retention.ms'],
   })
-  /** Brokers of 3.9 listen before their controller has told them of any topic. @param {string} topic */
-  const knownToAll = (topic) =>
+  /** Kafka 3.9 brokers accept connections before the controller has sent them any topic metadata. @param {string} topic */
+  const waitForLeaders = (topic) =>
     until(`every broker knows the leaders of ${topic}`, async () => {
       const views = await Promise.all(brokers.map((it) => cluster.partitions(topic, it)))
       return views.flat().every(({ leader }) => leader >= 0)
     })
   const identity = (/** @type {number} */ id) => readFileSync(join(cluster.folder, `data-${id}`, 'meta.properties'), 'utf8')
 
-  /** The identity of one directory of the first node cannot be written. @param {string} directory */
+  /** Runs the migration on node 1 while meta.properties in one log directory cannot be written. @param {string} directory */
   const migrateWithout = async (directory) => {
-    const inTheWay = join(cluster.folder, directory, 'meta.properties.now.tmp')
-    mkdirSync(inTheWay)
+    const blocker = join(cluster.folder, directory, 'meta.properties.now.tmp')
+    mkdirSync(blocker)
     const outcome = await migrate(cluster.node(1), 'from-zookeeper', connect, ['--accept-unenforced'])
-    rmSync(inTheWay, { recursive: true })
+    rmSync(blocker, { recursive: true })
     assert.match(outcome.out, /Changing sides/, outcome.err)
     return outcome
   }
 
-  test('becomes a KRaft cluster of ours with all it has, and is Kafka as before until that is done', async () => {
+  test('migrate to Odradek with KRaft and keep all data; until the switch, Kafka still starts on the directories', async () => {
     await run('createTopic', { topic: 'kept', partitions: 4, replicationFactor: 3, configs: { 'retention.ms': 123456789 } })
     await run('createTopic', { topic: 'load', partitions: 2, replicationFactor: 3 })
     await run('produceMany', { topic: 'kept', count: 500, size: 40 })
@@ -92,9 +92,9 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     const acl = ['--add', '--allow-principal', 'User:alice', '--operation', 'Read', '--topic', 'kept']
     const added = await kafka39Tool('kafka.admin.AclCommand', '--bootstrap-server', cluster.bootstrap, ...acl)
     assert.equal(added.code, 0, added.out)
-    const props = { ...patient, 'max.in.flight.requests.per.connection': '1' }
+    const props = { ...longTimeouts, 'max.in.flight.requests.per.connection': '1' }
     await run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20, props })
-    const first = await told()
+    const first = await visibleState()
     const [node, ...others] = cluster.nodes
     assert.ok(node !== undefined)
 
@@ -110,10 +110,10 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     assert.match(checked.out, /Cluster \S+ of Apache Kafka: 3 topics, 9 partitions[^]*This can be done/, checked.err)
     assert.ok(!readdirSync(join(cluster.folder, 'data-1')).includes('__cluster_metadata-0'))
 
-    // All before the change of sides was done, and Kafka passes over it
+    // All steps before the switch have run, and Kafka ignores their files.
     assert.notEqual((await migrateWithout('data-1')).code, 0)
     assert.equal(identity(1), old)
-    // Between two directories the node is on neither side; it says how it goes on, and the way back is there
+    // With only one of two directories switched, the node does not start and logs how to continue. A rollback is still possible.
     assert.notEqual((await migrateWithout('more-1')).code, 0)
     assert.notEqual(identity(1), old)
     node.file = configuration(node, 'kraft')
@@ -123,8 +123,8 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     const place = join(cluster.folder, 'data-1', 'meta.properties')
     renameSync(`${place}.before`, place)
     await Promise.all(brokers.map((it) => it.start()))
-    await knownToAll('kept')
-    assert.deepEqual(await told(), first)
+    await waitForLeaders('kept')
+    assert.deepEqual(await visibleState(), first)
     await Promise.all(brokers.map((it) => it.stop()))
 
     for (const each of [node, ...others]) {
@@ -136,9 +136,9 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     const dump = await java.tool('dump-log', '--cluster-metadata-decoder', '--files', join(metadata, snapshot))
     assert.match(dump.out, /"type":"TOPIC_RECORD"[^]*"name":"kept"/, dump.err)
     brokers[0]?.spawn()
-    assert.equal(await brokers[0]?.gone, 1, 'Kafka does not take it for its own any more')
+    assert.equal(await brokers[0]?.gone, 1, 'Kafka refuses the migrated directories')
     await startOn(cluster, 'kraft')
-    assert.deepEqual(await told(), first)
+    assert.deepEqual(await visibleState(), first)
     const elr = ['upgrade', '--feature', 'eligible.leader.replicas.version=1']
     const upgraded = await java.tool('features', '--bootstrap-server', cluster.bootstrap, ...elr)
     assert.equal(upgraded.status, 0, upgraded.out + upgraded.err)

@@ -1,4 +1,4 @@
-// Brokers of Apache Kafka 3.9, the last release that agrees through ZooKeeper, from its jars.
+// Runs brokers of Apache Kafka 3.9, the last release with ZooKeeper mode, from its jars.
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { zkDataJars } from '../rig/peers.mjs'
@@ -54,7 +54,7 @@ export class Kafka39 {
       { timeoutMs: startMs, everyMs: 100 },
     )
     if (this.child?.exitCode !== null)
-      throw new Error(`Kafka 3.9 ended while starting:\n${readFileSync(this.logFile, 'utf8').slice(-3000)}`)
+      throw new Error(`Kafka 3.9 exited during startup:\n${readFileSync(this.logFile, 'utf8').slice(-3000)}`)
   }
 
   /** @param {NodeJS.Signals} signal */
@@ -64,7 +64,10 @@ export class Kafka39 {
   }
 }
 
-/** One of its tools. @param {string} name the class @param {...string} args @returns {Promise<{ code: number | null, out: string }>} */
+/**
+ * Runs a Kafka 3.9 tool. @param {string} name the main class @param {...string} args @returns {Promise<{ code: number | null, out: string
+ * }>}
+ */
 export function kafka39Tool(name, ...args) {
   const child = spawnBound(['java', '-Xmx128m', '-XX:TieredStopAtLevel=1', '-cp', `${zkDataJars()}/*`, name, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -1,4 +1,5 @@
-// A cluster whose nodes have two configurations, one for KRaft and one for ZooKeeper, and the command that takes them from one side to the other.
+// Helpers for the migration tests. Each node has one configuration for KRaft and one for ZooKeeper mode, and `odradek migrate` switches
+// between them.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { dist } from '../rig/build.mjs'
@@ -8,14 +9,14 @@ import { spawnBound } from '../rig/processes.mjs'
 /** @typedef {Cluster['nodes'][number]} Node */
 /** @typedef {'kraft' | 'zookeeper'} Side */
 
-/** Lines of the node's configuration for each side, beside those that are the same. @param {Cluster} cluster @param {string} connect @param {Side} side */
+/** The properties that differ between the two modes. @param {Cluster} cluster @param {string} connect @param {Side} side */
 function linesOf(cluster, connect, side) {
   if (side === 'zookeeper') return [`zookeeper.connect=${connect}`, 'zookeeper.session.timeout.ms=3000']
   const voters = cluster.nodes.map((node) => `${node.id}@127.0.0.1:${node.controllerPort}`)
   return ['process.roles=broker,controller', `controller.quorum.voters=${voters.join(',')}`]
 }
 
-/** Writes both configurations of all nodes, from that with which they were made. @param {Cluster} cluster @param {string} connect */
+/** Derives both configurations of each node from its current one. @param {Cluster} cluster @param {string} connect */
 export function writeBothConfigurations(cluster, connect) {
   for (const node of cluster.nodes) {
     const same = readFileSync(node.file, 'utf8')
@@ -26,14 +27,14 @@ export function writeBothConfigurations(cluster, connect) {
   }
 }
 
-/** Of a producer that waits as long as the cluster is away. */
-export const patient = { 'delivery.timeout.ms': '900000', 'max.block.ms': '900000' }
+/** Producer properties that outlast the downtime of a migration. */
+export const longTimeouts = { 'delivery.timeout.ms': '900000', 'max.block.ms': '900000' }
 
 /** @param {Node} node @param {Side} side */
 export const configuration = (node, side) => join(node.folder, `${side}-${node.id}.properties`)
 
 /** @param {Cluster} cluster */
-export async function stopInOrder(cluster) {
+export async function stopGracefully(cluster) {
   for (const node of cluster.nodes) node.kill('SIGTERM')
   await Promise.all(cluster.nodes.map((node) => node.waitDown(60_000)))
 }
@@ -50,18 +51,19 @@ export async function startOn(cluster, side) {
 }
 
 /**
- * Runs `odradek migrate` for one node. `mustDie` is asked with all that it has said so far: true kills it.
- * @param {Node} node @param {'from-zookeeper' | 'to-zookeeper'} direction @param {string} connect @param {string[]} [flags] @param {(said: string) => boolean} [mustDie]
+ * Runs `odradek migrate` for one node. `mustDie` receives the output so far, and returns true to kill the process.
+ * @param {Node} node @param {'from-zookeeper' | 'to-zookeeper'} direction @param {string} connect @param {string[]} [flags]
+ * @param {(output: string) => boolean} [mustDie]
  * @returns {Promise<{ code: number | null, signal: string | null, out: string, err: string }>}
  */
 export function migrate(node, direction, connect, flags = [], mustDie = () => false) {
   const args = ['migrate', direction, '--config', configuration(node, 'kraft'), '--zookeeper', connect, ...flags]
   const child = spawnBound([process.execPath, join(dist, 'cli', 'main.js'), ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
-  const said = { out: '', err: '' }
+  const output = { out: '', err: '' }
   child.stdout?.on('data', (chunk) => {
-    said.out += String(chunk)
-    if (mustDie(said.out)) child.kill('SIGKILL')
+    output.out += String(chunk)
+    if (mustDie(output.out)) child.kill('SIGKILL')
   })
-  child.stderr?.on('data', (chunk) => (said.err += String(chunk)))
-  return new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal, ...said })))
+  child.stderr?.on('data', (chunk) => (output.err += String(chunk)))
+  return new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal, ...output })))
 }

@@ -21,7 +21,7 @@ async function startServer(t, options) {
   return { connect: ensemble.connect, zk }
 }
 
-test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota cost no controller election', { skip }, async (t) => {
+test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota cause no controller election', { skip }, async (t) => {
   const { connect, zk } = await startServer(t, {
     systemProperties: { 'jute.maxbuffer': '32768' },
     settings: ['watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized', 'enforceQuota=true'],
@@ -56,7 +56,7 @@ test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota c
     assert.match(cluster.node(1).logTail(100_000), /Using standard watches/)
 
     await zk.delete(`${chroot}/controller`, -1)
-    await until('the next election', async () => (await zk.get(`${chroot}/controller_epoch`)).data.toString() === '2')
+    await until('the next controller is elected', async () => (await zk.get(`${chroot}/controller_epoch`)).data.toString() === '2')
   } finally {
     await cluster.stop()
   }

@@ -1,4 +1,4 @@
-// TLS to a real ensemble that asks for certificates on both sides, with certificates made here: stores in PEM and PKCS12, and what is not believed.
+// Mutual TLS with a real ensemble, using generated certificates. Covers PEM and PKCS12 stores, and servers that must be rejected.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -16,23 +16,26 @@ const { findZooKeeperHere } = await import(pathToFileURL(join(dist, 'cli', 'ense
 const sessionTimeoutMs = 3000
 const password = 'not a secret'
 
-/** An authority, and who it vouches for: `name.pem` has the certificate and the key. @param {string} folder @param {string} authority @param {Record<string, string>} names with their subjectAltName */
-function makeCertificates(folder, authority, names) {
-  const openssl = (/** @type {string[]} */ ...args) => execFileSync('openssl', args, { cwd: folder, stdio: 'pipe' })
+/**
+ * Creates a certificate authority and certificates signed by it. Each `name.pem` holds a certificate and its key.
+ * @param {string} directory @param {string} authority @param {Record<string, string>} names the subjectAltName for each name
+ */
+function createCertificates(directory, authority, names) {
+  const openssl = (/** @type {string[]} */ ...args) => execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' })
   const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
   openssl('req', '-x509', ...key, '-keyout', `${authority}.key`, '-out', `${authority}.pem`, '-subj', `/CN=${authority}`, '-days', '2')
   for (const [name, alternative] of Object.entries(names)) {
     openssl('req', ...key, '-keyout', `${name}.key`, '-out', `${name}.csr`, '-subj', `/CN=${name}`)
-    writeFileSync(join(folder, `${name}.ext`), `subjectAltName=${alternative}\n`)
+    writeFileSync(join(directory, `${name}.ext`), `subjectAltName=${alternative}\n`)
     const by = ['-CA', `${authority}.pem`, '-CAkey', `${authority}.key`, '-CAcreateserial', '-days', '2', '-extfile', `${name}.ext`]
     openssl('x509', '-req', '-in', `${name}.csr`, ...by, '-out', `${name}.crt`)
-    const text = ['crt', 'key'].map((ending) => readFileSync(join(folder, `${name}.${ending}`), 'utf8')).join('')
-    writeFileSync(join(folder, `${name}.pem`), text)
+    const text = ['crt', 'key'].map((ending) => readFileSync(join(directory, `${name}.${ending}`), 'utf8')).join('')
+    writeFileSync(join(directory, `${name}.pem`), text)
     openssl('pkcs12', '-export', '-in', `${name}.pem`, '-out', `${name}.p12`, '-passout', `pass:${password}`)
   }
 }
 
-/** Servers speak TLS through Netty, of which the manifest of Debian's package names one half. */
+/** ZooKeeper's TLS needs Netty, but the manifest of Debian's package lists only some of Netty's jars. */
 function installWithNetty() {
   const found = findZooKeeperHere()
   const missing = ['codec', 'resolver', 'transport-native-unix-common'].map((name) => join(dirname(found.classPath), `netty-${name}.jar`))
@@ -42,15 +45,15 @@ function installWithNetty() {
 const skip = withoutZooKeeper() || (onPath('openssl') === undefined && 'needs openssl')
 
 describe('TLS to the ensemble', { skip }, () => {
-  const folder = temporaryFolder('certificates')
-  const file = (/** @type {string} */ name) => join(folder, name)
+  const directory = temporaryFolder('certificates')
+  const file = (/** @type {string} */ name) => join(directory, name)
   let securePort = 0
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
   let ensemble
 
   before(async () => {
-    makeCertificates(folder, 'authority', { server: 'IP:127.0.0.1', node: 'DNS:node' })
-    makeCertificates(folder, 'stranger', { other: 'IP:127.0.0.1' })
+    createCertificates(directory, 'authority', { server: 'IP:127.0.0.1', node: 'DNS:node' })
+    createCertificates(directory, 'stranger', { other: 'IP:127.0.0.1' })
     ;[securePort = 0] = await freePorts(1)
     ensemble = await startEnsemble({
       size: 1,
@@ -67,21 +70,21 @@ describe('TLS to the ensemble', { skip }, () => {
   })
   after(async () => {
     await ensemble?.remove()
-    removeFolder(folder)
+    removeFolder(directory)
   })
 
   const pem = (/** @type {string} */ name) => ({ type: 'PEM', location: file(name), password: null })
   const usual = { keystore: pem('node.pem'), truststore: pem('authority.pem'), protocols: ['TLSv1.2'], checksHosts: true }
 
-  /** Asks for something through TLS. Gives what came of it within a few seconds, and what was logged. @param {object} tls @param {string} [host] */
+  /** Sends one request over TLS, and returns whether it succeeded and the client's log. @param {object} tls @param {string} [host] */
   async function tryWith(tls, host = '127.0.0.1') {
     /** @type {string[]} */
     const lines = []
-    /** @type {(isThere: boolean) => void} */
+    /** @type {(succeeded: boolean) => void} */
     let refuse = () => {}
     const refused = new Promise((resolve) => (refuse = resolve))
     const write = (/** @type {string} */ _level, /** @type {string} */ _event, /** @type {string} */ text) => {
-      // The first handshake of a Java that has just started may take longer than a client waits, which then tries again
+      // The first handshake with a cold JVM may time out; the client then retries.
       if (text.includes('ETIMEDOUT')) return
       lines.push(text)
       refuse(false)
@@ -89,43 +92,43 @@ describe('TLS to the ensemble', { skip }, () => {
     const network = new TlsDialer({ write }, { ...usual, ...tls })
     const zk = new ZooKeeperClient({ ...ports, network }, { connect: `${host}:${securePort}`, sessionTimeoutMs })
     zk.start({ onSession: () => {}, onWatch: () => {} })
-    const asked = zk.exists('/zookeeper').then(
+    const request = zk.exists('/zookeeper').then(
       (stat) => stat !== null,
       () => false,
     )
-    const isThere = await Promise.race([asked, refused])
+    const succeeded = await Promise.race([request, refused])
     await zk.close()
-    return { isThere, said: lines.join('\n') }
+    return { succeeded, logged: lines.join('\n') }
   }
 
-  test('stores in PEM and PKCS12 open the door, in both protocols', async () => {
-    assert.deepEqual(await tryWith({}), { isThere: true, said: '' })
+  test('PEM and PKCS12 keystores both work', async () => {
+    assert.deepEqual(await tryWith({}), { succeeded: true, logged: '' })
     const keystore = { type: 'PKCS12', location: file('node.p12'), password }
-    assert.deepEqual(await tryWith({ keystore }), { isThere: true, said: '' })
+    assert.deepEqual(await tryWith({ keystore }), { succeeded: true, logged: '' })
   })
 
-  test('a server of another authority is not believed, nor one of another name, and the log says so', async () => {
+  test('a server with an untrusted authority or a wrong host name is rejected, and the reason is logged', async () => {
     const stranger = await tryWith({ truststore: pem('stranger.pem') })
-    assert.equal(stranger.isThere, false)
-    assert.match(stranger.said, /No TLS with the ensemble: .*zookeeper\.ssl/)
+    assert.equal(stranger.succeeded, false)
+    assert.match(stranger.logged, /No TLS with the ensemble: .*zookeeper\.ssl/)
     const named = await tryWith({}, 'localhost')
-    assert.equal(named.isThere, false)
-    assert.match(named.said, /ERR_TLS_CERT_ALTNAME_INVALID/)
-    assert.equal((await tryWith({ checksHosts: false }, 'localhost')).isThere, true)
+    assert.equal(named.succeeded, false)
+    assert.match(named.logged, /ERR_TLS_CERT_ALTNAME_INVALID/)
+    assert.equal((await tryWith({ checksHosts: false }, 'localhost')).succeeded, true)
   })
 
-  test('what cannot be read is named before anything is begun', () => {
+  test('an unreadable store is reported before connecting', () => {
     const log = { write: () => {} }
-    const make = (/** @type {object} */ tls) => () => new TlsDialer(log, { ...usual, ...tls })
-    assert.throws(make({ truststore: pem('nowhere.pem') }), /truststore\.location: .*nowhere\.pem cannot be used as PEM/)
-    assert.throws(make({ truststore: pem('node.key') }), /there is no certificate in it/)
+    const create = (/** @type {object} */ tls) => () => new TlsDialer(log, { ...usual, ...tls })
+    assert.throws(create({ truststore: pem('nowhere.pem') }), /truststore\.location: .*nowhere\.pem cannot be used as PEM/)
+    assert.throws(create({ truststore: pem('node.key') }), /there is no certificate in it/)
     assert.throws(
-      make({ keystore: { type: 'PKCS12', location: file('node.p12'), password: 'wrong' } }),
+      create({ keystore: { type: 'PKCS12', location: file('node.p12'), password: 'wrong' } }),
       /keystore\.location: .* its password/,
     )
   })
 
-  test('a node joins through the secure port alone', async () => {
+  test('a node starts using only the secure port', async () => {
     const cluster = await startCluster({
       nodes: 1,
       properties: {

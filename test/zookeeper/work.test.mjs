@@ -1,15 +1,16 @@
-// Random work of several clients on a real ensemble, while their links break and servers die and are paused: what they saw is judged as in the simulation.
+// Several clients run a random workload on a real ensemble while their connections break and servers are killed or paused. The simulation's
+// checker verifies their history.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { dist } from '../rig/build.mjs'
-import { startEnsemble, trialEnsemble, withoutZooKeeper } from './ensemble.mjs'
+import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 const { runWork } = await import(pathToFileURL(join(dist, 'sim/zookeeper/work.js')).href)
 
-describe('work on a real ensemble', { skip: withoutZooKeeper() }, () => {
+describe('a random workload on a real ensemble', { skip: withoutZooKeeper() }, () => {
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
   let ensemble
 
@@ -31,20 +32,24 @@ describe('work on a real ensemble', { skip: withoutZooKeeper() }, () => {
     await sleep(500)
   }
 
-  /** Whether clients noticed anything of what was done to them. A server that dies while nobody of this one's waits is not noticed. */
-  const isFelt = (result) => result.done > 50 && result.lost + result.expired > 0
+  /** Whether the faults affected the clients. A fault goes unnoticed if no client has a request pending on that server. */
+  const wasAffected = (result) => result.done > 50 && result.lost + result.expired > 0
 
   for (const seed of [1, 2]) {
-    test(`seed ${seed}: registers are linearizable, sessions keep their order, events come first`, { timeout: 300_000 }, async () => {
-      const heal = () => ensemble.serve()
-      const results = []
-      for (let at = seed; !results.some(isFelt) && results.length < 4; at += 2) {
-        const result = await runWork(trialEnsemble(ensemble), { seed: at, workers: 3, steps: 30, disturb, heal })
-        assert.deepEqual(result.problems, [], `seed ${at}`)
-        results.push(result)
-      }
-      assert.ok(results.some(isFelt), `none of these felt anything of the faults: ${JSON.stringify(results)}`)
-      process.stdout.write(`    ${JSON.stringify(results)}\n`)
-    })
+    test(
+      `seed ${seed}: registers are linearizable, sessions keep their order, and watch events precede later reads`,
+      { timeout: 300_000 },
+      async () => {
+        const heal = () => ensemble.serve()
+        const results = []
+        for (let at = seed; !results.some(wasAffected) && results.length < 4; at += 2) {
+          const result = await runWork(scenarioEnsemble(ensemble), { seed: at, workers: 3, steps: 30, disturb, heal })
+          assert.deepEqual(result.problems, [], `seed ${at}`)
+          results.push(result)
+        }
+        assert.ok(results.some(wasAffected), `no run was affected by the faults: ${JSON.stringify(results)}`)
+        process.stdout.write(`    ${JSON.stringify(results)}\n`)
+      },
+    )
   }
 })

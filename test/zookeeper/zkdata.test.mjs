@@ -1,4 +1,4 @@
-// What we write where Kafka has a znode is read by Kafka 3.9 itself (kafka.zk.ZkData), without an error and as it was meant.
+// Kafka 3.9's own decoders (kafka.zk.ZkData) must read the znodes that Odradek writes at Kafka's paths, and find the intended values.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -81,7 +81,7 @@ const records = [
   { type: 'producerIds', brokerId: 2, brokerEpoch: 9, nextProducerId: 3000 },
 ]
 
-/** Path and text of all that Kafka has a decoder for. */
+/** The path and text of each znode that Kafka has a decoder for. */
 function znodes() {
   const image = new ImageInZnodes(new ZnodeTree())
   image.apply(
@@ -100,11 +100,11 @@ function znodes() {
   ])
 }
 
-test("Kafka 3.9's decoders read what we write where Kafka has it", { skip: without('java', 'zkdata') }, () => {
-  const folder = temporaryFolder('zkdata')
+test("Kafka 3.9 decodes the znodes that Odradek writes at Kafka's paths", { skip: without('java', 'zkdata') }, () => {
+  const directory = temporaryFolder('zkdata')
   try {
     const all = znodes()
-    const file = join(folder, 'znodes')
+    const file = join(directory, 'znodes')
     writeFileSync(file, [...all].map(([path, text]) => `${path}\t${Buffer.from(text).toString('base64')}`).join('\n'))
     const reader = join(dirname(fileURLToPath(import.meta.url)), 'zkdata', 'ZkDataReader.java')
     const { status, stdout, stderr } = spawnSync('java', ['-Dfile.encoding=UTF-8', '-cp', `${zkDataJars()}/*`, reader, file], {
@@ -144,10 +144,10 @@ test("Kafka 3.9's decoders read what we write where Kafka has it", { skip: witho
     assert.equal(entries.match(/User:alice has ALLOW permission/g)?.length, acls.length, entries)
     assert.match(read.get('/kafka-acl-extended/prefixed/Group/group-') ?? '', /DENY permission for operations: READ from hosts: \*/)
   } finally {
-    removeFolder(folder)
+    removeFolder(directory)
   }
 })
 
-test('the znode of the active controller has a place of its own', () => {
+test("the active controller's znode has the expected JSON format", () => {
   assert.equal(activeControllerText({ id: 1, epoch: 2, host: 'h', port: 3 }), '{"version":1,"id":1,"epoch":2,"host":"h","port":3}')
 })

@@ -1,22 +1,22 @@
-// Exact accounting: for each partition an idempotent producer with acks=all, one batch after the other; what was acknowledged where; and what is
-// there afterwards.
+// Runs one idempotent acks=all producer per partition, with one batch in flight. It records the offset of every acknowledged value, and
+// later compares those offsets with the log.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { clusterClient } from './build.mjs'
+import { clusterClient } from './cluster-client.mjs'
 
 const sendMs = 30_000
 const readMs = 60_000
-const againMs = 50
+const retryMs = 50
 const recordsPerBatch = 5
 
-export class Books {
+export class VerifyingProducers {
   /** @param {readonly { port: number }[]} nodes @param {string} topic @param {number} partitions */
   constructor(nodes, topic, partitions) {
     this.nodes = nodes
     this.topic = topic
     this.partitions = Array.from({ length: partitions }, (_, partition) => partition)
-    /** By partition: value → the offset at which it was acknowledged. @type {Map<number, number>[]} */
+    /** For each partition, the acknowledged offset of each value. @type {Map<number, number>[]} */
     this.acknowledged = this.partitions.map(() => new Map())
-    /** Values of which nobody knows what became of them. */
+    /** The number of values whose send failed, so that their outcome is unknown. */
     this.unknown = 0
     this.isStopping = false
     /** @type {Promise<unknown>} */
@@ -40,7 +40,7 @@ export class Books {
 
   /** @param {number} partition */
   async produce(partition) {
-    let client = clusterClient(this.nodes, `books-${partition}`)
+    let client = clusterClient(this.nodes, `producers-${partition}`)
     const at = { topic: this.topic, partition }
     for (let next = 0; !this.isStopping; next += recordsPerBatch) {
       const values = Array.from({ length: recordsPerBatch }, (_, i) => next + i)
@@ -52,19 +52,19 @@ export class Books {
         )
         for (const [i, value] of values.entries()) this.acknowledged[partition]?.set(value, offset + i)
       } catch (error) {
-        // After a loss the sequence of an idempotent producer does not fit any more: another goes on
+        // After data loss the producer's sequence number is out of order, so continue with a new producer.
         this.unknown += values.length
         const text = error instanceof Error ? error.message : String(error)
         this.errors.set(text, (this.errors.get(text) ?? 0) + 1)
         client.close()
-        client = clusterClient(this.nodes, `books-${partition}`)
-        await sleep(againMs)
+        client = clusterClient(this.nodes, `producers-${partition}`)
+        await sleep(retryMs)
       }
     }
     client.close()
   }
 
-  /** Reads all partitions from their beginning and compares. */
+  /** Reads all partitions from the start, and counts acknowledged values that are lost, duplicated or at another offset. */
   async audit() {
     const client = clusterClient(this.nodes, 'auditor')
     const sum = { acknowledged: 0, lost: 0, doubled: 0, moved: 0 }
@@ -86,7 +86,7 @@ export class Books {
     }
   }
 
-  /** @param {any} client @param {number} partition @returns {Promise<Map<number, number[]>>} value → offsets */
+  /** @param {any} client @param {number} partition @returns {Promise<Map<number, number[]>>} the offsets of each value */
   async read(client, partition) {
     const at = { topic: this.topic, partition }
     const end = await client.listOffset(at, -1, { timeoutMs: readMs })

@@ -1,13 +1,13 @@
-// What a disk may do to a file of one replica: a flipped bit, a run of bytes, a block of zeros, an end that is gone, a valid batch that was written in the
-// place of another.
+// Corrupts a replica's file as a disk might: a flipped bit, a run of random bytes, a zeroed block, a truncation, or a misdirected write of
+// a valid batch.
 import { existsSync, readdirSync, readFileSync, statSync, openSync, writeSync, closeSync, ftruncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { batchHeader } from '../rig/build.mjs'
 
 export const kinds = /** @type {const} */ (['bit', 'run', 'zeros', 'truncation', 'misplaced'])
 
-/** A small generator of numbers from a seed (mulberry32). @param {number} seed */
-export function numbers(seed) {
+/** A seeded random number generator (mulberry32). @param {number} seed */
+export function seededRandom(seed) {
   let state = seed >>> 0
   const next = () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -22,7 +22,7 @@ export function numbers(seed) {
   }
 }
 
-/** The batches of a segment: [byte, size]. @param {Buffer} content */
+/** The position and size of each batch in a segment. @param {Buffer} content */
 export function batchesIn(content) {
   /** @type {[number, number][]} */
   const found = []
@@ -30,30 +30,30 @@ export function batchesIn(content) {
     for (const { at, header } of batchHeader.batchHeaders(content))
       if (at + header.sizeBytes <= content.length) found.push([at, header.sizeBytes])
   } catch {
-    // what is damaged already ends the list
+    // Earlier corruption ends the list.
   }
   return found
 }
 
-/** Of ten damages: the others are in the files beside the batches, each kind of file as often as the others. */
-const inLogs = 0.6
+/** The share of corruptions that hit segment files. The rest is spread evenly over the other file types. */
+const segmentShare = 0.6
 
 /**
- * Damages one file of a partition; null: there is nothing to damage in this way.
- * @param {string} folder @param {typeof kinds[number]} kind @param {ReturnType<typeof numbers>} random
+ * Corrupts one file of a partition. Returns null if the chosen file cannot be corrupted in this way.
+ * @param {string} directory @param {typeof kinds[number]} kind @param {ReturnType<typeof seededRandom>} random
  */
-export function damage(folder, kind, random) {
-  if (!existsSync(folder)) return null
-  const names = readdirSync(folder).filter((name) => statSync(join(folder, name)).size > 0)
+export function damage(directory, kind, random) {
+  if (!existsSync(directory)) return null
+  const names = readdirSync(directory).filter((name) => statSync(join(directory, name)).size > 0)
   const types = [...new Set(names.map(typeOf))].filter((type) => type !== '.log')
-  const type = kind === 'misplaced' || random.fraction() < inLogs ? '.log' : random.pick(types)
+  const type = kind === 'misplaced' || random.fraction() < segmentShare ? '.log' : random.pick(types)
   const name = random.pick(names.filter((it) => typeOf(it) === type))
   if (name === undefined) return null
-  const path = join(folder, name)
+  const path = join(directory, name)
   const before = readFileSync(path)
-  const after = changed(Buffer.from(before), kind, random)
+  const after = corrupted(Buffer.from(before), kind, random)
   if (after === null || after.equals(before)) return null
-  put(path, before, after)
+  overwrite(path, before, after)
   return { name, type, kind }
 }
 
@@ -62,8 +62,8 @@ function typeOf(name) {
   return /^\d{20}(\..*)$/.exec(name)?.[1] ?? name
 }
 
-/** @param {Buffer} content @param {typeof kinds[number]} kind @param {ReturnType<typeof numbers>} random */
-function changed(content, kind, random) {
+/** @param {Buffer} content @param {typeof kinds[number]} kind @param {ReturnType<typeof seededRandom>} random */
+function corrupted(content, kind, random) {
   const at = random.below(content.length)
   switch (kind) {
     case 'bit':
@@ -83,7 +83,7 @@ function changed(content, kind, random) {
   }
 }
 
-/** One batch over another of its size. @param {Buffer} content @param {ReturnType<typeof numbers>} random */
+/** Copies one batch over another of the same size. @param {Buffer} content @param {ReturnType<typeof seededRandom>} random */
 function misplaced(content, random) {
   const batches = batchesIn(content)
   const [from, size] = random.pick(batches) ?? [0, 0]
@@ -94,8 +94,11 @@ function misplaced(content, random) {
   return content
 }
 
-/** In place, as a disk does it: the file stays the one that the node has open. @param {string} path @param {Buffer} before @param {Buffer} after */
-function put(path, before, after) {
+/**
+ * Writes in place, so that the node's open file descriptors see the change. @param {string} path @param {Buffer} before @param {Buffer}
+ * after
+ */
+function overwrite(path, before, after) {
   const file = openSync(path, 'r+')
   try {
     let first = 0

@@ -1,14 +1,14 @@
-// What a data directory can hold, written through clients, and everything that clients can be told of it afterwards.
+// Fills a cluster with every kind of stored data through the Java clients, and takes snapshots of the state that clients can observe.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../rig/cluster.mjs'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 const hour = 3_600_000
-/** Recent: producers that were silent for a day are forgotten. */
+/** Timestamps must be recent, because producer state expires after a day. */
 const start = Date.now() - 10 * hour
 
-/** Each topic with what is asked for when it is made. */
+/** The configuration of each topic. */
 const topics = {
   ...Object.fromEntries(codecs.map((codec) => [`codec-${codec}`, {}])),
   recompressed: { 'compression.type': 'lz4' },
@@ -19,13 +19,13 @@ const topics = {
   odd: { 'retention.ms': -1 },
   empty: { 'max.message.bytes': 4711 },
 }
-export const storyTopics = Object.keys(topics)
+export const sampleTopics = Object.keys(topics)
 
-/** How often it is noted where logs start: what DeleteRecords did before that is forgotten by a process that dies, Kafka's as ours. */
+/** The interval of log start offset checkpoints. In both Kafka and Odradek, a crash before the next checkpoint undoes DeleteRecords. */
 const checkpointMs = 400
 
-/** Settings of the nodes: a cleaner that does not keep a test waiting, and what only Kafka wants of a small cluster. */
-export const storyProperties = {
+/** Broker properties: short cleaner intervals, and the internal topic settings that Kafka needs in a small cluster. */
+export const sampleProperties = {
   'log.cleaner.backoff.ms': 200,
   'log.flush.start.offset.checkpoint.interval.ms': checkpointMs,
   'log.initial.task.delay.ms': 500,
@@ -38,7 +38,7 @@ export const storyProperties = {
 }
 
 /**
- * What Kafka finalises by default and Odradek has not: its data directories are taken over after these have been lowered, with Kafka's own tool.
+ * Downgrades the features that Kafka finalizes by default, using Kafka's own tool, so that Odradek can take over the data directories.
  * @param {import('../rig/java.mjs').Java} java @param {string} bootstrap
  */
 export async function lowerFeatures(java, bootstrap) {
@@ -48,8 +48,8 @@ export async function lowerFeatures(java, bootstrap) {
   assert.equal(status, 0, out + err)
 }
 
-/** One cluster under the story, whoever runs it at the moment. */
-export class Story {
+/** The sample data of one cluster, whether Kafka or Odradek currently runs it. */
+export class SampleData {
   /** @param {Awaited<ReturnType<typeof import('../rig/cluster.mjs').startCluster>>} cluster @param {import('../rig/java.mjs').Java} java */
   constructor(cluster, java) {
     this.cluster = cluster
@@ -62,14 +62,14 @@ export class Story {
     return this.java.run(what, { bootstrap: this.cluster.bootstrap, ...options })
   }
 
-  async makeTopics() {
+  async createTopics() {
     const replicationFactor = this.cluster.nodes.length
     for (const [topic, configs] of Object.entries(topics))
       await this.run('createTopic', { topic, partitions: 2, replicationFactor, configs })
-    await this.cluster.waitInSync(...storyTopics)
+    await this.cluster.waitInSync(...sampleTopics)
   }
 
-  /** Records of every kind; each round adds others. */
+  /** Writes records of every kind. Each call adds new ones. */
   async write() {
     this.round += 1
     for (const codec of codecs) await this.produceMany(`codec-${codec}`, 300, { 'compression.type': codec, 'linger.ms': '5' })
@@ -95,7 +95,7 @@ export class Story {
     return this.run('produceMany', { topic, count, size: 40, props })
   }
 
-  /** Until the cleaner has been over what this round wrote. */
+  /** Writes to the compacted topic and waits until the cleaner has processed those records. */
   async compact() {
     const records = Array.from({ length: 400 }, (_, i) => ({
       partition: 0,
@@ -114,24 +114,24 @@ export class Story {
     )
   }
 
-  /** All that can be known from outside, but for where it is served. */
-  async tell() {
-    // Kafka looks into segments below the log start too, until they are removed, and then finds nothing for a timestamp.
-    const asked = storyTopics.map((topic) => (topic === 'deleted' ? { topic } : { topic, timestamp: start }))
-    const told = await this.run('tellTopics', { topics: asked })
-    for (const topic of storyTopics) told[topic].records.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
-    // It may be cleaned once more at any time: what holds is the last record of each key.
-    const { compacted } = told
+  /** All state that clients can observe, except for replica placement. */
+  async snapshot() {
+    // Kafka's timestamp lookup also searches segments below the log start offset until they are deleted, and then returns nothing.
+    const queries = sampleTopics.map((topic) => (topic === 'deleted' ? { topic } : { topic, timestamp: start }))
+    const snapshot = await this.run('tellTopics', { topics: queries })
+    for (const topic of sampleTopics) snapshot[topic].records.sort((a, b) => a.partition - b.partition || a.offset - b.offset)
+    // The cleaner may run again at any time, so only the last record of each key is compared.
+    const { compacted } = snapshot
     compacted.records = Object.fromEntries(compacted.records.map((record) => [record.key, record]))
-    told.clusterId = (await this.run('describeCluster', {})).clusterId
+    snapshot.clusterId = (await this.run('describeCluster', {})).clusterId
     const groups = ['readers', ...Array.from({ length: this.round }, (_, i) => `readers-${i + 1}`)]
-    told.groups = await this.run('groupOffsets', { groups })
-    assert.equal(Object.keys(told.groups.readers).length, 2)
-    return told
+    snapshot.groups = await this.run('groupOffsets', { groups })
+    assert.equal(Object.keys(snapshot.groups.readers).length, 2)
+    return snapshot
   }
 }
 
-/** No keys, no values, no headers, all of them, twice the same header, text beyond ASCII, timestamps that go back. @param {number} round */
+/** Records with null keys and values, duplicate and empty headers, non-ASCII text and decreasing timestamps. @param {number} round */
 function oddRecords(round) {
   const headers = [
     ['a', 'b'],
@@ -148,8 +148,8 @@ function oddRecords(round) {
   }))
 }
 
-/** Deep equality whose failure can be read. @param {any} found @param {any} expected @param {string} what */
-export function sameTold(found, expected, what) {
+/** Deep equality that reports only the first differing record. @param {any} found @param {any} expected @param {string} what */
+export function assertSameSnapshot(found, expected, what) {
   for (const [name, part] of Object.entries(expected)) {
     if (!Array.isArray(part?.records)) {
       assert.deepEqual(found[name], part, `${what}: ${name}`)
@@ -160,6 +160,6 @@ export function sameTold(found, expected, what) {
     assert.deepEqual(restOfA, restOfB, `${what}: ${name}`)
     const at = b.findIndex((record, i) => JSON.stringify(record) !== JSON.stringify(a[i]))
     if (at >= 0) assert.deepEqual(a[at], b[at], `${what}: ${name}: record ${at} of ${b.length}`)
-    assert.equal(a.length, b.length, `${what}: ${name}: records`)
+    assert.equal(a.length, b.length, `${what}: ${name}: record count`)
   }
 }

@@ -1,5 +1,6 @@
-// One story that members of every client live through: one reads alone, others come to share, one leaves, one crashes. Every record is
-// delivered, in order, and each exactly once where members commit before they give anything up and crash only when all is committed.
+// The rebalance scenario that every client library runs: one member consumes alone, two more join, one leaves, and one crashes. Each record
+// must arrive exactly once and in order. That holds because members commit before they revoke partitions, and crash only after everything
+// is committed.
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import kafkajs from 'kafkajs'
@@ -9,26 +10,29 @@ import { spawnBound } from './processes.mjs'
 import { ask } from './wire.mjs'
 
 /** @typedef {Awaited<ReturnType<typeof import('./cluster.mjs').startCluster>>} Cluster */
-/** @typedef {{ name: string, records: import('./groups.mjs').Delivered[], assignment: string[], error?: string, close: () => Promise<void>, kill?: () => Promise<void> }} Teller */
+/**
+ * @typedef {{ name: string, records: import('./groups.mjs').Delivered[], assignment: string[], error?: string, close: () => Promise<void>,
+ * kill?: () => Promise<void> }} GroupMember
+ */
 
-/** What tests of other clients need of a cluster besides: topics, records, and what is committed. */
-export class Stage {
+/** Creates topics, produces records and reads committed offsets for the group tests of non-Java clients. */
+export class GroupFixture {
   /** @param {Cluster} cluster */
   constructor(cluster) {
     this.cluster = cluster
-    const kafka = new kafkajs.Kafka({ clientId: 'stage', brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING })
+    const kafka = new kafkajs.Kafka({ clientId: 'fixture', brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING })
     this.producer = kafka.producer({ idempotent: true, createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
   }
 
   /** @param {string} name @param {number} numPartitions */
   async create(name, numPartitions) {
     const topics = [{ name, numPartitions, replicationFactor: this.cluster.nodes.length, assignments: [], configs: [] }]
-    const { topics: made } = await this.cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
-    assert.equal(made[0].errorCode, 0)
+    const { topics: created } = await this.cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
+    assert.equal(created[0].errorCode, 0)
     await this.cluster.waitInSync(name)
   }
 
-  /** `count` records to each partition, valued `topic-0:0`, … as assertExactly wants them. */
+  /** Produces `count` records to each partition, with the values that assertExactly expects: `topic-0:0`, `topic-0:1`, … */
   async send(topic, partitions, count, from = 0) {
     await this.producer.connect()
     const messages = Array.from({ length: partitions }, (_, partition) =>
@@ -45,13 +49,13 @@ export class Stage {
     })
   }
 
-  /** Partition → committed offset, of those that have one. @param {string} group @returns {Promise<Record<string, number>>} */
+  /** The committed offsets of a group, by partition name. @param {string} group @returns {Promise<Record<string, number>>} */
   async committed(group) {
     const { port } = await this.coordinatorOf(group)
-    const answer = await ask(port, 'offsetFetch', 8, { groups: [{ groupId: group, topics: null }], requireStable: true })
-    assert.equal(answer.groups[0].errorCode, 0)
+    const response = await ask(port, 'offsetFetch', 8, { groups: [{ groupId: group, topics: null }], requireStable: true })
+    assert.equal(response.groups[0].errorCode, 0)
     return Object.fromEntries(
-      answer.groups[0].topics.flatMap(({ name, partitions }) =>
+      response.groups[0].topics.flatMap(({ name, partitions }) =>
         partitions.map((it) => [`${name}-${it.partitionIndex}`, Number(it.committedOffset)]),
       ),
     )
@@ -70,8 +74,8 @@ export class Stage {
   }
 }
 
-/** A member in a process of its own that tells what happens to it in lines of JSON, and closes in order when its standard input ends. */
-export class TellingProcess {
+/** A group member in a child process. It prints its events as JSON lines, and closes cleanly when its standard input ends. */
+export class MemberProcess {
   /** @param {string} name @param {string[]} argv */
   constructor(name, argv) {
     this.name = name
@@ -115,36 +119,38 @@ export class TellingProcess {
   }
 }
 
-/** Waits until the members own the topic's partitions between them, each its fair share. @param {Teller[]} members @param {string[]} partitions */
-export function sharedBy(members, partitions) {
-  const told = () => members.map(({ name, assignment, error }) => `${name}: ${assignment.join(' ')} ${error ?? ''}`).join('; ')
+/** Waits until the partitions are assigned evenly among the members. @param {GroupMember[]} members @param {string[]} partitions */
+export function waitBalanced(members, partitions) {
+  const describeMembers = () => members.map(({ name, assignment, error }) => `${name}: ${assignment.join(' ')} ${error ?? ''}`).join('; ')
   return until(`${members.length} members share ${partitions.length} partitions`, () => {
     for (const { error } of members) if (error !== undefined) throw new Error(error)
     const sizes = members.map(({ assignment }) => assignment.length)
     const owned = members.flatMap(({ assignment }) => assignment)
     return owned.length === partitions.length && new Set(owned).size === owned.length && Math.max(...sizes) - Math.min(...sizes) <= 1
   }).catch((error) => {
-    throw new Error(`${error.message}; ${told()}`, { cause: error })
+    throw new Error(`${error.message}; ${describeMembers()}`, { cause: error })
   })
 }
 
-/** A member's records without those that it has had before. @param {Teller[]} members */
-function firsts(members) {
-  const had = new Set()
-  const isNew = ([partition, offset]) => !had.has(`${partition}:${offset}`) && had.add(`${partition}:${offset}`)
+/** The members' records, keeping only the first delivery of each. @param {GroupMember[]} members */
+function firstDeliveries(members) {
+  const seen = new Set()
+  const isNew = ([partition, offset]) => !seen.has(`${partition}:${offset}`) && seen.add(`${partition}:${offset}`)
   return members.map(({ name, records }) => ({ name, records: records.filter(isNew) }))
 }
 
 /**
+ * Runs the scenario in a group named after the topic.
  * @param {{ after: (fn: () => unknown) => void }} t
- * @param {{ stage: Stage, topic: string, open: () => Promise<Teller> | Teller, crashes?: boolean, repeats?: boolean }} options the group has the
- *   topic's name; `crashes`: members can be killed; `repeats`: the client delivers some records twice when partitions change hands
+ * @param {{ fixture: GroupFixture, topic: string, open: () => Promise<GroupMember> | GroupMember, crashes?: boolean, repeats?: boolean }}
+ * options
+ *   `crashes`: members can be killed; `repeats`: the client may redeliver records after a rebalance
  */
-export async function liveThrough(t, { stage, topic, open, crashes = true, repeats = false }) {
+export async function runRebalanceScenario(t, { fixture, topic, open, crashes = true, repeats = false }) {
   const count = 6
   const partitions = partitionsOf(topic, count)
-  await stage.create(topic, count)
-  /** @type {Teller[]} */
+  await fixture.create(topic, count)
+  /** @type {GroupMember[]} */
   const members = []
   let sent = 0
   const join = async () => {
@@ -154,44 +160,44 @@ export async function liveThrough(t, { stage, topic, open, crashes = true, repea
     return member
   }
   const round = async () => {
-    await stage.send(topic, count, 10, sent)
-    await settle()
+    await fixture.send(topic, count, 10, sent)
+    await verify()
   }
-  const settle = async () => {
+  const verify = async () => {
     sent += 10
-    const counted = () => (repeats ? firsts(members) : members)
+    const counted = () => (repeats ? firstDeliveries(members) : members)
     const total = () => counted().reduce((sum, { records }) => sum + records.length, 0)
-    await until(`${topic}: all ${sent * count} records`, () => total() >= sent * count).catch((error) => {
-      throw new Error(`${error.message}; ${total()} came: ${JSON.stringify(members.map(({ name, error: why }) => [name, why]))}`, {
+    await until(`all ${sent * count} records of ${topic} have arrived`, () => total() >= sent * count).catch((error) => {
+      throw new Error(`${error.message}; received ${total()}: ${JSON.stringify(members.map(({ name, error: why }) => [name, why]))}`, {
         cause: error,
       })
     })
     assertExactly(counted(), partitions, sent)
     assertInOrder(...counted())
-    await stage.waitCommitted(topic, topic, count, sent)
+    await fixture.waitCommitted(topic, topic, count, sent)
   }
   const a = await join()
-  await sharedBy([a], partitions)
+  await waitBalanced([a], partitions)
   await round()
   const b = await join()
-  await sharedBy([a, b], partitions)
+  await waitBalanced([a, b], partitions)
   await round()
   const c = await join()
-  await sharedBy([a, b, c], partitions)
+  await waitBalanced([a, b, c], partitions)
   await round()
   await b.close()
-  await sharedBy([a, c], partitions)
+  await waitBalanced([a, c], partitions)
   await round()
   if (crashes) {
     await c.kill?.()
-    await stage.send(topic, count, 10, sent)
-    await sharedBy([a], partitions)
-    await settle()
+    await fixture.send(topic, count, 10, sent)
+    await waitBalanced([a], partitions)
+    await verify()
   } else {
     await c.close()
-    await sharedBy([a], partitions)
+    await waitBalanced([a], partitions)
     await round()
   }
   await a.close()
-  assert.deepEqual(await stage.committed(topic), Object.fromEntries(partitions.map((name) => [name, sent])))
+  assert.deepEqual(await fixture.committed(topic), Object.fromEntries(partitions.map((name) => [name, sent])))
 }

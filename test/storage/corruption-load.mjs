@@ -1,23 +1,24 @@
-// Who writes and who reads while files are damaged. Every record says who it is and carries a checksum of its own; a partition's records are numbered without a
-// hole, for its producer is idempotent and sends them one after the other. Many partitions share a request, so that thousands of damages cost little.
+// The producer and consumer that run while files are corrupted. Each value contains its partition, its number and its own checksum. The
+// producer is idempotent and sends one record at a time, so record n has offset n. Many partitions share a request, which keeps thousands
+// of corruptions cheap.
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildBatch, ErrorCode, recordsOf } from '../rig/build.mjs'
 import { until } from '../rig/processes.mjs'
 import { ask, connect } from '../rig/wire.mjs'
 
-/** Whatever happens to one replica, the others answer long before. */
-const patienceMs = 180_000
-const answerMs = 20_000
+/** Far longer than any failover takes. */
+const timeoutMs = 180_000
+const requestTimeoutMs = 20_000
 const retryMs = 200
 const textBytes = 600
 const fetchBytesMax = 20_000_000
 const partitionBytesMax = 200_000
 const problemsMax = 20
-/** Between two rounds of records while files are damaged, and how many partitions get one in each. */
+/** The pause between two rounds of records during the faults, and the number of partitions per round. */
 const pauseMs = 300
 const partitionsPerRound = 60
-/** By their timestamps, so that the segments are the same however long it takes: see `log.roll.ms` in rot.mjs. */
+/** Segments roll by record timestamp, so their layout does not depend on the speed of the run. See `log.roll.ms` in rot.mjs. */
 export const msPerRecord = 1000
 const firstTimestamp = Date.now() - 86_400_000
 
@@ -27,7 +28,7 @@ function valueOf(partition, number) {
   return `${text}#${createHash('sha256').update(text).digest('hex').slice(0, 16)}`
 }
 
-/** Asks the leaders of many partitions at once, each of them with one request on a connection that stays. */
+/** Sends requests for many partitions at once: one request per leader, over persistent connections. */
 class Leaders {
   /** @param {any} cluster @param {string} topic */
   constructor(cluster, topic) {
@@ -35,42 +36,43 @@ class Leaders {
     this.topic = topic
     /** @type {Map<number, Promise<any>>} by port */
     this.wires = new Map()
-    /** @type {Map<number, number> | null} the port of each partition's leader; null: to be asked for */
+    /** @type {Map<number, number> | null} the port of each partition's leader; null if the metadata must be refreshed */
     this.ports = null
   }
 
   /**
-   * `body` makes the request of one leader, `take` gets the answer for each partition and says whether it is settled. Again until all are.
+   * Repeats requests until every partition is done. `body` builds the request for one leader. `take` receives a partition's response and
+   * returns whether that partition is done.
    * @param {readonly number[]} partitions @param {'produce' | 'fetch'} api @param {(own: readonly number[]) => object} body
-   * @param {(partition: any) => boolean} take @returns {Promise<string | null>} what was wrong last, when time is over
+   * @param {(partition: any) => boolean} take @returns {Promise<string | null>} the last error on a timeout, otherwise null
    */
   async each(partitions, api, body, take) {
-    const deadline = Date.now() + patienceMs
+    const deadline = Date.now() + timeoutMs
     const left = new Set(partitions)
-    let wrong = 'nobody leads'
+    let lastError = 'no leader'
     while (left.size > 0) {
-      if (Date.now() > deadline) return `${[...left].slice(0, 5).join(', ')} (${left.size} in all): ${wrong}`
-      const settled = await Promise.all(
+      if (Date.now() > deadline) return `${[...left].slice(0, 5).join(', ')} (${left.size} in total): ${lastError}`
+      const finished = await Promise.all(
         [...(await this.byPort(left))].map(async ([port, own]) => {
           try {
             const wire = await this.wire(port)
-            const answer = await wire.call(api, api === 'produce' ? 9 : 12, body(own), answerMs)
-            const found = answer.responses[0]?.[api === 'produce' ? 'partitionResponses' : 'partitions'] ?? []
+            const response = await wire.call(api, api === 'produce' ? 9 : 12, body(own), requestTimeoutMs)
+            const found = response.responses[0]?.[api === 'produce' ? 'partitionResponses' : 'partitions'] ?? []
             return found.flatMap((/** @type {any} */ it) => {
               if (it.errorCode === 0) return take(it) ? [it.index ?? it.partitionIndex] : []
-              wrong = Object.entries(ErrorCode).find(([, code]) => code === it.errorCode)?.[0] ?? String(it.errorCode)
+              lastError = Object.entries(ErrorCode).find(([, code]) => code === it.errorCode)?.[0] ?? String(it.errorCode)
               this.ports = null
               return []
             })
           } catch (error) {
-            wrong = String(error)
+            lastError = String(error)
             this.wires.delete(port)
             this.ports = null
             return []
           }
         }),
       )
-      for (const partition of settled.flat()) left.delete(partition)
+      for (const partition of finished.flat()) left.delete(partition)
       if (left.size > 0 && this.ports === null) await sleep(retryMs)
     }
     return null
@@ -105,13 +107,13 @@ class Leaders {
   }
 }
 
-/** What the producer has had acknowledged, by partition, and everything that readers found wrong. */
+/** Produces and verifies records, and collects the problems that it finds. */
 export class Load {
   /** @param {any} cluster @param {string} topic @param {number} partitions */
   constructor(cluster, topic, partitions) {
     this.cluster = cluster
     this.topic = topic
-    /** Records acknowledged, by partition: number n stands at offset n. */
+    /** The number of acknowledged records, by partition. */
     this.acknowledged = Array.from({ length: partitions }, () => 0)
     /** @type {string[]} */
     this.problems = []
@@ -127,29 +129,29 @@ export class Load {
     return this.acknowledged.map((_unused, partition) => partition)
   }
 
-  /** And what its producer needs. On a busy machine an answer may come too late: then the topic is there already. */
+  /** Creates the topic and gets a producer id. On a busy machine a request may time out, and its retry then finds that the topic exists. */
   async createTopic() {
     const { port } = this.cluster.nodes[0]
     const topics = [{ name: this.topic, numPartitions: this.acknowledged.length, replicationFactor: 3, assignments: [], configs: [] }]
     await until(
-      'there are a topic and a producer',
+      'the topic exists and a producer id is allocated',
       async () => {
-        const { errorCode } = (await ask(port, 'createTopics', 7, { topics, timeoutMs: answerMs }, answerMs)).topics[0]
+        const { errorCode } = (await ask(port, 'createTopics', 7, { topics, timeoutMs: requestTimeoutMs }, requestTimeoutMs)).topics[0]
         if (errorCode !== 0 && errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) return false
-        const producer = await ask(port, 'initProducerId', 4, { transactionalId: null, transactionTimeoutMs: 0 }, answerMs)
+        const producer = await ask(port, 'initProducerId', 4, { transactionalId: null, transactionTimeoutMs: 0 }, requestTimeoutMs)
         this.producerId = producer.producerId
         return producer.errorCode === 0
       },
-      { timeoutMs: patienceMs },
+      { timeoutMs },
     )
   }
 
-  /** Some records in each partition, each a batch of its own. @param {number} records */
+  /** Produces this many records to each partition, one per batch. @param {number} records */
   async fill(records) {
     for (let i = 0; i < records && this.problems.length === 0; i += 1) await this.write(this.all)
   }
 
-  /** Goes on writing here and there until `stop`. @param {{ below(limit: number): number }} random */
+  /** Keeps producing to random partitions until `stop`. @param {{ below(limit: number): number }} random */
   start(random) {
     const round = async () => {
       while (!this.stopping && this.problems.length === 0) {
@@ -161,7 +163,7 @@ export class Load {
     this.running = round()
   }
 
-  /** The next record of each of the partitions. @param {readonly number[]} partitions */
+  /** Produces the next record of each partition. @param {readonly number[]} partitions */
   async write(partitions) {
     const batches = new Map(
       partitions.map((partition) => {
@@ -177,16 +179,16 @@ export class Load {
     )
     const body = (/** @type {readonly number[]} */ own) => ({
       acks: -1,
-      timeoutMs: answerMs,
+      timeoutMs: requestTimeoutMs,
       topicData: [{ name: this.topic, partitionData: own.map((index) => ({ index, records: batches.get(index) })) }],
     })
-    const wrong = await this.leaders.each(partitions, 'produce', body, ({ index, baseOffset }) => {
+    const lastError = await this.leaders.each(partitions, 'produce', body, ({ index, baseOffset }) => {
       const number = this.acknowledged[index] ?? 0
-      if (Number(baseOffset) !== number) this.problems.push(`${index}: record ${number} was acknowledged at ${baseOffset}`)
+      if (Number(baseOffset) !== number) this.problems.push(`partition ${index}: record ${number} was acknowledged at offset ${baseOffset}`)
       this.acknowledged[index] = number + 1
       return true
     })
-    if (wrong !== null) this.problems.push(`not acknowledged: ${wrong}`)
+    if (lastError !== null) this.problems.push(`produce failed for partitions ${lastError}`)
   }
 
   async stop() {
@@ -195,7 +197,7 @@ export class Load {
     await this.leaders.close()
   }
 
-  /** Reads partitions from their beginning; every record acknowledged so far has to be there, and to be what it was. @param {readonly number[]} partitions */
+  /** Reads partitions from the start. Every record acknowledged so far must be present and intact. @param {readonly number[]} partitions */
   async readAll(partitions) {
     const leaders = new Leaders(this.cluster, this.topic)
     const ends = [...this.acknowledged]
@@ -211,23 +213,23 @@ export class Load {
         },
       ],
     })
-    const wrong = await leaders.each(partitions, 'fetch', body, ({ partitionIndex: partition, records }) => {
+    const lastError = await leaders.each(partitions, 'fetch', body, ({ partitionIndex: partition, records }) => {
       next[partition] = this.check(partition, next[partition] ?? 0, records === null ? [] : recordsOf(records))
       return (next[partition] ?? 0) >= (ends[partition] ?? 0) || this.problems.length > problemsMax
     })
-    if (wrong !== null) this.problems.push(`cannot be read: ${wrong}`)
+    if (lastError !== null) this.problems.push(`fetch failed for partitions ${lastError}`)
     await leaders.close()
   }
 
-  /** @param {number} partition @param {number} from @param {readonly any[]} records @returns {number} the offset to go on at */
+  /** @param {number} partition @param {number} from @param {readonly any[]} records @returns {number} the next fetch offset */
   check(partition, from, records) {
     let next = from
     for (const { offset, value } of records) {
       if (offset < next) continue
       const text = value?.toString() ?? ''
-      if (offset !== next) this.problems.push(`${partition}: offset ${offset} after ${next - 1}: lost`)
+      if (offset !== next) this.problems.push(`partition ${partition}: records lost between offsets ${next - 1} and ${offset}`)
       if (text !== valueOf(partition, offset))
-        this.problems.push(`${partition}: offset ${offset} is not what was written: ${text.slice(0, 40)}`)
+        this.problems.push(`partition ${partition}: offset ${offset} has a wrong value: ${text.slice(0, 40)}`)
       next = offset + 1
       this.recordsRead += 1
     }

@@ -1,0 +1,82 @@
+// Kafka and Odradek alternate on the same data directories and server.properties, including the metadata log. Each must serve the other's
+// data and continue writing to it. One idempotent producer keeps running throughout. Needs Java and Kafka's jars.
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { startCluster } from '../rig/cluster.mjs'
+import { Java } from '../rig/java.mjs'
+import { without } from '../rig/peers.mjs'
+import { lowerFeatures, assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
+
+/** @typedef {Awaited<ReturnType<typeof startCluster>>} Cluster */
+/** @typedef {'kafka' | 'odradek'} Kind */
+
+/**
+ * Restarts the cluster as `kind`. @param {Cluster} cluster @param {Kind} kind @param {'SIGTERM' | 'SIGKILL'} signal stops the running nodes
+ */
+async function restartAs(cluster, kind, signal) {
+  for (const node of cluster.nodes) node.kill(signal)
+  await Promise.all(cluster.nodes.map((node) => node.waitDown(60_000)))
+  for (const node of cluster.nodes) {
+    node.kind = kind
+    node.spawn()
+  }
+  await Promise.all(cluster.nodes.map((node) => node.waitListening()))
+  await cluster.waitReady()
+}
+
+/**
+ * @param {{ from: Kind, to: Kind, signal: 'SIGTERM' | 'SIGKILL', nodes: number }} options
+ */
+async function alternate({ from, to, signal, nodes }) {
+  const cluster = await startCluster({ kind: from, nodes, properties: sampleProperties })
+  const java = new Java()
+  const other = signal === 'SIGKILL' ? 'SIGTERM' : 'SIGKILL'
+  const sample = new SampleData(cluster, java)
+  try {
+    await sample.createTopics()
+    await sample.run('createTopic', { topic: 'load', partitions: 2, replicationFactor: nodes })
+    await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20 })
+    await sample.write()
+    if (from === 'kafka') await lowerFeatures(java, cluster.bootstrap)
+    for (const [kind, by] of [
+      [to, signal],
+      [to, other],
+      [from, signal],
+    ]) {
+      const before = await sample.snapshot()
+      await restartAs(cluster, kind, by)
+      const what = `the state served by ${kind} after ${by}`
+      assertSameSnapshot(await sample.snapshot(), before, what)
+      await sample.write()
+    }
+    const { errors } = await sample.run('loadStop', {})
+    assert.deepEqual(errors, {})
+    const { lost, doubled, disordered, misplaced } = await sample.run('loadVerify', {})
+    assert.deepEqual({ lost, doubled, disordered, misplaced }, { lost: 0, doubled: 0, disordered: 0, misplaced: 0 })
+  } catch (error) {
+    throw new Error(`${error instanceof Error ? error.message : String(error)}\n${cluster.logTails()}`, { cause: error })
+  } finally {
+    await java.kill()
+    await cluster.stop()
+  }
+}
+
+const cases = /** @type {const} */ ([
+  { from: 'odradek', to: 'kafka', signal: 'SIGKILL', nodes: 1 },
+  { from: 'kafka', to: 'odradek', signal: 'SIGTERM', nodes: 1 },
+])
+/** Run with BOTH_WAYS=all; these take another five minutes. */
+const moreCases = /** @type {const} */ ([
+  { from: 'odradek', to: 'kafka', signal: 'SIGTERM', nodes: 1 },
+  { from: 'kafka', to: 'odradek', signal: 'SIGKILL', nodes: 1 },
+  { from: 'odradek', to: 'kafka', signal: 'SIGTERM', nodes: 3 },
+  { from: 'kafka', to: 'odradek', signal: 'SIGKILL', nodes: 3 },
+])
+
+describe('Kafka and Odradek share data directories', { skip: without('java') }, () => {
+  for (const options of process.env.BOTH_WAYS === 'all' ? [...cases, ...moreCases] : cases) {
+    const { from, to, signal, nodes } = options
+    test(`${to} serves, extends and hands back data that ${from} wrote on ${nodes === 1 ? 'one node' : `${nodes} nodes`} before ${signal}`, () =>
+      alternate(options))
+  }
+})
