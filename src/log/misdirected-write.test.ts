@@ -99,7 +99,7 @@ test('an emptied segment is reported as corruption, not skipped as an offset gap
 test('a new log without a segment file passes the scrubber', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, corruption: null })
+  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, rot: null })
 })
 
 test('recovery accepts the offset gaps that a follower has copied from a compacted log', async () => {
