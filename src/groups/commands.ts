@@ -3,9 +3,9 @@ import type { apis } from '../protocol/apis.ts'
 import type { Draft, Message } from '../protocol/schema.ts'
 
 /**
- * The APIs that a coordinator of groups answers, by their names in `apis`. Those that speak of several groups are asked for the groups of one
- * partition of `__consumer_offsets` at a time. OffsetFetch is asked and answered in the form of version 8 and later (`groups`), topics by name
- * and id as far as known; OffsetCommit has every topic's name, whatever the version of the request.
+ * The APIs that a group coordinator serves, by their names in `apis`. A request for several groups is split by `__consumer_offsets`
+ * partition before it gets here. OffsetFetch always has the shape of version 8 and later (`groups`), with topic names and ids filled in
+ * where known. OffsetCommit has every topic's name in all versions.
  */
 export type GroupApi =
   | 'joinGroup'
@@ -22,10 +22,10 @@ export type GroupApi =
   | 'consumerGroupDescribe'
 
 export interface RequestContext {
-  /** Of the request: some rules differ between versions. */
+  /** The request's API version. Some rules differ between versions. */
   readonly version: number
   readonly clientId: string
-  /** As Kafka writes it: '/' and the address. */
+  /** In Kafka's format: '/' followed by the address. */
   readonly clientHost: string
 }
 
@@ -39,24 +39,24 @@ export interface ApiCommandOf<K extends GroupApi> {
 }
 export type ApiCommand = { [K in GroupApi]: ApiCommandOf<K> }[GroupApi]
 
-/** This node coordinates the partition: the first command after `lead`. Sessions begin anew. */
+/** The first command after this node becomes the partition's coordinator. Restarts all sessions. */
 export interface ActivateCommand {
   readonly api: 'activate'
 }
 
-/** The metadata of these topics has changed: made, deleted, or given partitions. */
+/** These topics were created or deleted, or got more partitions. */
 export interface TopicsChangedCommand {
   readonly api: 'topicsChanged'
   readonly names: ReadonlySet<string>
 }
 
-/** Time to look for offsets and groups that have expired (`offsets.retention.check.interval.ms`). */
+/** Checks for expired offsets and groups (`offsets.retention.check.interval.ms`). */
 export interface ExpireCommand {
   readonly api: 'expire'
   readonly wallTime: Timestamp
 }
 
-/** Nothing could be written for so long, and members were refused: they could not be heard. */
+/** Postpones deadlines after writes were impossible for `byMs`, during which the members' requests were rejected. */
 export interface PostponeCommand {
   readonly api: 'postpone'
   readonly byMs: Millis

@@ -33,20 +33,21 @@ import type { GroupFact } from './records/fact.ts'
 import type { Due, GroupsState, GroupsWorld } from './state.ts'
 import { Turn } from './turn.ts'
 
-/** Wakes that are later than this by more than timers are: the node itself stood still, and could hear nobody. */
+/** A wake-up later than this is not timer jitter: the node itself was paused and could not read heartbeats. */
 const lateWakeMsMin: Millis = 1_000
-/** Who was refused for a while is heard again within this: twice the longest `group.consumer.heartbeat.interval.ms`. */
+/** Members whose requests were rejected retry within this time: twice the largest `group.consumer.heartbeat.interval.ms`. */
 const heardWithinMs: Millis = 30_000
 
 /**
- * The groups whose names fall on one partition of `__consumer_offsets`, and their offsets: the fold of that partition.
+ * The groups and offsets of one `__consumer_offsets` partition, built by replaying that partition.
  *
- *  1. `replay` alone changes what the log holds. `decide` may change what no log holds: sessions, joins and syncs that wait, members that have an id
- *     but have not joined.
- *  2. On a standby, or while the log is being read, only `replay` is called. `activate` comes first after it: sessions start then, whole.
- *  3. An answer that needs more than this turn (a join, a sync) is kept in its group by its ticket, and given exactly once.
- *  4. A group has one type at a time. What it is asked for goes to that type: JoinGroup and its like to the consumer protocol's emulation while a
- *     consumer group has members (KIP-848 migration).
+ *  1. Only `replay` changes persisted state. `decide` may change in-memory state: sessions, pending joins and syncs, and pending
+ *     member ids.
+ *  2. On a standby, and while the log is loading, only `replay` is called. The first command afterwards is `activate`, which gives
+ *     every member a full session.
+ *  3. A deferred response (JoinGroup, SyncGroup) is stored in its group by ticket, and is sent exactly once.
+ *  4. A group has one type at a time, which selects the handler. While a consumer group has members, classic requests go to
+ *     `consumer/classic/` (KIP-848 migration).
  */
 export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, GroupReply> {
   private readonly state: GroupsState
@@ -56,7 +57,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
   }
 
   expectOffset(_next: Offset): void {
-    // no record here says where it stands
+    // Group records do not depend on their log offset
   }
 
   replay(fact: GroupFact): void {
@@ -135,7 +136,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
     const { deadlines } = this.state
     const late = now - deadlines.wakeAt()
     if (late < 0) return turn
-    // What members sent meanwhile is still to be read: time for that, too
+    // Add time to read the requests that arrived during the pause
     if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)
     const due = deadlines.take(now)
     if (due !== null) this.due(turn, due)

@@ -4,17 +4,17 @@ import type { ClassicGroup } from './classic/classic-group.ts'
 import type { ConsumerGroup } from './consumer/consumer-group.ts'
 import type { GroupRecord } from './records/fact.ts'
 
-/** Who commits or fetches offsets, as the request says. */
+/** The sender of an offset commit or fetch, as given in the request. */
 export interface OffsetsCaller {
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** A generation in the classic protocol, a member epoch in the consumer protocol; negative: nobody's member. */
+  /** The generation in the classic protocol, or the member epoch in the consumer protocol. Negative for a non-member. */
   readonly generationIdOrMemberEpoch: number
-  /** Of the request. */
+  /** The request's API version. */
   readonly version: number
 }
 
-/** One partition of a commit, for the rule of KIP-1251 that an older epoch may still commit what it owned. */
+/** One partition of a commit. KIP-1251 lets an older epoch commit the partitions that it already owned. */
 export interface OffsetsTarget {
   readonly topic: string
   readonly topicId: string
@@ -22,33 +22,34 @@ export interface OffsetsTarget {
 }
 
 /**
- * What the rest of the coordinator may ask of a group, whatever its protocol (org.apache.kafka.coordinator.group.Group). None of these changes
- * anything; errors are those that the request is answered with.
+ * The read-only interface common to both group types (org.apache.kafka.coordinator.group.Group). Returned error codes go into the response.
  */
 export interface AnyGroup {
   readonly groupId: string
   readonly type: 'classic' | 'consumer'
-  /** As ListGroups tells it: 'Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Dead', 'Assigning', 'Reconciling'. */
+  /** The state in ListGroups: 'Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Dead', 'Assigning' or 'Reconciling'. */
   readonly stateName: string
   readonly protocolType: string
   readonly isEmpty: boolean
-  /** NONE: the caller may commit (for classic groups also whether the state allows it). `target` null: what holds for all partitions. */
+  /**
+   * NONE if the caller may commit; classic groups also check their state. A null `target` runs only the checks common to all partitions.
+   */
   commitError(caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode
   fetchError(memberId: string | null, memberEpoch: number): ErrorCode
-  /** Whether offsets of the group may be deleted at all (GROUP_ID_NOT_FOUND for a dead one …); partitions of subscribed topics are refused one by one. */
+  /** NONE if the group allows OffsetDelete. The caller still rejects the partitions of subscribed topics individually. */
   offsetDeleteError(): ErrorCode
   isSubscribedTo(topic: string): boolean
-  /** NONE: the group may be deleted. NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND */
+  /** NONE if the group may be deleted, otherwise NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND. */
   deleteError(): ErrorCode
-  /** Tombstones of all that the group itself has written; offsets are not among it. */
+  /** Tombstones for the group's own records, excluding offsets. */
   tombstones(): readonly GroupRecord[]
-  /** Since when offsets may expire (KIP-211): null when those of unsubscribed topics do by their commit time; see offsets/expiry. */
+  /** When the retention of the group's offsets starts (KIP-211). See `offsets/expiry.ts`. */
   readonly expiryBasis: ExpiryBasis
 }
 
 /**
- * From when on the retention of an offset counts (OffsetExpirationCondition): the time of its commit ('commit'), or the later of that and the time
- * at which the group became empty ('emptySince').
+ * The start of an offset's retention (OffsetExpirationCondition): its commit time ('commit'), or the later of that and the time the group
+ * became empty ('emptySince'). With 'never', offsets do not expire.
  */
 export type ExpiryBasis = { readonly kind: 'commit' } | { readonly kind: 'emptySince'; readonly at: Timestamp } | { readonly kind: 'never' }
 

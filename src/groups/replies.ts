@@ -1,7 +1,7 @@
 import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 import type { ApiCommand, ApiReply, GroupCommand, GroupReply } from './commands.ts'
 
-/** A command refused as a whole, the error at the place that its API has for it. */
+/** Builds the reply that rejects a whole command, with the error in the fields that its API uses. */
 export function refusedReply(command: GroupCommand, error: ErrorName): GroupReply {
   switch (command.api) {
     case 'activate':
@@ -93,8 +93,8 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
 }
 
 /**
- * What makes every client send its OffsetFetch again. For COORDINATOR_NOT_AVAILABLE Java's classic consumer before 3.9 throws out of `poll`, and
- * librdkafka looks for the coordinator but never asks again: what it was assigned stays unread.
+ * Maps the error to one after which every client retries OffsetFetch. On COORDINATOR_NOT_AVAILABLE, Java's classic consumer before 3.9
+ * throws from `poll`, and librdkafka finds the coordinator again but never repeats the fetch, so its partitions stay unread.
  */
 function repeatedByAll(errorCode: ErrorCode): ErrorCode {
   return errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : errorCode

@@ -3,9 +3,9 @@ import type { Millis } from '../base/units.ts'
 export type MigrationPolicy = 'disabled' | 'downgrade' | 'upgrade' | 'bidirectional'
 export type AssignorName = 'uniform' | 'range'
 
-/** What coordinators of groups act on, by Kafka's names of configurations (`group.…`, `offset…`) in camel case. */
+/** The group coordinator's settings, named after Kafka's configuration keys (`group.…`, `offset…`) in camel case. */
 export interface GroupSettings {
-  /** group.coordinator.rebalance.protocols has it, and group.version is 1 at least. Without it the consumer protocol is refused. */
+  /** True if `group.coordinator.rebalance.protocols` includes `consumer` and `group.version` is at least 1. */
   readonly consumerProtocolEnabled: boolean
 
   readonly groupMinSessionTimeoutMs: Millis
@@ -26,7 +26,7 @@ export interface GroupSettings {
   readonly recordBatchBytesMax: number
 }
 
-/** Of one group of the consumer protocol: its own dynamic configuration (resource type GROUP), or what the broker says. */
+/** A consumer group's settings: its dynamic configuration (resource type GROUP), or else the broker's defaults. */
 export interface ConsumerGroupConfig {
   readonly sessionTimeoutMs: Millis
   readonly heartbeatIntervalMs: Millis

@@ -8,37 +8,37 @@ import type { OffsetsDue } from './offsets/due.ts'
 import type { OffsetStore } from './offsets/offset-store.ts'
 import type { ConsumerGroupConfig, GroupSettings } from './settings.ts'
 
-/** A topic as groups see it. */
+/** The topic metadata that groups need. */
 export interface GroupTopic {
   readonly name: string
   readonly id: Uuid
   readonly partitionCount: number
-  /** The racks in which a partition has replicas, sorted and each once; empty when no broker says. */
+  /** The racks of a partition's replicas, sorted and without duplicates. Empty if no broker has a rack. */
   racks(partition: number): readonly string[]
 }
 
-/** The topics of the cluster as this broker knows them now. */
+/** This broker's current view of the cluster's topics. */
 export interface GroupTopics {
   byName(name: string): GroupTopic | undefined
   byId(id: Uuid): GroupTopic | undefined
   names(): Iterable<string>
 }
 
-/** What a coordinator may know of the world. Everything is read anew when it is needed: configuration and topics change. */
+/** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */
 export interface GroupsWorld {
   readonly settings: GroupSettings
   consumerConfig(groupId: string): ConsumerGroupConfig
   readonly topics: GroupTopics
   readonly entropy: Entropy
-  /** For timestamps in records only; sessions go by the monotonic time of the turn. */
+  /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
   wallTime(): Timestamp
 }
 
 export type Due = ClassicDue | ConsumerDue | OffsetsDue
 
 /**
- * What the subjects of the groups ledger share. `groups` and `offsets` are the fold of the log, and change in `replay` only; but a group object also
- * holds what no log does (who has joined a rebalance in progress, whose answers wait), and `deadlines` are such.
+ * The state shared by all group handlers. `groups` and `offsets` are built from the log, and only `replay` changes their persisted parts.
+ * Group objects also hold in-memory state, such as rebalance progress and pending responses. `deadlines` is in memory only.
  */
 export interface GroupsState {
   readonly world: GroupsWorld

@@ -3,14 +3,14 @@ import type { Millis } from '../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupReply } from './commands.ts'
 import type { GroupFact, GroupRecord } from './records/fact.ts'
 
-/** A command of a client, with the ticket to answer it by: in this turn, or in a later one. */
+/** A client's command with the ticket for its response, which may be sent now or by a later operation. */
 export interface Asked<K extends GroupApi> extends ApiCommandOf<K> {
   readonly ticket: Ticket
 }
 
-/** One decision in the making: the records to write and the answers that go with them. */
+/** Collects the records and responses of one operation, like Kafka's CoordinatorResult. */
 export class Turn implements Decision<GroupFact, GroupReply> {
-  /** Of the monotonic clock. */
+  /** Monotonic time. */
   readonly now: Millis
   readonly records: GroupRecord[] = []
   readonly answers: { readonly to: Ticket; readonly reply: GroupReply }[] = []

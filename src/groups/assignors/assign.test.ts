@@ -30,7 +30,7 @@ function sizeOf(assigned: MemberAssignment | undefined): number {
   return [...(assigned ?? new Map<string, readonly number[]>()).values()].reduce((sum, partitions) => sum + partitions.length, 0)
 }
 
-/** Members as they are after the assignment: what they were assigned is what they have. */
+/** The input for the next round: each member's current assignment is the one just computed. */
 function settledInto({ members, partitionCounts }: AssignmentInput, assignment: GroupAssignment): AssignmentInput {
   return {
     partitionCounts,
@@ -42,7 +42,7 @@ function without({ members, partitionCounts }: AssignmentInput, gone: string): A
   return { partitionCounts, members: new Map([...members].filter(([id]) => id !== gone)) }
 }
 
-/** How many partitions of `after` their owner did not have. */
+/** Counts the partitions in `after` that are new to their owner. */
 function gained(before: AssignmentInput, after: GroupAssignment): number {
   let count = 0
   for (const [memberId, topics] of after) {
@@ -67,7 +67,7 @@ function checkComplete({ members, partitionCounts }: AssignmentInput, assignment
       )
       for (const partition of partitions) {
         assert.ok(partition < (partitionCounts.get(topicId) ?? 0))
-        assert.ok(!seen.has(`${topicId}-${partition}`), `${topicId}-${partition} twice`)
+        assert.ok(!seen.has(`${topicId}-${partition}`), `${topicId}-${partition} is assigned twice`)
         seen.add(`${topicId}-${partition}`)
       }
     }
@@ -77,14 +77,14 @@ function checkComplete({ members, partitionCounts }: AssignmentInput, assignment
   assert.equal(seen.size, wanted)
 }
 
-/** No owner of a partition has two more than another subscriber of its topic. */
+/** Checks that no owner has two or more partitions more than another subscriber of the same topic. */
 function checkEven({ members }: AssignmentInput, assignment: GroupAssignment): void {
   for (const [owner, topics] of assignment) {
     for (const topicId of topics.keys()) {
       for (const [other, { topicIds }] of members) {
         if (!topicIds.has(topicId)) continue
         const difference = sizeOf(assignment.get(owner)) - sizeOf(assignment.get(other))
-        assert.ok(difference < 2, `${owner} has ${difference} more than ${other}, both of ${topicId}`)
+        assert.ok(difference < 2, `${owner} has ${difference} more partitions than ${other}; both subscribe to ${topicId}`)
       }
     }
   }
@@ -107,7 +107,7 @@ function addMember({ members, partitionCounts }: AssignmentInput, id: string, to
 
 describe('any assignor', () => {
   for (const name of ['uniform', 'range'] satisfies AssignorName[]) {
-    test(`${name}: every partition of a subscribed topic has exactly one owner, who is subscribed to it`, () => {
+    test(`${name}: assigns every partition of a subscribed topic to exactly one subscriber`, () => {
       for (let seed = 0; seed < 300; seed++) {
         const prng = new Prng(seed)
         let group = randomInput(prng, seed % 2 === 0)
@@ -122,7 +122,7 @@ describe('any assignor', () => {
       }
     })
 
-    test(`${name}: the order in which members and topics come does not matter`, () => {
+    test(`${name}: the order of members and topics in the input does not matter`, () => {
       for (let seed = 0; seed < 50; seed++) {
         const group = randomInput(new Prng(seed), seed % 2 === 0)
         const turned: AssignmentInput = {
@@ -135,7 +135,7 @@ describe('any assignor', () => {
       }
     })
 
-    test(`${name}: a member whose assignment stays as it is has the very object that it had`, () => {
+    test(`${name}: returns the same object for an unchanged assignment`, () => {
       for (let seed = 0; seed < 50; seed++) {
         const group = randomInput(new Prng(seed), seed % 2 === 0)
         const settled = settledInto(group, assign(name, group))
@@ -143,7 +143,7 @@ describe('any assignor', () => {
       }
     })
 
-    test(`${name}: nobody, no topics, and topics that are gone are no trouble`, () => {
+    test(`${name}: handles no members, no topics and deleted topics`, () => {
       assert.deepEqual(plain(assign(name, input({}, { a: 3 }))), {})
       assert.deepEqual(plain(assign(name, input({ m: { topics: [] } }, { a: 3 }))), { m: {} })
       assert.deepEqual(plain(assign(name, input({ m: { topics: ['gone'], assigned: { gone: [0, 1] } } }, {}))), { m: {} })
@@ -154,7 +154,7 @@ describe('any assignor', () => {
 })
 
 describe('uniform, all members subscribed to the same topics', () => {
-  test('sizes are within one of each other', () => {
+  test('assignment sizes differ by at most one', () => {
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), true)
       const sizes = [...assign('uniform', group).values()].map(sizeOf)
@@ -167,7 +167,7 @@ describe('uniform, all members subscribed to the same topics', () => {
     assert.deepEqual(plain(assign('uniform', group)), { a: { t: [0], u: [0] }, b: { t: [1], u: [1] } })
   })
 
-  test('a member that leaves moves only what it had', () => {
+  test('only the partitions of a leaving member move', () => {
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), true)
       const settled = settledInto(group, assign('uniform', group))
@@ -178,7 +178,7 @@ describe('uniform, all members subscribed to the same topics', () => {
     }
   })
 
-  test('a member that joins takes only its share, and nothing moves between the others', () => {
+  test('a new member takes only its share, and no partition moves between the other members', () => {
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), true)
       const settled = settledInto(group, assign('uniform', group))
@@ -188,7 +188,7 @@ describe('uniform, all members subscribed to the same topics', () => {
     }
   })
 
-  test('those that have one more keep it', () => {
+  test('members that have an extra partition keep it', () => {
     const group = input(
       {
         a: { topics: ['t'], assigned: { t: [0] } },
@@ -200,12 +200,12 @@ describe('uniform, all members subscribed to the same topics', () => {
     assert.equal(gained(group, assign('uniform', group)), 0)
   })
 
-  test('new partitions of a topic go to those that have least', () => {
+  test('new partitions go to the members with the fewest partitions', () => {
     const group = input({ a: { topics: ['t'], assigned: { t: [0, 1] } }, b: { topics: ['t'], assigned: { t: [2] } } }, { t: 4 })
     assert.deepEqual(plain(assign('uniform', group)), { a: { t: [0, 1] }, b: { t: [2, 3] } })
   })
 
-  test('a partition that two claim stays with one', () => {
+  test('a partition claimed by two members stays with one', () => {
     const group = input({ a: { topics: ['t'], assigned: { t: [0, 1] } }, b: { topics: ['t'], assigned: { t: [1, 2] } } }, { t: 3 })
     checkComplete(group, assign('uniform', group))
   })
@@ -228,12 +228,12 @@ describe('uniform, members subscribed to different topics', () => {
     }
   })
 
-  test('who alone is subscribed to a topic gets less of the others', () => {
+  test('the only subscriber of a topic gets fewer partitions of shared topics', () => {
     const group = input({ a: { topics: ['own', 'shared'] }, b: { topics: ['shared'] } }, { own: 2, shared: 4 })
     assert.deepEqual(plain(assign('uniform', group)), { a: { own: [0, 1], shared: [2] }, b: { shared: [0, 1, 3] } })
   })
 
-  test('a member that leaves moves little more than what it had', () => {
+  test('when a member leaves, few partitions move besides its own', () => {
     let moved = 0
     let had = 0
     for (let seed = 0; seed < 200; seed++) {
@@ -245,10 +245,10 @@ describe('uniform, members subscribed to different topics', () => {
       moved += gained(rest, assign('uniform', rest))
       had += sizeOf(settled.members.get(gone)?.assigned)
     }
-    assert.ok(moved < had * 1.5, `${moved} moved for ${had}`)
+    assert.ok(moved < had * 1.5, `${moved} partitions moved; the leaving members owned ${had}`)
   })
 
-  test('a member that unsubscribes from a topic loses it, and keeps the rest as far as that is fair', () => {
+  test('a member that unsubscribes from a topic loses it and keeps its other partitions where balance allows', () => {
     const group = input(
       { a: { topics: ['u'], assigned: { t: [0, 1], u: [0, 1] } }, b: { topics: ['t', 'u'], assigned: { t: [2, 3], u: [2, 3] } } },
       { t: 4, u: 4 },
@@ -260,24 +260,24 @@ describe('uniform, members subscribed to different topics', () => {
 })
 
 describe('range', () => {
-  test('the first members have one more where it does not divide, and equal partitions of equally large topics', () => {
+  test('the first members get the remainder, and topics of equal size are co-partitioned', () => {
     const group = input({ a: { topics: ['t', 'u'] }, b: { topics: ['t', 'u'] }, c: { topics: ['t', 'u'] } }, { t: 4, u: 4 })
     assert.deepEqual(plain(assign('range', group)), { a: { t: [0, 1], u: [0, 1] }, b: { t: [2], u: [2] }, c: { t: [3], u: [3] } })
   })
 
-  test('more members than partitions leaves the last without', () => {
+  test('with more members than partitions, the last members get none', () => {
     const group = input({ a: { topics: ['t'] }, b: { topics: ['t'] }, c: { topics: ['t'] } }, { t: 2 })
     assert.deepEqual(plain(assign('range', group)), { a: { t: [0] }, b: { t: [1] }, c: {} })
   })
 
-  test('a static member that comes back with another id has what it had, ahead of those without an instance id', () => {
+  test('static members sort first and keep their partitions under a new member id', () => {
     const first = input({ z: { topics: ['t'], instanceId: 'i1' }, y: { topics: ['t'], instanceId: 'i2' }, a: { topics: ['t'] } }, { t: 3 })
     const second = input({ b: { topics: ['t'], instanceId: 'i1' }, y: { topics: ['t'], instanceId: 'i2' }, a: { topics: ['t'] } }, { t: 3 })
     assert.deepEqual(plain(assign('range', first)), { z: { t: [0] }, y: { t: [1] }, a: { t: [2] } })
     assert.deepEqual(plain(assign('range', second)), { b: { t: [0] }, y: { t: [1] }, a: { t: [2] } })
   })
 
-  test('a topic is cut for its own subscribers', () => {
+  test('a topic is divided among its own subscribers only', () => {
     const group = input({ a: { topics: ['t'] }, b: { topics: ['t', 'u'] }, c: { topics: ['u'] } }, { t: 3, u: 3 })
     assert.deepEqual(plain(assign('range', group)), { a: { t: [0, 1] }, b: { t: [2], u: [0, 1] }, c: { u: [2] } })
   })
@@ -286,7 +286,7 @@ describe('range', () => {
 describe('large groups', () => {
   const members = Array.from({ length: 1000 }, (_, at) => `member-${at}`)
 
-  test('a thousand members and a thousand partitions are assigned at once', () => {
+  test('assigns 1,000 partitions to 1,000 members', () => {
     const topicIds = new Set(['t'])
     const counts = new Map([['t', 1000]])
     const group: AssignmentInput = {
@@ -300,7 +300,7 @@ describe('large groups', () => {
     }
   })
 
-  test('a thousand members with different subscriptions are evened out', () => {
+  test('balances 1,000 members with different subscriptions', () => {
     const topics = Array.from({ length: 50 }, (_, at) => `topic-${at}`)
     const group: AssignmentInput = {
       partitionCounts: new Map(topics.map((topic) => [topic, 20])),

@@ -4,15 +4,15 @@ import type { AssignorName } from '../settings.ts'
 import { assignRanges } from './range.ts'
 import { assignUniformly } from './uniform.ts'
 
-/** What one member has or is to have: partitions by topic, ascending and each once; a topic of which it has none is not there. */
+/** One member's partitions by topic, ascending and without duplicates. Topics without partitions are omitted. */
 export type MemberAssignment = ReadonlyMap<Uuid, readonly number[]>
 
 export interface AssignmentMember {
   /** `group.instance.id`. */
   readonly instanceId: string | null
-  /** The topics that it is subscribed to, by name or expression. Members with one subscription may share one set: it is then compared by identity. */
+  /** The topics subscribed to by name or regex. Members with equal subscriptions may share one set, which is then compared by identity. */
   readonly topicIds: ReadonlySet<Uuid>
-  /** The target that it has so far; empty for a member that is new. */
+  /** The member's current target assignment; empty for a new member. */
   readonly assigned: MemberAssignment
 }
 
@@ -20,16 +20,16 @@ export interface AssignmentMember {
 export interface AssignmentInput {
   /** By member id. */
   readonly members: ReadonlyMap<string, AssignmentMember>
-  /** How many partitions the subscribed topics have. A topic that is not here does not exist: nobody is assigned of it. */
+  /** Partition counts of the subscribed topics. A topic that is missing here does not exist and is not assigned. */
   readonly partitionCounts: ReadonlyMap<Uuid, number>
 }
 
 export type GroupAssignment = ReadonlyMap<string, MemberAssignment>
 
 /**
- * The target assignment of a group: every partition of every topic that somebody is subscribed to goes to exactly one of its subscribers. Every member
- * of the input is in the result; one whose assignment is what it was has the very object of the input, so that what changed is found by identity. The
- * same input gives the same result, whatever the order of its maps and sets.
+ * Computes a group's target assignment: each partition of each subscribed topic goes to exactly one subscriber. The result contains every
+ * member of the input. An unchanged assignment is returned as the same object, so callers detect changes by identity. The result does not
+ * depend on the iteration order of the input's maps and sets.
  */
 export function assign(name: AssignorName, input: AssignmentInput): GroupAssignment {
   switch (name) {

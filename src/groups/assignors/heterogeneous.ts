@@ -3,16 +3,16 @@ import { addTo } from '../../base/grouped.ts'
 import { Heap } from '../../base/heap.ts'
 import { nobody, type OwnedTopic, type PartitionOwners, unowned } from './partition-owners.ts'
 
-/** How often all topics are gone through to even out what earlier ones have shifted (UniformHeterogeneousAssignmentBuilder.MAX_ITERATION_COUNT). */
+/** Maximum number of balancing passes over all topics (UniformHeterogeneousAssignmentBuilder.MAX_ITERATION_COUNT). */
 const roundsMax = 16
 
-/** A difference in size from which on moving one partition makes things more even. */
+/** The smallest difference in assignment size at which moving one partition improves the balance. */
 const differenceMin = 2
 
 /**
- * Members are subscribed to different topics. What nobody has goes to the subscriber that has least, topic by topic, first those of which each subscriber
- * has to take most. Then topics are evened out one after the other until nothing moves: no owner of a partition has two partitions more than another
- * subscriber of the topic.
+ * Balances a group whose members subscribe to different topics. First, each unassigned partition goes to the least loaded subscriber,
+ * starting with the topics that have the most partitions per subscriber. Then the topics are balanced one by one until no partition moves:
+ * no owner has two partitions more than another subscriber of the same topic.
  */
 export function balanceHeterogeneous(owners: PartitionOwners): void {
   const topics = owners.topics.toSorted(mostPressing)
@@ -31,7 +31,7 @@ function mostPressing(a: OwnedTopic, b: OwnedTopic): number {
   return byShare || a.subscribers.length - b.subscribers.length || (a.topicId < b.topicId ? -1 : 1)
 }
 
-/** A member and how much it has, as of when it was put in: moves of other members do not matter to it. */
+/** A member and its assignment size when the entry was pushed. Moves between other members do not affect it. */
 interface Entry {
   readonly member: number
   readonly size: number
@@ -55,16 +55,16 @@ function giveRest(owners: PartitionOwners, topic: OwnedTopic): void {
   const least = leastFirst(owners, topic.subscribers)
   for (const partition of partitions) {
     const next = least.pop()
-    assert(next !== undefined, 'a topic without a subscriber')
+    assert(next !== undefined, 'topic has no subscriber')
     owners.give(topic, partition, next.member)
     least.push({ member: next.member, size: next.size + 1 })
   }
 }
 
 /**
- * From the owners that have most to the subscribers that have least. A member that has received is never one that has to give afterwards, nor the other way
- * round: after a move the giver still has as much as the receiver, the least only grows and the most only shrinks. So entries of the one heap need not
- * know what happens in the other.
+ * Moves partitions from the most loaded owners to the least loaded subscribers. No member both gives and receives: after a move the giver
+ * still has at least as many as the receiver, the minimum only grows and the maximum only shrinks. So the two heaps need not be kept in
+ * sync.
  */
 function evenOut(owners: PartitionOwners, topic: OwnedTopic, before: Int32Array): number {
   if (isEven(owners, topic)) return 0
@@ -77,7 +77,7 @@ function evenOut(owners: PartitionOwners, topic: OwnedTopic, before: Int32Array)
     if (giver === undefined || taker === undefined || giver.size - taker.size < differenceMin) return moved
     const partitions = held.get(giver.member)
     const partition = partitions?.pop()
-    assert(partitions !== undefined && partition !== undefined, 'a giver that has nothing')
+    assert(partitions !== undefined && partition !== undefined, 'the most loaded owner has no partition of this topic')
     owners.give(topic, partition, taker.member)
     least.push({ member: taker.member, size: taker.size + 1 })
     if (partitions.length > 0) most.push({ member: giver.member, size: giver.size - 1 })
@@ -90,12 +90,12 @@ function isEven(owners: PartitionOwners, topic: OwnedTopic): boolean {
   return topic.subscribers.every((member) => most - owners.size(member) < differenceMin)
 }
 
-/** What each owner has of the topic, in the order in which it would rather keep it: what it had at the start comes first. */
+/** Each owner's partitions of the topic. Those it owned before this assignment come first, so they are moved last. */
 function heldBy(topic: OwnedTopic, before: Int32Array): Map<number, number[]> {
   const held = new Map<number, number[]>()
   for (const kept of [true, false]) {
     for (const [partition, owner] of topic.owners.entries()) {
-      assert(owner !== nobody, 'a partition without an owner')
+      assert(owner !== nobody, 'partition has no owner')
       if ((before[partition] === owner) !== kept) continue
       addTo(held, owner, partition)
     }

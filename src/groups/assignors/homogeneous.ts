@@ -2,9 +2,9 @@ import { assert } from '../../base/assert.ts'
 import { nobody, type PartitionOwners, unowned } from './partition-owners.ts'
 
 /**
- * All members are subscribed to the same topics: each gets the floor or the ceiling of the mean. Those that have more than the floor already are the
- * first to have the ceiling, so no more partitions move than must. What nobody has goes round the members that lack some, one at a time, which spreads
- * each topic.
+ * Balances a group whose members all subscribe to the same topics: each gets the floor or the ceiling of the mean. Members that already
+ * have more than the floor get the ceiling first, which minimizes movement. Unassigned partitions are dealt round-robin to the members
+ * below their quota, which spreads each topic.
  */
 export function balanceHomogeneous(owners: PartitionOwners): void {
   if (owners.members.length === 0) return
@@ -13,7 +13,7 @@ export function balanceHomogeneous(owners: PartitionOwners): void {
   giveRest(owners, quotas)
 }
 
-/** By member: the floor of the mean, or one more. */
+/** Each member's quota, by member index: the floor of the mean, or one more. */
 function quotasOf(owners: PartitionOwners): Int32Array {
   const total = owners.topics.reduce((sum, topic) => sum + topic.owners.length, 0)
   const memberCount = owners.members.length
@@ -46,7 +46,7 @@ function giveRest(owners: PartitionOwners, quotas: Int32Array): void {
     for (const partition of unowned(topic)) {
       const at = turn % lacking.length
       const member = lacking[at]
-      assert(member !== undefined, 'a partition is left when all have their quota')
+      assert(member !== undefined, 'a partition is unassigned although every member has reached its quota')
       owners.give(topic, partition, member)
       if (owners.size(member) < (quotas[member] ?? 0)) turn = at + 1
       else {

@@ -3,7 +3,7 @@ import { addTo } from '../../base/grouped.ts'
 import type { Uuid } from '../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
 
-/** A member's place in the sorted list of members; nobody: no owner. */
+/** Owners are indexes into the sorted member list; this value marks an unassigned partition. */
 export const nobody = -1
 
 export interface IndexedMember {
@@ -11,21 +11,21 @@ export interface IndexedMember {
   readonly member: AssignmentMember
 }
 
-/** One subscribed topic, and who of the members has which of its partitions. */
+/** A subscribed topic and the owners of its partitions. */
 export interface OwnedTopic {
   readonly topicId: Uuid
-  /** Indexes of members, ascending. */
+  /** Member indexes, ascending. */
   readonly subscribers: number[]
-  /** By partition: the index of a member, or nobody. */
+  /** The owner's member index by partition, or `noOwner`. */
   readonly owners: Int32Array
 }
 
 /**
- * Who owns what, while an assignment is being made.
+ * Partition ownership while an assignment is being computed.
  *
- *  1. A partition has one owner at most, and the owner is subscribed to its topic.
- *  2. `sizes` says of every member how many partitions it owns.
- *  3. Members are in the order of their ids and topics in that of theirs, so that the order of the input does not matter.
+ *  1. A partition has at most one owner, and the owner subscribes to its topic.
+ *  2. `sizes` holds the number of partitions that each member owns.
+ *  3. Members and topics are sorted by id, so the order of the input does not matter.
  */
 export class PartitionOwners {
   readonly members: readonly IndexedMember[]
@@ -52,7 +52,10 @@ export class PartitionOwners {
     }
   }
 
-  /** Everybody keeps what it has and may have. Should two have the same partition, which no target says, the first keeps it. */
+  /**
+   * Gives each member its current partitions of the topics it still subscribes to. If two members claim a partition, which a valid target
+   * rules out, the first keeps it.
+   */
   keepAssigned(): void {
     for (const [index, { member }] of this.members.entries()) {
       for (const [topicId, partitions] of member.assigned) {
@@ -67,7 +70,7 @@ export class PartitionOwners {
     return this.sizes[index] ?? 0
   }
 
-  /** From whoever has it. */
+  /** Moves the partition to member `to` from its current owner, if any. */
   give(topic: OwnedTopic, partition: number, to: number): void {
     this.takeAway(topic, partition)
     topic.owners[partition] = to
@@ -76,7 +79,7 @@ export class PartitionOwners {
 
   takeAway(topic: OwnedTopic, partition: number): void {
     const owner = topic.owners[partition]
-    assert(owner !== undefined, `partition ${partition} of a topic of ${topic.owners.length}`)
+    assert(owner !== undefined, `partition ${partition} is out of range for a topic with ${topic.owners.length} partitions`)
     if (owner === nobody) return
     topic.owners[partition] = nobody
     this.sizes[owner] = this.size(owner) - 1
@@ -88,7 +91,7 @@ export class PartitionOwners {
       for (const [partition, owner] of topic.owners.entries()) {
         if (owner === nobody) continue
         const of = made[owner]
-        assert(of !== undefined, 'an owner who is no member')
+        assert(of !== undefined, 'partition owner is not a member')
         addTo(of, topic.topicId, partition)
       }
     }
@@ -96,12 +99,12 @@ export class PartitionOwners {
   }
 }
 
-/** The partitions of a topic that nobody has. */
+/** The topic's unassigned partitions. */
 export function unowned(topic: OwnedTopic): number[] {
   return [...topic.owners.keys()].filter((partition) => topic.owners[partition] === nobody)
 }
 
-/** What the member had, when it is that again: that is how others see what changed. */
+/** Returns `before` if the assignment is unchanged, because callers detect changes by identity. */
 export function settled(before: MemberAssignment, after: MemberAssignment = new Map()): MemberAssignment {
   return isSame(before, after) ? before : after
 }

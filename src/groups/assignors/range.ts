@@ -2,20 +2,20 @@ import type { Uuid } from '../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
 import { settled } from './partition-owners.ts'
 
-/** Of one topic: how much of it each subscriber gets, and how far it has been given away. */
+/** Progress of dividing one topic into ranges. */
 interface Ranges {
   readonly topicId: Uuid
   readonly partitions: number
   subscribers: number
   next: number
-  /** How many subscribers have been served. */
+  /** The number of subscribers that have received their range. */
   served: number
 }
 
 /**
- * Each topic is cut into one range for each subscriber, the first ones larger by one where it does not divide (RangeAssignor). Members are served in one
- * order for all topics, those with an instance id first: members with the same subscription get equal partitions of equally large topics, and what a
- * static member gets does not depend on the id that it has been given this time.
+ * Divides each topic into one range per subscriber; the first ranges take the remainder (RangeAssignor). All topics use the same member
+ * order, with static members first. So members with equal subscriptions get the same partitions of equally sized topics, and a static
+ * member's assignment does not depend on its current member id.
  */
 export function assignRanges(input: AssignmentInput): GroupAssignment {
   const bySubscription = rangesBySubscription(input)
@@ -25,7 +25,7 @@ export function assignRanges(input: AssignmentInput): GroupAssignment {
   )
 }
 
-/** By the set of topics itself: members that share one share the list, too. */
+/** Keyed by the identity of the topic set: members that share a set also share the list. */
 function rangesBySubscription({ members, partitionCounts }: AssignmentInput): Map<ReadonlySet<Uuid>, Ranges[]> {
   const membersOf = new Map<ReadonlySet<Uuid>, number>()
   for (const { topicIds } of members.values()) membersOf.set(topicIds, (membersOf.get(topicIds) ?? 0) + 1)
@@ -47,7 +47,7 @@ function rangesOf(topics: Map<Uuid, Ranges>, topicId: Uuid, partitionCounts: Rea
   return ranges
 }
 
-/** The next member's; topics of which nothing is left are taken off the list. */
+/** Takes the next member's ranges, and removes fully assigned topics from `list`. */
 function nextOf(list: Ranges[]): MemberAssignment {
   const assigned = new Map<Uuid, readonly number[]>()
   let left = 0

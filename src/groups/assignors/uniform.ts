@@ -4,7 +4,7 @@ import { balanceHeterogeneous } from './heterogeneous.ts'
 import { balanceHomogeneous } from './homogeneous.ts'
 import { PartitionOwners } from './partition-owners.ts'
 
-/** Everybody gets as many partitions as the others, as far as subscriptions allow, and keeps what it has as far as that allows (UniformAssignor). */
+/** Balances partition counts as far as subscriptions allow, and keeps existing assignments as far as balance allows (UniformAssignor). */
 export function assignUniformly(input: AssignmentInput): GroupAssignment {
   const owners = new PartitionOwners(input)
   owners.keepAssigned()

@@ -5,9 +5,11 @@ import { prepareRebalance } from './rebalance.ts'
 import { cancelDeadlines, keepMember } from './session.ts'
 
 /**
- * A term begins: every member has a whole session, for nobody could be heard until now. A generation without assignments rebalances at once, for its
- * members may not know of it: the coordinator before may have died before it told them, or the group was of the consumer protocol until then. So does a group
- * above `group.max.size`, and the last to join are turned away.
+ * Called when this broker becomes the coordinator. Every member gets a full session, because none could send heartbeats until now.
+ *
+ * A generation without assignments rebalances at once, because its members may not know about it: the previous coordinator may have failed
+ * before responding, or the group was just downgraded from the consumer protocol. A group above `group.max.size` also rebalances, and the
+ * last members to rejoin are rejected.
  */
 export function activateClassicGroups(state: GroupsState, turn: Turn): void {
   for (const group of state.groups.values()) if (group.type === 'classic') activate(state, turn, group)

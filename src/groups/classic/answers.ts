@@ -7,9 +7,9 @@ import type { GroupMetadata } from './group-metadata.ts'
 
 type JoinResponse = GroupResponse<'joinGroup'>
 
-/** From this version on JoinGroup can say that there is no protocol; before, '' says so. */
+/** The first JoinGroup version with a nullable protocol name. Older versions use ''. */
 const versionOfNullProtocol = 7
-/** The member that was asked for is not named: it has to join as a new one. */
+/** The empty member id. In a response, it makes the client rejoin as a new member. */
 export const noMemberId = ''
 const noGeneration = -1
 const noLeader = ''
@@ -18,7 +18,7 @@ export function waitingOf({ ticket, context }: Pick<Asked<'joinGroup' | 'syncGro
   return { ticket, version: context.version }
 }
 
-/** `protocolName` is '' in any version, as it is for most errors in Kafka. */
+/** `protocolName` is '' in every version, as it is for most errors in Kafka. */
 export function refuseJoin(turn: Turn, to: Waiting, errorCode: ErrorCode, memberId: string): void {
   turn.answer(to.ticket, {
     api: 'joinGroup',
@@ -26,7 +26,7 @@ export function refuseJoin(turn: Turn, to: Waiting, errorCode: ErrorCode, member
   })
 }
 
-/** As Kafka answers who is fenced or unknown: without a protocol, null where the version can say so. */
+/** Rejects a fenced or unknown member. As in Kafka, `protocolName` is null in the versions that allow it. */
 export function refuseMember(turn: Turn, to: Waiting, errorCode: ErrorCode, memberId: string): void {
   const protocolName = to.version >= versionOfNullProtocol ? null : ''
   turn.answer(to.ticket, {
@@ -38,12 +38,12 @@ export function refuseMember(turn: Turn, to: Waiting, errorCode: ErrorCode, memb
 interface JoinAnswer {
   readonly memberId: string
   readonly leader: string | null
-  /** Told to the leader alone. */
+  /** Sent to the leader only. */
   readonly members?: JoinResponse['members']
   readonly skipAssignment?: boolean
 }
 
-/** The generation that `metadata` speaks of. */
+/** Responds with the generation in `metadata`. */
 export function answerJoin(
   turn: Turn,
   to: Waiting,
@@ -61,13 +61,13 @@ export function answerJoin(
       leader: leader ?? noLeader,
       memberId,
       members: members ?? [],
-      // A version that does not know it assigns anew, which does no harm
+      // A leader on an older version computes the assignment again, which is harmless
       ...(skipAssignment === true ? { skipAssignment } : {}),
     },
   })
 }
 
-/** All members as the leader has to know them: with what they said for this protocol. */
+/** The member list for the leader, with each member's metadata for `protocol`. */
 export function joinedMembers(group: ClassicGroup, protocol: string | null): JoinResponse['members'] {
   return [...group.members.all()].map((member) => ({
     memberId: member.memberId,
@@ -76,7 +76,7 @@ export function joinedMembers(group: ClassicGroup, protocol: string | null): Joi
   }))
 }
 
-/** To a member that asks again for the generation that it is in. */
+/** Responds to a member that repeats its JoinGroup for the current generation. */
 export function answerPresentGeneration(turn: Turn, to: Waiting, group: ClassicGroup, memberId: string): void {
   const isLeader = group.state === 'CompletingRebalance' && group.isLeader(memberId)
   const members = isLeader ? joinedMembers(group, group.protocolName) : []
@@ -92,7 +92,7 @@ export function answerSync(turn: Turn, to: Waiting, metadata: GroupMetadata, ass
   turn.answer(to.ticket, { api: 'syncGroup', response: { errorCode: ErrorCode.NONE, protocolType, protocolName, assignment } })
 }
 
-/** Whoever waits for this member's join or sync hears of the error instead. */
+/** Fails the member's pending JoinGroup and SyncGroup with `errorCode`. */
 export function refuseWaiting(turn: Turn, group: ClassicGroup, member: ClassicMember, errorCode: ErrorCode, memberId: string): void {
   const join = group.members.releaseJoin(member)
   if (join !== null) refuseJoin(turn, join, errorCode, memberId)
@@ -101,7 +101,7 @@ export function refuseWaiting(turn: Turn, group: ClassicGroup, member: ClassicMe
   if (sync !== null) refuseSync(turn, sync, errorCode)
 }
 
-/** Everybody who waits for this group: it is not what they joined any more (conversion to the consumer protocol). */
+/** Fails the pending requests of all members. Used when the group is upgraded to the consumer protocol. */
 export function refuseAllWaiting(turn: Turn, group: ClassicGroup, errorCode: ErrorCode): void {
   for (const member of group.members.all()) refuseWaiting(turn, group, member, errorCode, member.memberId)
 }

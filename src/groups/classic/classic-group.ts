@@ -8,55 +8,57 @@ import { ClassicMembers } from './classic-members.ts'
 import { commitError, consumerProtocolType, expiryBasis, topicsOfGeneration } from './commit-rules.ts'
 import { type GroupMetadata, groupMetadataRecord, noMetadata } from './group-metadata.ts'
 
-/** By Kafka's names (ClassicGroupState). */
+/** Kafka's ClassicGroupState. */
 export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
-/** The first rebalance of a group that was empty waits for more members to come: again for `delayMs` if some did, for `remainingMs` at most. */
+/**
+ * The initial rebalance of an empty group waits `delayMs` for more members. It repeats the wait if any joined, for at most `remainingMs`.
+ */
 export interface InitialJoin {
   readonly delayMs: Millis
   readonly remainingMs: Millis
 }
 
 /**
- * One group of the classic protocol.
+ * A group that uses the classic protocol.
  *
- *               first join                all joined, or time is up           the leader's sync
+ *               first join                all joined, or timeout              the leader's sync
  *     Empty ------------------> Preparing --------------------> Completing --------------------> Stable
  *       ^                        Rebalance <-------------------- Rebalance                          |
  *       |                          |  ^    join, leave, expiry                                      |
- *       '---- nobody is left ------'  '------------------ join, leave, expiry ----------------------'
+ *       '---- no members left -----'  '------------------ join, leave, expiry ----------------------'
  *
- *     Dead: no longer in the ledger's map; nobody can ask it anything.
+ *     Dead: removed from `GroupsState.groups`, so no request can reach it.
  *
- *  1. Hard, the fold of the log: `metadata`, the last GroupMetadata. Generation and protocol, what members are assigned, and the states Empty,
- *     CompletingRebalance and Stable are entered in `takeOver` alone, which `replay` calls: a record without members is Empty, one with members but no
- *     leader is a generation that has begun (CompletingRebalance), any other Stable.
- *  2. Soft, lost with the coordinator as in Kafka: that a rebalance has begun (PreparingRebalance), who has joined or left since the last record,
- *     who is pending, and who waits for which answer. `decide` changes it. After a change of coordinator all members of the last record are members
- *     again, in its generation, with whole sessions; those that are gone run out of theirs.
- *  3. Every generation is in the log before anybody is told of it, so none is given out twice, whoever coordinates. (A generation whose members are too
- *     large to be written is the exception; it cannot become Stable.)
- *  4. A waiting answer is given when its member is removed, fenced or asks again.
+ *  1. Persisted state is `metadata`, the last GroupMetadata record. Only `applyMetadata`, which `replay` calls, sets the generation,
+ *     the protocol, the assignments and the states Empty, CompletingRebalance and Stable. A record without members means Empty, one
+ *     with members but no leader means CompletingRebalance, and any other means Stable.
+ *  2. In-memory state is lost with the coordinator, as in Kafka: PreparingRebalance, joins and leaves since the last record, pending
+ *     member ids and pending responses. `decide` changes it. After a failover, all members of the last record are members again, in
+ *     its generation and with full sessions. The sessions of those that have left then expire.
+ *  3. A generation is written to the log before any member learns of it, so no coordinator issues it twice. (The exception is a
+ *     generation whose record is too large to write; it cannot become Stable.)
+ *  4. A pending response is sent when its member is removed, is fenced or repeats the request.
  *
- * When a decision cannot be written, its answers are refused and no record is replayed, so the group is in the state and the generation it was in,
- * and its members ask again:
- *  - making the group: it is there without a record (`hasRecord` is false) until its first generation writes one.
- *  - beginning a generation: the group is still PreparingRebalance, with nobody waiting. Members join again as they did, and when all have, or the
- *    join's deadline (which a record's replay alone takes away) comes, it is tried again.
- *  - the leader's sync: still CompletingRebalance; leader and followers sync again, and nobody has seen the assignments.
- *  - becoming empty: PreparingRebalance without members; the join's deadline, or the next member's join, ends it.
- *  - a static member's new id: the member joins with its instance id again and is given another; nobody knows the one before.
+ * If a write fails, its responses become errors and no record is replayed. The group keeps its state and generation, and members retry. The
+ * effect depends on the failed write:
+ *  - Group creation: the group exists without a record (`hasRecord` is false) until its first generation writes one.
+ *  - New generation: the group stays in PreparingRebalance with no pending joins. The write is retried when all members have rejoined,
+ *    or at the join deadline, which only the replay of a record cancels.
+ *  - The leader's sync: the group stays in CompletingRebalance. No member has seen the assignments, and all members sync again.
+ *  - Becoming empty: the group stays in PreparingRebalance without members until the join deadline or the next join.
+ *  - A static member's new id: the member rejoins with its instance id and gets another id. No client saw the failed one.
  */
 export class ClassicGroup implements AnyGroup {
   readonly type = 'classic'
   readonly groupId: string
   readonly members = new ClassicMembers()
-  /** '' for none: a group of offsets alone, or one that nobody has joined yet. That of the members, the first of whom brings it. */
+  /** Set by the first member. '' for a simple group, or one that no member has joined yet. */
   protocolType = ''
   leaderId: string | null = null
-  /** While the group's first rebalance, or the first after it was empty, waits for members. */
+  /** Set while the initial rebalance of an empty group waits for members. */
   initialJoin: InitialJoin | null = null
-  /** Somebody has joined since the initial rebalance was last extended. */
+  /** Whether a member has joined since the initial rebalance was last extended. */
   newMemberAdded = false
   private current: ClassicState = 'Empty'
   private last: GroupMetadata = noMetadata
@@ -75,7 +77,7 @@ export class ClassicGroup implements AnyGroup {
     return this.current
   }
 
-  /** The last record, or what stands for it as long as there is none. */
+  /** The last record, or `noMetadata` if there is none yet. */
   get metadata(): GroupMetadata {
     return this.last
   }
@@ -88,7 +90,7 @@ export class ClassicGroup implements AnyGroup {
     return this.last.generation
   }
 
-  /** Of this generation; null when it has no members. */
+  /** The current generation's protocol; null if the generation has no members. */
   get protocolName(): string | null {
     return this.last.protocol
   }
@@ -97,7 +99,7 @@ export class ClassicGroup implements AnyGroup {
     return this.current === 'Empty'
   }
 
-  /** Has never had members (ClassicGroup.isSimpleGroup). */
+  /** Whether the group has never had members (ClassicGroup.isSimpleGroup). */
   get isSimple(): boolean {
     return this.isEmpty && this.protocolType === '' && this.members.pendingJoin.size === 0
   }
@@ -110,7 +112,7 @@ export class ClassicGroup implements AnyGroup {
     return this.current === 'Empty' || this.current === 'CompletingRebalance' || this.current === 'Stable'
   }
 
-  /** What the members of this generation subscribed to, if it is known. */
+  /** The topics that the current generation's members subscribe to; null if unknown. */
   get subscribedTopics(): ReadonlySet<string> | null {
     if (this.topics === undefined) this.topics = topicsOfGeneration(this.last)
     return this.topics
@@ -120,7 +122,7 @@ export class ClassicGroup implements AnyGroup {
     return this.leaderId === memberId
   }
 
-  /** Whether somebody with these protocols may join (ClassicGroup.supportsProtocols). */
+  /** Whether a member with these protocols may join (ClassicGroup.supportsProtocols). */
   supportsProtocols(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.isEmpty) return protocolType !== '' && protocols.length > 0
     return this.protocolType === protocolType && this.members.supportsAny(protocols)
@@ -128,12 +130,15 @@ export class ClassicGroup implements AnyGroup {
 
   add(member: ClassicMember, protocolType: string): void {
     if (this.members.size === 0) this.protocolType = protocolType
-    assert(this.protocolType === protocolType, `${this.groupId}: a member of type ${protocolType} among those of ${this.protocolType}`)
+    assert(
+      this.protocolType === protocolType,
+      `${this.groupId}: cannot add a member of protocol type ${protocolType} to a group of type ${this.protocolType}`,
+    )
     this.members.add(member)
     this.leaderId ??= member.memberId
   }
 
-  /** A member that waits for nothing any more, or an id that is pending. */
+  /** Removes a member or a pending member id. The member must have no pending response. */
   remove(memberId: string): void {
     this.members.remove(memberId)
     if (!this.isLeader(memberId)) return
@@ -141,7 +146,7 @@ export class ClassicGroup implements AnyGroup {
     this.leaderId = next?.memberId ?? null
   }
 
-  /** The static member `old`, that waits for nothing any more, is known by another id from now on. */
+  /** Gives the static member `old` a new member id. It must have no pending response. */
   replaceStatic(old: ClassicMember, newMemberId: string): ClassicMember {
     const wasLeader = this.isLeader(old.memberId)
     const member = this.members.replaceStatic(old, newMemberId)
@@ -150,7 +155,7 @@ export class ClassicGroup implements AnyGroup {
   }
 
   /**
-   * The leader stays if it has joined again, else the first member that has becomes it. False when nobody has
+   * Keeps the leader if it has rejoined, and otherwise elects the first member that has. Returns false if no member has rejoined
    * (ClassicGroup.maybeElectNewJoinedLeader).
    */
   electJoinedLeader(): boolean {
@@ -165,28 +170,28 @@ export class ClassicGroup implements AnyGroup {
     return false
   }
 
-  /** Soft: nobody outlives a change of coordinator in this state. */
+  /** This state is not persisted, so it does not survive a coordinator failover. */
   becomePreparing(): void {
-    assert(this.canRebalance, `${this.groupId} begins a rebalance while ${this.current}`)
+    assert(this.canRebalance, `${this.groupId}: cannot start a rebalance in state ${this.current}`)
     this.current = 'PreparingRebalance'
     this.members.pendingSync.clear()
   }
 
-  /** The group has left the ledger. */
+  /** Called when the group is deleted. */
   becomeDead(): void {
     this.current = 'Dead'
   }
 
   /**
-   * What a record says, whether it was just decided here or is read from the log. Members that are as the record says stay, with the protocols beyond
-   * the chosen one, which no record has.
+   * Applies a GroupMetadata record, either just produced or read from the log. Members that match the record are kept, because they also
+   * hold the protocols that were not selected, which the record omits.
    */
   takeOver(metadata: GroupMetadata, fromLog: boolean): void {
     const isCreation = fromLog && this.current === 'PreparingRebalance' && !this.inLog && metadata.generation === 0
     if (fromLog) this.inLog = true
     this.last = metadata
     this.topics = undefined
-    // The record that makes the group follows the first join: who joined is still to come into a generation
+    // The creation record is replayed after the first join, so keep the member that is waiting for its first generation
     if (isCreation) return
     this.members.replaceAll(metadata.members.map((member) => this.memberOf(metadata, member)))
     this.protocolType = metadata.protocolType
@@ -204,7 +209,7 @@ export class ClassicGroup implements AnyGroup {
   }
 
   private memberOf({ protocol }: GroupMetadata, saved: GroupMetadata['members'][number]): ClassicMember {
-    // Records of Kafka before 0.10.1 have none
+    // Records written before Kafka 0.10.1 have no rebalance timeout
     const rebalanceTimeoutMs = saved.rebalanceTimeout === -1 ? saved.sessionTimeout : saved.rebalanceTimeout
     const known = this.members.get(saved.memberId)
     if (known !== undefined && known.groupInstanceId === saved.groupInstanceId && known.metadata(protocol).equals(saved.subscription)) {
@@ -217,7 +222,7 @@ export class ClassicGroup implements AnyGroup {
     return new ClassicMember({ ...saved, rebalanceTimeoutMs, sessionTimeoutMs: saved.sessionTimeout, protocols })
   }
 
-  /** All that is soft begins anew: the group as its last record has it, and nobody waits. */
+  /** Resets the in-memory state to the last record and drops all pending responses. */
   restart(): void {
     this.members.forgetWaiting()
     this.takeOver(this.last, false)
@@ -236,7 +241,7 @@ export class ClassicGroup implements AnyGroup {
     return this.isEmpty || this.isOfConsumers ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
   }
 
-  /** A group of consumers whose subscriptions are not known is held to be subscribed to everything (ClassicGroup.isSubscribedToTopic). */
+  /** A group of consumers with unknown subscriptions counts as subscribed to every topic (ClassicGroup.isSubscribedToTopic). */
   isSubscribedTo(topic: string): boolean {
     return this.subscribedTopics?.has(topic) ?? this.isOfConsumers
   }

@@ -1,13 +1,13 @@
 import type { Ticket } from '../../base/machine.ts'
 import type { Millis } from '../../base/units.ts'
 
-/** A way of assigning that the member knows, with what it wants to tell the leader in that case (for consumers, a ConsumerProtocolSubscription). */
+/** An assignment protocol that the member supports, with its metadata for the leader (for consumers, a ConsumerProtocolSubscription). */
 export interface MemberProtocol {
   readonly name: string
   readonly metadata: Buffer
 }
 
-/** A JoinGroup or SyncGroup that is answered later, in the form of its version. */
+/** A JoinGroup or SyncGroup request whose response is deferred. */
 export interface Waiting {
   readonly ticket: Ticket
   readonly version: number
@@ -15,21 +15,21 @@ export interface Waiting {
 
 export interface ClassicMemberFields {
   readonly memberId: string
-  /** Null: a dynamic member. */
+  /** Null for a dynamic member. */
   readonly groupInstanceId: string | null
   readonly clientId: string
   readonly clientHost: string
   readonly rebalanceTimeoutMs: Millis
   readonly sessionTimeoutMs: Millis
-  /** In the order in which the member prefers them. */
+  /** In order of preference. */
   readonly protocols: readonly MemberProtocol[]
-  /** Opaque; empty as long as no leader has assigned anything. */
+  /** Opaque bytes; empty until a leader sends an assignment. */
   readonly assignment: Buffer
 }
 
 export const noBytes = Buffer.alloc(0)
 
-/** One member of a classic group (org.apache.kafka.coordinator.group.classic.ClassicGroupMember). It is changed by its group alone. */
+/** A member of a classic group (org.apache.kafka.coordinator.group.classic.ClassicGroupMember). Only its group modifies it. */
 export class ClassicMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
@@ -39,10 +39,10 @@ export class ClassicMember {
   sessionTimeoutMs: Millis
   protocols: readonly MemberProtocol[]
   assignment: Buffer
-  /** Changed by `ClassicMembers` alone, which counts them. */
+  /** Only `ClassicMembers` may change this, because it counts pending joins. */
   awaitingJoin: Waiting | null = null
   awaitingSync: Waiting | null = null
-  /** Has not been told its first generation: its id may be unknown to itself, so nobody can send heartbeats for it. */
+  /** True until the first JoinGroup response. The client may not know its member id yet, so it cannot send heartbeats. */
   isNew = false
 
   constructor(fields: ClassicMemberFields) {
@@ -56,7 +56,7 @@ export class ClassicMember {
     this.assignment = fields.assignment
   }
 
-  /** The same member under another id; nobody waits for that one. */
+  /** Returns a copy with another member id and no pending responses. */
   underId(memberId: string): ClassicMember {
     const { groupInstanceId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols, assignment } = this
     return new ClassicMember({
@@ -75,17 +75,17 @@ export class ClassicMember {
     return this.groupInstanceId !== null
   }
 
-  /** Who waits for an answer cannot be expected to send heartbeats; who is new is given a longer session instead. */
+  /** A member that waits for a response cannot send heartbeats. New members are excluded: they get a longer session instead. */
   get needsNoHeartbeat(): boolean {
     return !this.isNew && (this.awaitingJoin !== null || this.awaitingSync !== null)
   }
 
-  /** What it tells the leader if this protocol is chosen; empty when it does not know the protocol. */
+  /** The member's metadata for this protocol; empty if the member does not support it. */
   metadata(protocolName: string | null): Buffer {
     return this.protocols.find(({ name }) => name === protocolName)?.metadata ?? noBytes
   }
 
-  /** The same protocols in the same order, with the same metadata. */
+  /** Whether the member has the same protocols, in the same order and with the same metadata. */
   matches(protocols: readonly MemberProtocol[]): boolean {
     const own = this.protocols
     return own.length === protocols.length && own.every((one, at) => isSame(one, protocols[at]))

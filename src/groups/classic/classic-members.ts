@@ -4,7 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { ClassicMember, MemberProtocol, Waiting } from './classic-member.ts'
 import { ProtocolVotes } from './protocol-votes.ts'
 
-/** What a member says of itself with each join. */
+/** The member settings that each JoinGroup request carries. */
 export interface JoinTerms {
   readonly protocols: readonly MemberProtocol[]
   readonly rebalanceTimeoutMs: Millis
@@ -12,20 +12,20 @@ export interface JoinTerms {
 }
 
 /**
- * The members of one group in the order in which they came.
+ * The members of one group, in join order.
  *
- *  1. An instance id belongs to one member at most, and that member has it (KIP-345).
- *  2. `awaitingJoinCount` is the number of members with `awaitingJoin`; the counts of `votes` are those of all members' protocols.
- *  3. An id is a member's or pending, never both; `pendingSync` has members' ids only.
+ *  1. An instance id maps to at most one member, and that member has the instance id (KIP-345).
+ *  2. `awaitingJoinCount` is the number of members with `awaitingJoin`. `votes` counts the protocols of all members.
+ *  3. An id is either a member's or pending, never both. `pendingSync` contains only member ids.
  */
 export class ClassicMembers {
   private readonly byId = new Map<string, ClassicMember>()
   private readonly idByInstance = new Map<string, string>()
   private readonly votes = new ProtocolVotes()
   private awaiting = 0
-  /** Ids that were given out with MEMBER_ID_REQUIRED, and have not joined yet. */
+  /** Ids that were returned with MEMBER_ID_REQUIRED and have not joined yet. */
   readonly pendingJoin = new Set<string>()
-  /** Members of the present generation that have not sent their SyncGroup. */
+  /** Members of the current generation that have not sent their SyncGroup. */
   readonly pendingSync = new Set<string>()
 
   get size(): number {
@@ -36,7 +36,7 @@ export class ClassicMembers {
     return this.awaiting
   }
 
-  /** Everybody who could join has; also when nobody is left. */
+  /** Whether all members and pending ids have joined. True for an empty group. */
   get allJoined(): boolean {
     return this.awaiting === this.byId.size && this.pendingJoin.size === 0
   }
@@ -53,13 +53,13 @@ export class ClassicMembers {
     return this.byId.has(memberId)
   }
 
-  /** The member that has this instance id now. */
+  /** The current owner of this instance id. */
   byInstance(groupInstanceId: string): ClassicMember | undefined {
     const id = this.idByInstance.get(groupInstanceId)
     return id === undefined ? undefined : this.byId.get(id)
   }
 
-  /** NONE, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID: another member has taken the instance id (ClassicGroup.validateMember). */
+  /** Returns NONE, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member owns the instance id (ClassicGroup.validateMember). */
   validate(memberId: string, groupInstanceId: string | null): ErrorCode {
     if (groupInstanceId !== null) {
       const owner = this.idByInstance.get(groupInstanceId)
@@ -70,10 +70,10 @@ export class ClassicMembers {
   }
 
   add(member: ClassicMember): void {
-    assert(!this.byId.has(member.memberId), `member ${member.memberId} is there already`)
+    assert(!this.byId.has(member.memberId), `member ${member.memberId} is already in the group`)
     const { groupInstanceId } = member
     if (groupInstanceId !== null) {
-      assert(!this.idByInstance.has(groupInstanceId), `instance ${groupInstanceId} is a member already`)
+      assert(!this.idByInstance.has(groupInstanceId), `instance id ${groupInstanceId} already belongs to a member`)
       this.idByInstance.set(groupInstanceId, member.memberId)
     }
     this.byId.set(member.memberId, member)
@@ -82,11 +82,11 @@ export class ClassicMembers {
     this.pendingJoin.delete(member.memberId)
   }
 
-  /** A member, or an id that is pending. Whoever waits for an answer has to have it already. */
+  /** Removes a member or a pending id. The caller must complete the member's pending responses first. */
   remove(memberId: string): void {
     const member = this.byId.get(memberId)
     if (member !== undefined) {
-      assert(member.awaitingJoin === null && member.awaitingSync === null, `member ${memberId} is removed while it waits for an answer`)
+      assert(member.awaitingJoin === null && member.awaitingSync === null, `member ${memberId} is removed with a pending response`)
       this.votes.remove(member)
       if (member.groupInstanceId !== null) this.idByInstance.delete(member.groupInstanceId)
       this.byId.delete(memberId)
@@ -95,7 +95,7 @@ export class ClassicMembers {
     this.pendingSync.delete(memberId)
   }
 
-  /** What it said with its last join counts from now on. */
+  /** Applies the settings of the member's latest JoinGroup. */
   update(member: ClassicMember, terms: JoinTerms): void {
     this.votes.remove(member)
     member.protocols = terms.protocols
@@ -104,7 +104,7 @@ export class ClassicMembers {
     this.votes.add(member)
   }
 
-  /** Returns who waited for the same member before, and has to be answered. */
+  /** Returns the member's previous pending join, if any. The caller must respond to it. */
   awaitJoin(member: ClassicMember, waiting: Waiting): Waiting | null {
     const before = this.releaseJoin(member)
     member.awaitingJoin = waiting
@@ -112,19 +112,19 @@ export class ClassicMembers {
     return before
   }
 
-  /** Takes out who waits for the member's join, to be answered. */
+  /** Removes and returns the member's pending join. The caller must respond to it. */
   releaseJoin(member: ClassicMember): Waiting | null {
     const waiting = member.awaitingJoin
     if (waiting === null) return null
     member.awaitingJoin = null
     this.awaiting -= 1
-    assert(this.awaiting >= 0, 'fewer than no members wait for their join')
+    assert(this.awaiting >= 0, 'the count of pending joins is negative')
     return waiting
   }
 
   /**
-   * A static member that lost its id is given another; all else of it stays (ClassicGroup.replaceStaticMember). Whoever waits for answers under the
-   * old id has to have them already.
+   * Gives a static member a new member id and keeps the rest of its state (ClassicGroup.replaceStaticMember). The caller must complete the
+   * old id's pending responses first.
    */
   replaceStatic(old: ClassicMember, newMemberId: string): ClassicMember {
     const hadToSync = this.pendingSync.has(old.memberId)
@@ -135,10 +135,10 @@ export class ClassicMembers {
     return member
   }
 
-  /** In place of all that was there; nobody of them waits. */
+  /** Replaces all members. A member that is dropped must not have a pending join. */
   replaceAll(members: readonly ClassicMember[]): void {
     const awaiting = members.reduce((count, { awaitingJoin }) => count + (awaitingJoin === null ? 0 : 1), 0)
-    assert(awaiting === this.awaiting, 'a member is dropped while it waits for its join')
+    assert(awaiting === this.awaiting, 'a member is dropped with a pending join')
     this.byId.clear()
     this.idByInstance.clear()
     this.votes.clear()
@@ -146,7 +146,7 @@ export class ClassicMembers {
     for (const member of members) this.add(member)
   }
 
-  /** Forgets who waits: their tickets are nobody's any more. */
+  /** Drops pending responses and pending ids, whose tickets are no longer valid. */
   forgetWaiting(): void {
     for (const member of this.byId.values()) {
       member.awaitingJoin = null
@@ -158,17 +158,17 @@ export class ClassicMembers {
     this.pendingSync.clear()
   }
 
-  /** Whether one at least of these protocols is supported by all members. */
+  /** Whether all members support at least one of these protocols. */
   supportsAny(protocols: readonly MemberProtocol[]): boolean {
     return this.votes.anyCommon(protocols, this.byId.size)
   }
 
-  /** The protocol of the next generation, if these are its members. */
+  /** Selects the protocol for a generation of the current members. */
   selectProtocol(): string {
     return this.votes.select(this.byId.values(), this.byId.size)
   }
 
-  /** The longest of all members'. */
+  /** The maximum over all members. */
   rebalanceTimeoutMs(): Millis {
     let longest = 0
     for (const { rebalanceTimeoutMs } of this.byId.values()) longest = Math.max(longest, rebalanceTimeoutMs)

@@ -14,7 +14,7 @@ function subscribed(coordinator: Coordinator, ...topics: readonly string[]): Cla
   return client
 }
 
-test('Members of the generation may commit, nobody else while there are members', () => {
+test('Only members of the current generation may commit while the group has members', () => {
   const coordinator = new Coordinator()
   const [leader] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined)
@@ -28,7 +28,7 @@ test('Members of the generation may commit, nobody else while there are members'
   assert.equal(group.commitError(nobody, null), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('A member may commit while a rebalance is prepared, but not between its join and its sync', () => {
+test('A member may commit in PreparingRebalance, but not between its join and its sync', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
   const [leader, follower] = clients
@@ -43,7 +43,7 @@ test('A member may commit while a rebalance is prepared, but not between its joi
   assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: 2 }, null), ErrorCode.REBALANCE_IN_PROGRESS)
 })
 
-test('Without members anybody may commit without a generation', () => {
+test('Any client may commit without a generation while the group is empty', () => {
   const simple = createSimpleGroup('offsets only')
   assert.equal(simple.commitError(nobody, null), ErrorCode.NONE)
   assert.equal(simple.commitError({ ...nobody, memberId: 'm' }, null), ErrorCode.NONE)
@@ -52,7 +52,7 @@ test('Without members anybody may commit without a generation', () => {
   assert.deepEqual(simple.expiryBasis, { kind: 'commit' })
 })
 
-test('A simple group becomes an ordinary one with its first member, whose generations the log has', () => {
+test('A simple group becomes a regular group with its first member, and its generations are persisted', () => {
   const coordinator = new Coordinator()
   coordinator.state.groups.set('g', createSimpleGroup('g'))
   const [member] = stableGroup(coordinator, 1)
@@ -60,7 +60,7 @@ test('A simple group becomes an ordinary one with its first member, whose genera
   assert.equal(coordinator.successor().group().generationId, 1)
 })
 
-test('A group knows the topics of its generation, if it is one of consumers and all say so', () => {
+test('A group of consumers knows the topics that its generation subscribes to', () => {
   const coordinator = new Coordinator()
   const clients = [subscribed(coordinator, 'a', 'b'), subscribed(coordinator, 'b', 'c')]
   settle(clients, () => coordinator.pass(6_000))
@@ -72,7 +72,7 @@ test('A group knows the topics of its generation, if it is one of consumers and 
   assert.equal(coordinator.successor().group().isSubscribedTo('c'), true)
 })
 
-test('A consumer that cannot be understood is held to read everything, and offsets do not expire', () => {
+test('A consumer with unparsable metadata counts as subscribed to every topic, and offsets do not expire', () => {
   const coordinator = new Coordinator()
   stableGroup(coordinator, 1)
   const group = coordinator.group()
@@ -81,7 +81,7 @@ test('A consumer that cannot be understood is held to read everything, and offse
   assert.deepEqual(group.expiryBasis, { kind: 'never' })
 })
 
-test('Groups of other protocol types read no topics, keep their offsets while they have members, and cannot have them deleted', () => {
+test('A non-empty group of another protocol type subscribes to no topics, and its offsets neither expire nor can be deleted', () => {
   const coordinator = new Coordinator()
   const worker = Object.assign(new ClassicClient(coordinator), { protocolType: 'connect' })
   settle([worker], () => coordinator.pass(6_000))
@@ -91,7 +91,7 @@ test('Groups of other protocol types read no topics, keep their offsets while th
   assert.deepEqual([group.offsetDeleteError(), group.deleteError()], [ErrorCode.NON_EMPTY_GROUP, ErrorCode.NON_EMPTY_GROUP])
 })
 
-test('Offsets of a group that became empty expire from then on', () => {
+test('Offset retention counts from the time the group became empty', () => {
   const coordinator = new Coordinator()
   const client = subscribed(coordinator, 'a')
   settle([client], () => coordinator.pass(6_000))
@@ -102,7 +102,7 @@ test('Offsets of a group that became empty expire from then on', () => {
   assert.deepEqual(group.tombstones(), [{ type: 'groupMetadata', key: { group: 'g' }, value: null }])
 })
 
-test('Metadata of members is described when the group is stable, assignments always', () => {
+test('DescribeGroups always returns assignments, and returns member metadata only for a stable group', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -123,7 +123,7 @@ test('Metadata of members is described when the group is stable, assignments alw
   assert.deepEqual(describe(), [0, 'CompletingRebalance', 'consumer', '', ['', assigned[0]], ['', assigned[1]]])
 })
 
-test('A group that is not there is dead, and from version 6 on an error', () => {
+test('DescribeGroups reports an unknown group as Dead, and from version 6 also as GROUP_ID_NOT_FOUND', () => {
   const coordinator = new Coordinator()
   const describe = (version: number) => {
     const reply = coordinator.reply(coordinator.ask('describeGroups', version, { groups: ['absent'], includeAuthorizedOperations: false }))

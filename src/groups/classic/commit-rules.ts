@@ -7,8 +7,8 @@ import type { GroupMetadata } from './group-metadata.ts'
 export const consumerProtocolType = 'consumer'
 
 /**
- * Who may commit (ClassicGroup.validateOffsetCommit): members of this generation unless a sync is awaited, and anybody without a generation while the
- * group has no members.
+ * Validates an offset commit (ClassicGroup.validateOffsetCommit). Members of the current generation may commit, except in
+ * CompletingRebalance. Any client may commit without a generation while the group is empty.
  */
 export function commitError(group: ClassicGroup, caller: OffsetsCaller): ErrorCode {
   const { memberId, groupInstanceId, generationIdOrMemberEpoch: generation } = caller
@@ -18,7 +18,7 @@ export function commitError(group: ClassicGroup, caller: OffsetsCaller): ErrorCo
   const unknown = group.members.validate(memberId, groupInstanceId)
   if (unknown !== ErrorCode.NONE) return unknown
   if (generation !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
-  // It has the generation from its join, but not what it is assigned in it
+  // In CompletingRebalance the member knows the generation, but not yet its assignment
   return group.state === 'CompletingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
@@ -33,8 +33,8 @@ export function expiryBasis(group: ClassicGroup): ExpiryBasis {
 }
 
 /**
- * What the members of this generation have subscribed to: null when the group does not tell (it is no consumers', or a member's metadata cannot be
- * read).
+ * The topics that the generation's members subscribe to. Null if the protocol type is not 'consumer' or a member's metadata cannot be
+ * parsed.
  */
 export function topicsOfGeneration({ protocolType, protocol, members }: GroupMetadata): ReadonlySet<string> | null {
   if (protocolType !== consumerProtocolType) return null

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupReply } from '../commands.ts'
 import { ClassicClient, Coordinator } from './fixture.test.ts'
 
-/** Writes down all that a coordinator answers and writes: ids by the names of those who have them. */
+/** Records a coordinator's responses and log records as text, with names in place of member ids. */
 class Scribe {
   readonly coordinator: Coordinator
   private readonly names = new Map<string, string>()
@@ -113,7 +113,7 @@ const expected = `
   Empty
 `
 
-test('Two members come, share, and go: all that is said and written', () => {
+test('Golden trace of two members that join, rebalance and leave', () => {
   const coordinator = new Coordinator()
   const scribe = new Scribe(coordinator)
   const [a, b] = [new ClassicClient(coordinator), new ClassicClient(coordinator)]

@@ -4,7 +4,7 @@ import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicDue } from './due.ts'
 import { completeJoin, endInitialDelay, prepareRebalance, rebalanceOrCompleteJoin, removeMember } from './rebalance.ts'
 
-/** What a group has come to since its deadline was set is looked at here: one that has passed by changes nothing. */
+/** Handles an expired deadline. The group may have changed since the deadline was set, so an obsolete deadline is ignored. */
 export function classicDue(state: GroupsState, turn: Turn, due: ClassicDue): void {
   const group = state.groups.get(due.groupId)
   if (group?.type !== 'classic') return
@@ -35,18 +35,21 @@ function expire(state: GroupsState, turn: Turn, group: ClassicGroup, memberId: s
   else rebalanceOrCompleteJoin(state, turn, group)
 }
 
-/** Without regard to an initial delay: with somebody gone there may be nobody left to wait for (GroupMetadataManager.removeMemberAndUpdateClassicGroup). */
+/**
+ * Ignores the initial delay, because the removed member may have been the last one awaited
+ * (GroupMetadataManager.removeMemberAndUpdateClassicGroup).
+ */
 function completeIfAllJoined(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   if (group.state === 'PreparingRebalance' && group.members.allJoined) completeJoin(state, turn, group)
 }
 
-/** A group that is not preparing a rebalance was asked to begin one. */
+/** Outside PreparingRebalance, this deadline comes from `scheduleRebalance` and starts a rebalance. */
 function endJoinPhase(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   if (group.state === 'PreparingRebalance') completeJoin(state, turn, group)
   else if (!group.isEmpty) prepareRebalance(state, turn, group)
 }
 
-/** Members that know of the generation but did not sync are removed, those that will never have a leader's assignments included. */
+/** Removes the members of the generation that did not send SyncGroup in time, whether or not the leader has synced. */
 function endSyncPhase(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   const { members } = group
   if ((group.state !== 'CompletingRebalance' && group.state !== 'Stable') || members.pendingSync.size === 0) return

@@ -7,12 +7,12 @@ import { noBytes } from './classic-member.ts'
 
 type Described = GroupResponse<'describeGroups'>['groups'][number]
 
-/** From this version on a group that is not there is an error; before, it is dead (KIP-1043). */
+/** The first version that returns an error for an unknown group. Older versions only report it as Dead (KIP-1043). */
 const versionOfNotFound = 6
 
 /**
- * DescribeGroups 0 to 6. What members subscribe to is told of a stable group only: before, it is not decided which of their protocols counts. Whether the
- * caller asked for its rights is not looked at here.
+ * DescribeGroups 0 to 6. Member metadata is returned only for a stable group, because the protocol is not final before that.
+ * `includeAuthorizedOperations` is not handled here.
  */
 export function describeGroups(state: GroupsState, turn: Turn, { ticket, request, context }: Asked<'describeGroups'>): void {
   const groups = request.groups.map((groupId) => {

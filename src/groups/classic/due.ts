@@ -1,4 +1,4 @@
-/** What of a classic group is due at a deadline. */
+/** The deadlines of a classic group. */
 export type ClassicDue =
   | { readonly kind: 'classicSession'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'classicPendingJoin'; readonly groupId: string; readonly memberId: string }

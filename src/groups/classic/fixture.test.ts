@@ -43,16 +43,16 @@ export const defaults: GroupSettings = {
   recordBatchBytesMax: 1_048_588,
 }
 
-/** What a coordinator that hosts one partition does with the classic protocol: decides, appends, replays what can be read back, and keeps the time. */
+/** A test coordinator for the classic protocol. It runs requests, appends and replays their records, and keeps a fake clock. */
 export class Coordinator {
   readonly log: MetadataRecord[] = []
   readonly state: GroupsState
   readonly answers = new Map<Ticket, GroupReply>()
   now: Millis = 1_000
   wall: Timestamp = 1_700_000_000_000
-  /** Appends come to nothing, and the answers with them. */
+  /** When set, appends fail and their responses become NOT_COORDINATOR. */
   failing = false
-  /** Answers that were refused because their records could not be written. */
+  /** The number of responses that failed because their records could not be written. */
   refused = 0
   private lastTicket = 0
   private readonly versions = new Map<Ticket, number>()
@@ -103,7 +103,7 @@ export class Coordinator {
     }
     for (const record of turn.records) this.replay(readBack(record))
     for (const { to, reply } of turn.answers) {
-      assert.ok(!this.answers.has(to), `ticket ${to} is answered twice`)
+      assert.ok(!this.answers.has(to), `ticket ${to} got two responses`)
       this.sayable(to, reply)
       this.answers.set(to, reply)
     }
@@ -118,9 +118,9 @@ export class Coordinator {
     return ticket
   }
 
-  /** Every answer has to fit the version that was asked with. */
+  /** Checks that the response can be encoded in the request's version. */
   private sayable(to: Ticket, reply: GroupReply): void {
-    const version = this.versions.get(to) ?? assert.fail(`ticket ${to} is nobody's`)
+    const version = this.versions.get(to) ?? assert.fail(`unknown ticket ${to}`)
     if (reply.api === 'joinGroup') encode(apis.joinGroup.response, version, reply.response)
     if (reply.api === 'syncGroup') encode(apis.syncGroup.response, version, reply.response)
     if (reply.api === 'heartbeat') encode(apis.heartbeat.response, version, reply.response)
@@ -134,7 +134,7 @@ export class Coordinator {
     entry(this.state, turn, asked as never)
   }
 
-  /** Lets time pass, and does what is due at the time at which it is. */
+  /** Advances the clock and runs each deadline at its time. */
   pass(ms: Millis): void {
     const until = this.now + ms
     for (let count = 0; count < 10_000; count += 1) {
@@ -149,17 +149,17 @@ export class Coordinator {
       const due = this.state.deadlines.take(this.now)
       if (due !== null) this.decide((turn) => classicDue(this.state, turn, due as never))
     }
-    assert.fail('something is due all the time')
+    assert.fail('deadlines keep firing without end')
   }
 
-  /** The next coordinator of the same log. */
+  /** A new coordinator that loads the same log. */
   successor(settings: Partial<GroupSettings> = {}): Coordinator {
     return new Coordinator({ ...this.state.world.settings, ...settings }, this.log, this)
   }
 
   reply(ticket: Ticket): GroupReply {
     const reply = this.answers.get(ticket)
-    assert.ok(reply !== undefined, `ticket ${ticket} waits`)
+    assert.ok(reply !== undefined, `ticket ${ticket} has no response yet`)
     return reply
   }
 
@@ -180,7 +180,7 @@ export class Coordinator {
   }
 }
 
-/** What comes out of the log has its own bytes. */
+/** Encodes and decodes the record, so the replayed record shares no buffers with the original. */
 function readBack(record: GroupRecord): MetadataRecord {
   const { key, value } = encodeGroupRecord(record)
   const read = decodeGroupRecord(key, value)
@@ -201,7 +201,7 @@ export interface ClientOptions {
   readonly rebalanceTimeoutMs?: Millis
 }
 
-/** A member as clients are: it does what it is told. */
+/** A well-behaved classic client. */
 export class ClassicClient {
   coordinator: Coordinator
   readonly options: Required<ClientOptions>
@@ -238,7 +238,7 @@ export class ClassicClient {
     return this.coordinator.ask('joinGroup', joinVersion, request, clientId)
   }
 
-  /** With an id of its own if it has to have one. */
+  /** Sends JoinGroup, and repeats it with the assigned id after MEMBER_ID_REQUIRED. */
   join(): Ticket {
     const ticket = this.sendJoin()
     const reply = this.coordinator.answers.get(ticket)
@@ -247,7 +247,7 @@ export class ClassicClient {
     return this.sendJoin()
   }
 
-  /** Takes the answer; returns its error. */
+  /** Applies the JoinGroup response and returns its error code. */
   take(ticket: Ticket): number {
     const response = this.coordinator.joined(ticket)
     if (response.errorCode !== ErrorCode.NONE) return response.errorCode
@@ -272,7 +272,7 @@ export class ClassicClient {
     })
   }
 
-  /** As the leader: everybody is assigned its own id and the generation. */
+  /** Syncs as the leader. Each member's assignment is its id and the generation, as text. */
   syncAll(): Ticket {
     return this.sync(Object.fromEntries(this.members.map(({ memberId }) => [memberId, `${memberId} in ${this.generationId}`])))
   }
@@ -299,14 +299,14 @@ export class ClassicClient {
   }
 }
 
-/** All join, the first's initial delay passes, the leader assigns, all sync. */
+/** Builds a stable group: all members join, the initial delay passes, and all members sync. */
 export function stableGroup(coordinator: Coordinator, count: number, options: ClientOptions = {}): ClassicClient[] {
   const clients = Array.from({ length: count }, () => new ClassicClient(coordinator, options))
   settle(clients, () => coordinator.pass(coordinator.state.world.settings.groupInitialRebalanceDelayMs * 2))
   return clients
 }
 
-/** One whole rebalance of these, who are all. `meanwhile`: between the joins and their answers. */
+/** Runs a full rebalance of `clients`, which must be all the members. `meanwhile` runs between the joins and their responses. */
 export function settle(clients: readonly ClassicClient[], meanwhile: () => void = () => {}): void {
   const joins = clients.map((client) => client.join())
   meanwhile()
@@ -318,7 +318,7 @@ export function settle(clients: readonly ClassicClient[], meanwhile: () => void 
   for (const ticket of followers) assert.equal(leaders[0]?.coordinator.synced(ticket).errorCode, ErrorCode.NONE)
 }
 
-/** What of a group is in the log, to be compared. */
+/** The group's persisted state, in a form that can be compared. */
 export function hardState(group: ClassicGroup) {
   const { groupId, metadata, generationId, protocolName, protocolType } = group
   const members = [...group.members.all()].map(({ memberId, groupInstanceId, assignment }) => ({

@@ -5,16 +5,16 @@ import type { ClassicGroup } from './classic-group.ts'
 import { type ClassicMember, noBytes } from './classic-member.ts'
 
 /**
- * The record of a classic group, GroupMetadata. Kafka writes it when a generation has its assignments, when a group is made or becomes empty, and when
- * a static member is replaced. Here it is written when a generation begins, too, before anybody is told of it: so no later coordinator gives the same
- * generation out once more. That record has members but no leader, which Kafka never writes; the leader is the first of its members (and so it is for
- * Kafka, which makes the first member it reads the leader if none is named).
+ * The record of a classic group. Kafka writes it when a generation gets its assignments, when a group is created or becomes empty, and when
+ * a static member is replaced. Odradek also writes it when a generation starts, before any member learns of it, so that a later coordinator
+ * cannot issue the same generation again. That record has members but no leader, which Kafka never writes. Its first member is the leader,
+ * also when Kafka loads the record.
  */
 export type GroupMetadata = GroupValue<'groupMetadata'>
 export type GroupMetadataRecord = GroupRecordOf<'groupMetadata'>
 type MemberMetadata = GroupMetadata['members'][number]
 
-/** Of a group that no record has spoken of. */
+/** The state of a group without a record. */
 export const noMetadata: GroupMetadata = {
   protocolType: '',
   generation: 0,
@@ -28,17 +28,17 @@ export function groupMetadataRecord(groupId: string, value: GroupMetadata | null
   return { type: 'groupMetadata', key: { group: groupId }, value }
 }
 
-/** The group is there, and nobody has been in it yet. */
+/** The record of a newly created group. */
 export function createdMetadata(now: Timestamp): GroupMetadata {
   return { ...noMetadata, currentStateTimestamp: now }
 }
 
-/** The next generation, without members. */
+/** The record of the next generation, without members. */
 export function emptiedMetadata(group: ClassicGroup, now: Timestamp): GroupMetadata {
   return { ...noMetadata, protocolType: group.protocolType, generation: group.generationId + 1, currentStateTimestamp: now }
 }
 
-/** The next generation as its members are told of it; each still has what it was assigned before. */
+/** The record that starts the next generation. Each member still has its previous assignment. */
 export function begunMetadata(group: ClassicGroup, now: Timestamp): GroupMetadata {
   const protocol = group.members.selectProtocol()
   const members: MemberMetadata[] = []
@@ -57,7 +57,7 @@ export function begunMetadata(group: ClassicGroup, now: Timestamp): GroupMetadat
   }
 }
 
-/** This generation with its assignments; who is assigned nothing has an empty one. */
+/** The record of the current generation with its assignments. A member that the leader omitted gets an empty one. */
 export function assignedMetadata(group: ClassicGroup, assignments: ReadonlyMap<string, Buffer>, now: Timestamp): GroupMetadata {
   const members = [...group.members.all()].map((member) =>
     memberMetadata(member, group.protocolName, assignments.get(member.memberId) ?? noBytes),
@@ -65,7 +65,7 @@ export function assignedMetadata(group: ClassicGroup, assignments: ReadonlyMap<s
   return { ...head(group), currentStateTimestamp: now, members }
 }
 
-/** This generation as it is, with a member under a new id. */
+/** The record of the current generation after a static member got a new id. */
 export function replacedMetadata(group: ClassicGroup): GroupMetadata {
   const members = [...group.members.all()].map((member) => memberMetadata(member, group.protocolName, member.assignment))
   return { ...head(group), currentStateTimestamp: group.metadata.currentStateTimestamp, members }
@@ -88,12 +88,12 @@ function memberMetadata(member: ClassicMember, protocol: string | null, assignme
   }
 }
 
-/** A batch around one record: its header and the lengths of key and value, at most. */
+/** Upper bound on the batch header and the key and value lengths of a single-record batch. */
 const batchOverheadBytes = 128
 const memberOverheadBytes = 64
 const utf8BytesPerUnitMax = 3
 
-/** Whether it can be written as a batch of at most `batchBytesMax`. Encoded for that only if it is close. */
+/** Whether the record fits in a batch of `batchBytesMax`. Encodes the record only if the size estimate exceeds the limit. */
 export function fits(record: GroupMetadataRecord, batchBytesMax: number): boolean {
   if (sizeAtMost(record) <= batchBytesMax) return true
   const { key, value } = encodeGroupRecord(record)

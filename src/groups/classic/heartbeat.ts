@@ -4,7 +4,7 @@ import type { GroupsState } from '../state.ts'
 import type { Asked, Turn } from '../turn.ts'
 import { keepMember } from './session.ts'
 
-/** Heartbeat 0 to 4. A member that is told of a rebalance (REBALANCE_IN_PROGRESS) is alive all the same. */
+/** Heartbeat 0 to 4. A heartbeat that returns REBALANCE_IN_PROGRESS still renews the session. */
 export function heartbeat(state: GroupsState, turn: Turn, { ticket, request }: Asked<'heartbeat'>): void {
   turn.answer(ticket, { api: 'heartbeat', response: { errorCode: beat(state, turn, request) } })
 }

@@ -12,20 +12,20 @@ import { fits, groupMetadataRecord, replacedMetadata } from './group-metadata.ts
 import { maybeCompleteJoin, prepareRebalance } from './rebalance.ts'
 import { endSession, keepMember } from './session.ts'
 
-/** From this version on the leader is told that it is the leader, and that it must not assign anew (KIP-814). */
+/** The first version in which a returning static leader learns that it is the leader and must skip the assignment (KIP-814). */
 const versionOfSkipAssignment = 9
 
 interface StaticRejoin {
   readonly asked: Asked<'joinGroup'>
-  /** Who has the instance id until now. */
+  /** The current owner of the instance id. */
   readonly old: ClassicMember
   readonly newMemberId: string
   readonly terms: JoinTerms
 }
 
 /**
- * A static member has come back without the id it had (KIP-345): it is the same member under a new id, and whoever uses the old one is fenced. In a
- * stable group nothing else changes, unless the choice of the protocol or the subscribed topics do; so a restart within the session costs the others nothing.
+ * Handles a static member that rejoins without a member id (KIP-345). It gets a new id, and the old id is fenced. A stable group rebalances
+ * only if the selected protocol or the member's subscribed topics change, so a restart within the session does not affect other members.
  */
 export function rejoinStatic(state: GroupsState, turn: Turn, group: ClassicGroup, rejoin: StaticRejoin): void {
   const { asked, old, newMemberId, terms } = rejoin
@@ -45,8 +45,8 @@ export function rejoinStatic(state: GroupsState, turn: Turn, group: ClassicGroup
     }
   }
   group.members.awaitJoin(member, waitingOf(asked))
-  assert(!group.isEmpty, `${group.groupId}: a static member of an empty group`)
-  // In CompletingRebalance the leader may be assigning to the old id at this moment
+  assert(!group.isEmpty, `${group.groupId}: a static member rejoined, but the group is Empty`)
+  // CompletingRebalance needs a new rebalance, because the leader may be assigning partitions to the old id
   if (group.state === 'PreparingRebalance') maybeCompleteJoin(state, turn, group)
   else prepareRebalance(state, turn, group)
 }
@@ -73,8 +73,8 @@ function fence(turn: Turn, group: ClassicGroup, old: ClassicMember): void {
 }
 
 /**
- * A leader that cannot be told to skip the assignment is told of the leader before it, itself under its old id: so it takes itself for a follower, and
- * gets what it had.
+ * Before version 9, a returning leader is sent its old member id as the leader id. It then acts as a follower and gets its previous
+ * assignment.
  */
 function answerStable(
   turn: Turn,

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { ClassicClient, Coordinator, protocols, stableGroup } from './fixture.test.ts'
 import { newMemberJoinTimeoutMs } from './join.ts'
 
-test('A new dynamic member of version 4 or later is given an id first, and has to join with it', () => {
+test('From version 4, a new dynamic member gets MEMBER_ID_REQUIRED and must rejoin with that id', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator, { clientId: 'reader', joinVersion: 4 })
   const first = coordinator.joined(client.sendJoin())
@@ -23,7 +23,7 @@ test('A new dynamic member of version 4 or later is given an id first, and has t
   assert.deepEqual([client.memberId, client.leader, client.generationId], [first.memberId, first.memberId, 1])
 })
 
-test('Before version 4 a new member joins at once, and so does a static member of any version', () => {
+test('Static members, and dynamic members before version 4, join with one request', () => {
   const coordinator = new Coordinator()
   const old = new ClassicClient(coordinator, { joinVersion: 3 }).sendJoin()
   const fixed = new ClassicClient(coordinator, { joinVersion: 9, groupInstanceId: 'one' }).sendJoin()
@@ -33,7 +33,7 @@ test('Before version 4 a new member joins at once, and so does a static member o
   assert.equal(coordinator.group().members.size, 2)
 })
 
-test('A group is in the log before its first member is answered', () => {
+test('A group is written to the log before its first member gets a response', () => {
   const coordinator = new Coordinator()
   new ClassicClient(coordinator, { joinVersion: 0 }).sendJoin()
   const [created] = coordinator.log
@@ -48,7 +48,7 @@ test('A group is in the log before its first member is answered', () => {
   assert.deepEqual([coordinator.group().state, coordinator.group().protocolType], ['PreparingRebalance', 'consumer'])
 })
 
-test('The initial delay comes again while members join, up to the rebalance timeout', () => {
+test('The initial delay is extended while members join, up to the rebalance timeout', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 3_000 })
   const options = { joinVersion: 3, rebalanceTimeoutMs: 7_000 }
   const first = new ClassicClient(coordinator, options).sendJoin()
@@ -67,7 +67,7 @@ test('The initial delay comes again while members join, up to the rebalance time
   assert.equal(coordinator.joined(first).members.length, 4)
 })
 
-test('The initial delay ends with the first if nobody else comes', () => {
+test('The initial delay is not extended if no other member joins', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 3_000 })
   const only = new ClassicClient(coordinator, { joinVersion: 3 }).sendJoin()
   coordinator.pass(2_999)
@@ -76,7 +76,7 @@ test('The initial delay ends with the first if nobody else comes', () => {
   assert.equal(coordinator.joined(only).errorCode, ErrorCode.NONE)
 })
 
-test('Without an initial delay the first rebalance is over at the next wake', () => {
+test('Without an initial delay, the first rebalance completes at the next wake-up', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const only = new ClassicClient(coordinator, { joinVersion: 3 }).sendJoin()
   assert.ok(coordinator.waits(only))
@@ -84,7 +84,7 @@ test('Without an initial delay the first rebalance is over at the next wake', ()
   assert.equal(coordinator.joined(only).generationId, 1)
 })
 
-test('Session timeouts out of bounds and an empty group id are refused before anything is made', () => {
+test('An invalid session timeout or an empty group id is rejected without creating the group', () => {
   const coordinator = new Coordinator()
   const errorOf = (client: ClassicClient) => coordinator.joined(client.sendJoin())
   const short = new ClassicClient(coordinator, { sessionTimeoutMs: 5_999 })
@@ -121,7 +121,7 @@ test('Members need the same protocol type and a protocol in common', () => {
   )
 })
 
-test('The first member of a group has to have a protocol type and a protocol', () => {
+test('The first member must have a protocol type and a protocol', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator)
   client.protocols = []
@@ -132,7 +132,7 @@ test('The first member of a group has to have a protocol type and a protocol', (
   assert.equal(coordinator.group().state, 'Empty')
 })
 
-test('The protocol that most members prefer among those that all support is chosen', () => {
+test('The group selects the most preferred protocol among those that all members support', () => {
   const coordinator = new Coordinator()
   const lists = [protocols('a', 'b', 'c'), protocols('c', 'b'), protocols('c', 'a', 'b')]
   const clients = lists.map((list) => Object.assign(new ClassicClient(coordinator, { joinVersion: 3 }), { protocols: list }))
@@ -142,7 +142,7 @@ test('The protocol that most members prefer among those that all support is chos
   assert.equal(coordinator.joined(joins[0] ?? -1).members[1]?.metadata.toString(), 'c metadata')
 })
 
-test('A protocol that a client names twice counts once', () => {
+test('A protocol that a client lists twice counts once', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator, { joinVersion: 3 })
   client.protocols = protocols('range', 'range')
@@ -151,7 +151,7 @@ test('A protocol that a client names twice counts once', () => {
   assert.equal(coordinator.joined(join).protocolName, 'range')
 })
 
-test('A member that nobody knows is told so, with its id, whether the group is there or not', () => {
+test('An unknown member gets UNKNOWN_MEMBER_ID with its id, whether or not the group exists', () => {
   const coordinator = new Coordinator()
   const stranger = new ClassicClient(coordinator)
   stranger.memberId = 'stranger'
@@ -163,7 +163,7 @@ test('A member that nobody knows is told so, with its id, whether the group is t
   assert.deepEqual([present.errorCode, present.memberId, present.protocolName], [ErrorCode.UNKNOWN_MEMBER_ID, 'stranger', null])
 })
 
-test('Before version 7 there is no null protocol name', () => {
+test('The protocol name is never null before version 7', () => {
   const coordinator = new Coordinator()
   stableGroup(coordinator, 1)
   const stranger = new ClassicClient(coordinator, { joinVersion: 6 })
@@ -171,7 +171,7 @@ test('Before version 7 there is no null protocol name', () => {
   assert.equal(coordinator.joined(stranger.sendJoin()).protocolName, '')
 })
 
-test('An id that was given out is kept for a session, and the rebalance waits for it', () => {
+test('A pending member id lasts one session, and the rebalance waits for it', () => {
   const coordinator = new Coordinator()
   const [leader] = stableGroup(coordinator, 1)
   assert.ok(leader !== undefined)
@@ -186,14 +186,14 @@ test('An id that was given out is kept for a session, and the rebalance waits fo
   assert.equal(coordinator.joined(late.sendJoin()).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('Version 0 has its session timeout as rebalance timeout', () => {
+test('Version 0 uses the session timeout as the rebalance timeout', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator, { joinVersion: 0, sessionTimeoutMs: 7_000, rebalanceTimeoutMs: -1 })
   client.sendJoin()
   assert.equal(coordinator.group().members.rebalanceTimeoutMs(), 7_000)
 })
 
-test('A full group turns new members away and keeps those it has', () => {
+test('A full group rejects new members and keeps existing ones', () => {
   const coordinator = new Coordinator({ groupMaxSize: 2 })
   const [leader] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined)
@@ -202,7 +202,7 @@ test('A full group turns new members away and keeps those it has', () => {
   assert.ok(coordinator.waits(leader.join()))
 })
 
-test('While a group that is too large rebalances, the last to join are turned away and removed', () => {
+test('When an oversized group rebalances, the last members to rejoin are rejected and removed', () => {
   const before = new Coordinator()
   const clients = stableGroup(before, 3)
   const coordinator = before.successor({ groupMaxSize: 2 })
@@ -218,7 +218,7 @@ test('While a group that is too large rebalances, the last to join are turned aw
   assert.equal(coordinator.group().members.size, 2)
 })
 
-test('Of two joins of one member the later is answered with the generation, the earlier is told to join again', () => {
+test('When a member joins twice, the first request gets REBALANCE_IN_PROGRESS and the second gets the generation', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator)
   const first = client.join()
@@ -228,7 +228,7 @@ test('Of two joins of one member the later is answered with the generation, the 
   assert.equal(coordinator.joined(second).generationId, 1)
 })
 
-test('A new member that nobody hears of is forgotten after five minutes, though its join waits', () => {
+test('A new member expires after five minutes even though its join is pending', () => {
   const coordinator = new Coordinator()
   const [leader] = stableGroup(coordinator, 1, { rebalanceTimeoutMs: 3_600_000 })
   assert.ok(leader !== undefined)
@@ -242,13 +242,13 @@ test('A new member that nobody hears of is forgotten after five minutes, though 
   assert.deepEqual([coordinator.joined(join).errorCode, coordinator.joined(join).memberId], [ErrorCode.UNKNOWN_MEMBER_ID, ''])
 })
 
-test('Ids that would be too long to be said are refused', () => {
+test('A join is rejected if the member id would be too long to encode', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator, { clientId: 'x'.repeat(32_767) })
   assert.equal(coordinator.joined(client.sendJoin()).errorCode, ErrorCode.INVALID_REQUEST)
 })
 
-test('An id that is pending cannot become that of a static member', () => {
+test('A static member cannot use a pending member id', () => {
   const coordinator = new Coordinator()
   const memberId = coordinator.joined(new ClassicClient(coordinator).sendJoin()).memberId
   const fixed = new ClassicClient(coordinator, { groupInstanceId: 'one' })

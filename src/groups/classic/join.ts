@@ -17,16 +17,16 @@ import { awaitPendingMember, keepMemberFor } from './session.ts'
 
 type Join = Asked<'joinGroup'>
 
-/** From this version on a dynamic member has to join with the id that it was given (KIP-394). */
+/** The first version in which a new dynamic member must rejoin with its assigned id (KIP-394). */
 export const versionOfRequiredMemberId = 4
-/** Before this version the session timeout is the rebalance timeout, too. */
+/** Before this version, the session timeout is also the rebalance timeout. */
 const versionOfRebalanceTimeout = 1
-/** How long a member that nobody has told its id stays while its join waits (GroupCoordinatorConfig.CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS). */
+/** How long a new member's first join may stay pending (GroupCoordinatorConfig.CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS). */
 export const newMemberJoinTimeoutMs: Millis = 5 * 60_000
 
 /**
- * JoinGroup 0 to 9: into a new group, into one that has offsets only, or into one of members of the same protocol type with a protocol in common.
- * The answer waits until the rebalance that it starts, or takes part in, has its members. A consumer group without members makes way.
+ * JoinGroup 0 to 9. A member can join a new group, a simple group, or a group with the same protocol type and a protocol in common. The
+ * response is deferred until the join phase of the rebalance completes. An empty consumer group with the same id is replaced.
  */
 export function joinGroup(state: GroupsState, turn: Turn, asked: Join): void {
   const { request } = asked
@@ -42,7 +42,7 @@ export function joinGroup(state: GroupsState, turn: Turn, asked: Join): void {
   joinTo(state, turn, made, asked)
 }
 
-/** What is wrong with a request, whatever the group. */
+/** Validates the request independently of the group's state. */
 export function joinError(settings: GroupSettings, { groupId, sessionTimeoutMs }: GroupRequest<'joinGroup'>): ErrorCode {
   if (groupId === '') return ErrorCode.INVALID_GROUP_ID
   const { groupMinSessionTimeoutMs: least, groupMaxSessionTimeoutMs: most } = settings
@@ -57,8 +57,8 @@ function joinTo(state: GroupsState, turn: Turn, group: ClassicGroup, asked: Join
 }
 
 /**
- * While a rebalance is prepared, those who have joined are counted, not the members: so a group that has grown too large (its limit was lowered) loses
- * whoever comes last. Otherwise members stay, and others come in up to the limit (GroupMetadataManager.acceptJoiningMember).
+ * Enforces `group.max.size` (GroupMetadataManager.acceptJoiningMember). In PreparingRebalance only rejoined members count, so a group whose
+ * limit was lowered loses the members that rejoin last. In other states, existing members stay and new ones join up to the limit.
  */
 function hasRoom({ state, members }: ClassicGroup, memberId: string, sizeMax: number): boolean {
   switch (state) {
@@ -78,7 +78,7 @@ function turnAway(state: GroupsState, turn: Turn, group: ClassicGroup, asked: Jo
   if (member !== undefined) removeMember(state, turn, group, member)
   else group.remove(memberId)
   refuseJoin(turn, waitingOf(asked), ErrorCode.GROUP_MAX_SIZE_REACHED, noMemberId)
-  // It may have been the last that the others waited for
+  // The rebalance may have been waiting only for this member
   maybeCompleteJoin(state, turn, group)
 }
 
@@ -89,7 +89,7 @@ function joinAsNew(state: GroupsState, turn: Turn, group: ClassicGroup, asked: J
     return refuseJoin(turn, waitingOf(asked), ErrorCode.INCONSISTENT_GROUP_PROTOCOL, noMemberId)
   }
   const memberId = newMemberId(state.world.entropy, groupInstanceId ?? context.clientId)
-  // Both parts may be as long as a string can be; together they must not be longer
+  // The prefix alone may reach the protocol's string limit, so the full id can exceed it
   if (Buffer.byteLength(memberId) > stringBytesMax) return refuseJoin(turn, waitingOf(asked), ErrorCode.INVALID_REQUEST, noMemberId)
   const instance = groupInstanceId === null ? undefined : group.members.byInstance(groupInstanceId)
   if (instance !== undefined)
@@ -98,7 +98,7 @@ function joinAsNew(state: GroupsState, turn: Turn, group: ClassicGroup, asked: J
   addMember(state, turn, group, asked, memberId)
 }
 
-/** As Java writes a UUID. */
+/** Formats the UUID as Java does. */
 function newMemberId(entropy: Entropy, prefix: string): string {
   const hex = Buffer.from(entropy.uuid(), 'base64url').toString('hex')
   return [prefix, hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join('-')
@@ -110,7 +110,7 @@ function requireMemberId(state: GroupsState, turn: Turn, group: ClassicGroup, as
   refuseJoin(turn, waitingOf(asked), ErrorCode.MEMBER_ID_REQUIRED, memberId)
 }
 
-/** What the request says of the member, in bytes of its own: those of the request are a part of what came over the network with it. */
+/** The member's settings from the request. Copies the metadata, because the request's bytes are borrowed from the network buffer. */
 export function termsOf({ request, context }: Join): JoinTerms {
   const { sessionTimeoutMs } = request
   const rebalanceTimeoutMs = context.version >= versionOfRebalanceTimeout ? request.rebalanceTimeoutMs : sessionTimeoutMs
@@ -146,7 +146,7 @@ function joinAgain(state: GroupsState, turn: Turn, group: ClassicGroup, asked: J
   const to = waitingOf(asked)
   if (!group.supportsProtocols(protocolType, protocols)) return refuseJoin(turn, to, ErrorCode.INCONSISTENT_GROUP_PROTOCOL, memberId)
   if (group.members.pendingJoin.has(memberId)) {
-    // Only dynamic members are made to wait for an id: Kafka fails on this, too
+    // Only dynamic members have pending ids. Kafka returns the same error
     if (groupInstanceId !== null) return refuseJoin(turn, to, ErrorCode.UNKNOWN_SERVER_ERROR, noMemberId)
     return addMember(state, turn, group, asked, memberId)
   }
@@ -159,8 +159,8 @@ function joinAgain(state: GroupsState, turn: Turn, group: ClassicGroup, asked: J
 }
 
 /**
- * Whether the generation is what the member joins for: it may not have heard of it. A leader that joins a stable group wants another one, for changes
- * that only it sees, such as of topics.
+ * Whether the join can be served from the current generation, whose response the member may have missed. A leader that rejoins a stable
+ * group always starts a rebalance, because it may have seen changes, such as to topics, that the coordinator cannot see.
  */
 function isContent(group: ClassicGroup, member: ClassicMember, protocols: readonly MemberProtocol[]): boolean {
   if (group.state === 'PreparingRebalance' || !member.matches(protocols)) return false
@@ -170,7 +170,7 @@ function isContent(group: ClassicGroup, member: ClassicMember, protocols: readon
 function updateMember(state: GroupsState, turn: Turn, group: ClassicGroup, member: ClassicMember, asked: Join): void {
   group.members.update(member, termsOf(asked))
   const before = group.members.awaitJoin(member, waitingOf(asked))
-  // Only who asked last is waited for: that answer goes to a connection that was given up, or to a client that joins again
+  // Only the latest join stays pending. The earlier one belongs to an abandoned connection, or to a client that will rejoin
   if (before !== null) refuseJoin(turn, before, ErrorCode.REBALANCE_IN_PROGRESS, member.memberId)
   rebalanceOrCompleteJoin(state, turn, group)
 }

@@ -16,10 +16,10 @@ export interface Left extends Leaver {
   readonly errorCode: ErrorCode
 }
 
-/** From this version on several members can leave at once, static ones by their instance ids alone (KIP-345). */
+/** The first version in which several members can leave at once, static members by instance id alone (KIP-345). */
 const versionOfMembers = 3
 
-/** LeaveGroup 0 to 5. Each member has its own error; why it leaves (KIP-800) changes nothing. */
+/** LeaveGroup 0 to 5. Each member gets its own error code. The reason (KIP-800) is ignored. */
 export function leaveGroup(state: GroupsState, turn: Turn, asked: Leave): void {
   const { request } = asked
   if (request.groupId === '') return answerLeave(turn, asked, { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] })
@@ -36,7 +36,7 @@ export function leaveGroup(state: GroupsState, turn: Turn, asked: Leave): void {
   else if (!group.isEmpty) prepareRebalance(state, turn, group)
 }
 
-/** Also of members of a consumer group. */
+/** The members named in the request. Also used for consumer groups. */
 export function leaversOf({ request, context }: Leave): readonly Leaver[] {
   if (context.version < versionOfMembers) return [{ memberId: request.memberId, groupInstanceId: null }]
   return request.members.map(({ memberId, groupInstanceId }) => ({ memberId, groupInstanceId }))
@@ -55,7 +55,7 @@ function leave(state: GroupsState, turn: Turn, group: ClassicGroup, { memberId, 
   return ErrorCode.NONE
 }
 
-/** An administrator knows instance ids only. */
+/** An admin client identifies a static member by its instance id alone. */
 function memberOf({ members }: ClassicGroup, memberId: string, groupInstanceId: string | null) {
   const byInstance = groupInstanceId === null ? undefined : members.byInstance(groupInstanceId)
   if (memberId === noMemberId) return byInstance ?? ErrorCode.UNKNOWN_MEMBER_ID
@@ -68,7 +68,7 @@ export interface Outcome {
   readonly members: readonly Left[]
 }
 
-/** Old versions have one member, whose error is that of the whole. */
+/** Versions before 3 carry one member, whose error becomes the top-level error. */
 export function answerLeave(turn: Turn, { ticket, context }: Leave, { errorCode, members }: Outcome): void {
   const response: { readonly errorCode: ErrorCode; readonly members?: readonly Left[] } =
     context.version >= versionOfMembers

@@ -12,7 +12,7 @@ function trio(coordinator: Coordinator, options: ClientOptions = quick) {
   return { leader, second, third }
 }
 
-test('A rebalance is over as soon as all members have joined again, and the leader stays', () => {
+test('A rebalance completes as soon as all members have rejoined, and keeps the leader', () => {
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
@@ -25,7 +25,7 @@ test('A rebalance is over as soon as all members have joined again, and the lead
   )
 })
 
-test('Members that do not join again in time are removed, and another leader is found if it was one of them', () => {
+test('Members that do not rejoin in time are removed, and a removed leader is replaced', () => {
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const newcomer = new ClassicClient(coordinator, quick)
@@ -41,7 +41,7 @@ test('Members that do not join again in time are removed, and another leader is 
   assert.equal(leader.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('The rebalance waits for the longest of the rebalance timeouts', () => {
+test('A rebalance waits for the longest rebalance timeout of its members', () => {
   const coordinator = new Coordinator()
   trio(coordinator, { ...quick, sessionTimeoutMs: 60_000 })
   const patient = new ClassicClient(coordinator, { ...quick, rebalanceTimeoutMs: 20_000, sessionTimeoutMs: 60_000 })
@@ -52,7 +52,7 @@ test('The rebalance waits for the longest of the rebalance timeouts', () => {
   assert.equal(coordinator.joined(join).members.length, 1)
 })
 
-test('A follower that joins a stable group as it is hears of its generation again, a leader begins another', () => {
+test('In a stable group, an unchanged follower gets the current generation, and the leader starts a rebalance', () => {
   const coordinator = new Coordinator()
   const { leader, second } = trio(coordinator)
   const again = coordinator.joined(second.join())
@@ -62,7 +62,7 @@ test('A follower that joins a stable group as it is hears of its generation agai
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
-test('A follower that joins with other metadata begins a rebalance', () => {
+test('A follower that rejoins with different metadata starts a rebalance', () => {
   const coordinator = new Coordinator()
   const { second } = trio(coordinator)
   second.protocols = [{ name: 'range', metadata: Buffer.from('other topics') }]
@@ -70,7 +70,7 @@ test('A follower that joins with other metadata begins a rebalance', () => {
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
-test('While syncs are awaited, who joins as it was hears of the generation again, the leader of all members', () => {
+test('In CompletingRebalance, an unchanged member gets the current generation, and the leader also gets the member list', () => {
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
@@ -81,7 +81,7 @@ test('While syncs are awaited, who joins as it was hears of the generation again
   assert.equal(coordinator.joined(second.sendJoin()).generationId, 2)
 })
 
-test('While syncs are awaited, who joins with other protocols begins a rebalance, and waiting syncs hear of it', () => {
+test('In CompletingRebalance, a join with different protocols starts a rebalance and fails pending syncs', () => {
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
@@ -94,7 +94,7 @@ test('While syncs are awaited, who joins with other protocols begins a rebalance
   assert.equal(coordinator.synced(leader.syncAll()).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
 })
 
-test('A group that everybody has left is empty, in a generation of its own, and is so in the log', () => {
+test('When all members leave, the group becomes Empty in a new, persisted generation', () => {
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   coordinator.wall += 500
@@ -115,7 +115,7 @@ test('A group that everybody has left is empty, in a generation of its own, and 
   assert.deepEqual(coordinator.log.at(-1)?.value, expected)
 })
 
-test('Generations go on where an empty group had left them', () => {
+test('Generations continue after a group was empty', () => {
   const coordinator = new Coordinator()
   const [only] = stableGroup(coordinator, 1)
   assert.equal(only?.leave(), ErrorCode.NONE)
@@ -126,7 +126,7 @@ test('Generations go on where an empty group had left them', () => {
   assert.equal(next?.generationId, 3)
 })
 
-test('A group that nobody came to in the end becomes empty by itself', () => {
+test('A group whose only member leaves during the initial delay becomes Empty when the delay ends', () => {
   const coordinator = new Coordinator()
   const client = new ClassicClient(coordinator, { ...quick, joinVersion: 3 })
   const join = client.join()
@@ -138,7 +138,7 @@ test('A group that nobody came to in the end becomes empty by itself', () => {
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 1])
 })
 
-test('A rebalance timeout of nothing, or less, removes who does not join at once, and nothing else', () => {
+test('A zero or negative rebalance timeout keeps members that have joined and sets no deadline in the past', () => {
   for (const rebalanceTimeoutMs of [0, -5_000_000]) {
     const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
     const clients = [0, 1].map(() => new ClassicClient(coordinator, { rebalanceTimeoutMs, joinVersion: 3 }))

@@ -9,32 +9,32 @@ import type { ClassicMember } from './classic-member.ts'
 import { begunMetadata, emptiedMetadata, fits, type GroupMetadata, groupMetadataRecord } from './group-metadata.ts'
 import { askedKey, endSession, joinKey, keepMember, syncKey } from './session.ts'
 
-/** Until what could not be written is tried again, where the group's own timeouts say nothing. */
+/** Minimum delay before the join phase is retried, for groups with a shorter rebalance timeout. */
 const retryMs: Millis = 1_000
 
-/** Who is removed is told so if it waits for an answer (a consumer joins again as a new member then), and has no session any more. */
+/** Removes the member and ends its session. Its pending requests get UNKNOWN_MEMBER_ID, which makes a consumer rejoin as a new member. */
 export function removeMember(state: GroupsState, turn: Turn, group: ClassicGroup, member: ClassicMember): void {
   refuseWaiting(turn, group, member, ErrorCode.UNKNOWN_MEMBER_ID, noMemberId)
   group.remove(member.memberId)
   endSession(state, group.groupId, member.memberId)
 }
 
-/** The members have changed: a rebalance begins, or the one that is being prepared may have what it waits for. */
+/** After a membership change, starts a rebalance, or completes the current join phase if all members have joined. */
 export function rebalanceOrCompleteJoin(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   if (group.canRebalance) prepareRebalance(state, turn, group)
   else maybeCompleteJoin(state, turn, group)
 }
 
 /**
- * All members have to join again. A group that was empty gives others time to come (`group.initial.rebalance.delay.ms`), any other goes on as soon as
- * all have joined, or after the longest of their rebalance timeouts.
+ * Starts a rebalance, in which all members must rejoin. A group that was empty waits `group.initial.rebalance.delay.ms` for more members.
+ * Any other group proceeds when all members have rejoined, or after the longest rebalance timeout.
  */
 export function prepareRebalance(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   const { deadlines, world } = state
   const { groupId, members } = group
   if (group.state === 'CompletingRebalance') abortSyncs(state, turn, group, ErrorCode.REBALANCE_IN_PROGRESS)
   deadlines.cancel(syncKey(groupId))
-  // Whoever asked for one has it: its deadline would end the join phase of this one
+  // This rebalance satisfies a scheduled one, whose deadline would otherwise end the join phase early
   deadlines.cancel(askedKey(groupId))
   const isInitial = group.isEmpty
   group.becomePreparing()
@@ -53,11 +53,11 @@ function awaitJoins({ deadlines }: GroupsState, turn: Turn, { groupId, members }
 }
 
 /**
- * Nobody is assigned anything in this generation: who waits for it hears of the error, and its session begins anew. What members were assigned before
- * they may still have (cooperative ones do), and the group may be upgraded before a leader assigns anything again.
+ * Abandons the generation before it has assignments: pending syncs get `error`, and their sessions restart. Previous assignments are kept,
+ * because cooperative members may still own those partitions and the group may be upgraded before a leader assigns again.
  */
 export function abortSyncs(state: GroupsState, turn: Turn, group: ClassicGroup, error: ErrorCode): void {
-  assert(group.state === 'CompletingRebalance', `${group.groupId}: no sync can be awaited while ${group.state}`)
+  assert(group.state === 'CompletingRebalance', `${group.groupId}: cannot abort syncs in state ${group.state}`)
   for (const member of group.members.all()) {
     const sync = member.awaitingSync
     if (sync === null) continue
@@ -72,10 +72,10 @@ export function maybeCompleteJoin(state: GroupsState, turn: Turn, group: Classic
   if (group.state === 'PreparingRebalance' && group.initialJoin === null && group.members.allJoined) completeJoin(state, turn, group)
 }
 
-/** The delay of an initial rebalance is over: once more the delay if members came meanwhile, as far as their rebalance timeout goes. */
+/** Ends the initial delay, or extends it if members joined meanwhile, up to the rebalance timeout. */
 export function endInitialDelay(state: GroupsState, turn: Turn, group: ClassicGroup): void {
   const { initialJoin, groupId } = group
-  assert(initialJoin !== null, `${groupId}: no initial rebalance has a delay that could end`)
+  assert(initialJoin !== null, `${groupId}: no initial rebalance delay is running`)
   if (!group.newMemberAdded || initialJoin.remainingMs === 0) return completeJoin(state, turn, group)
   group.newMemberAdded = false
   const delayMs = Math.min(state.world.settings.groupInitialRebalanceDelayMs, initialJoin.remainingMs)
@@ -84,12 +84,12 @@ export function endInitialDelay(state: GroupsState, turn: Turn, group: ClassicGr
 }
 
 /**
- * Nobody is waited for any longer: the next generation begins with whoever has joined, and with static members even if they have not. Without anybody
- * the group is empty from now on. If nobody but absent static members is there, they are waited for until their sessions end
- * (GroupMetadataManager.completeClassicGroupJoin).
+ * Ends the join phase (GroupMetadataManager.completeClassicGroupJoin). The next generation contains the members that rejoined, plus all
+ * static members. Without members the group becomes Empty. If only absent static members remain, the join phase continues until their
+ * sessions expire.
  */
 export function completeJoin(state: GroupsState, turn: Turn, group: ClassicGroup): void {
-  assert(group.state === 'PreparingRebalance', `${group.groupId}: no join can be completed while ${group.state}`)
+  assert(group.state === 'PreparingRebalance', `${group.groupId}: cannot complete the join phase in state ${group.state}`)
   const absent = [...group.members.all()].filter((member) => member.awaitingJoin === null && !member.isStatic)
   for (const member of absent) removeMember(state, turn, group, member)
   if (group.members.size === 0) return becomeEmpty(state, turn, group)
@@ -97,7 +97,7 @@ export function completeJoin(state: GroupsState, turn: Turn, group: ClassicGroup
   beginGeneration(state, turn, group)
 }
 
-/** A client's rebalance timeout may be nothing at all, and this may have to be tried until a session ends. */
+/** The delay has a minimum, because a client's rebalance timeout may be zero and the retries may continue until a session expires. */
 function tryAgain({ deadlines }: GroupsState, turn: Turn, { groupId, members }: ClassicGroup): void {
   deadlines.set(joinKey(groupId), turn.now + Math.max(members.rebalanceTimeoutMs(), retryMs), { kind: 'classicRebalance', groupId })
 }
@@ -121,16 +121,16 @@ function beginGeneration(state: GroupsState, turn: Turn, group: ClassicGroup): v
   writeOrTakeOver(state, turn, group, metadata)
 }
 
-/** Members that have not synced after the longest rebalance timeout are removed. */
+/** Sets the sync deadline: members that have not synced after the longest rebalance timeout are removed. */
 export function awaitSyncs({ deadlines }: GroupsState, turn: Turn, { groupId, members }: ClassicGroup): void {
   deadlines.set(syncKey(groupId), turn.now + members.rebalanceTimeoutMs(), { kind: 'classicPendingSync', groupId })
 }
 
-/** A generation too large to be written begins without: the leader's sync will be refused for the same reason, as it is in Kafka. */
+/** A generation whose record is too large starts in memory only. The leader's sync then fails for the same reason, as in Kafka. */
 function writeOrTakeOver(state: GroupsState, turn: Turn, group: ClassicGroup, metadata: GroupMetadata): void {
   const record = groupMetadataRecord(group.groupId, metadata)
   if (fits(record, state.world.settings.recordBatchBytesMax)) {
-    // Should the record come to nothing: its replay takes the deadline away
+    // Retry if the write fails. Replaying the record cancels this deadline
     tryAgain(state, turn, group)
     turn.write(record)
   } else {
@@ -139,7 +139,7 @@ function writeOrTakeOver(state: GroupsState, turn: Turn, group: ClassicGroup, me
   }
 }
 
-/** A rebalance begins at the next wake: for a group whose record is only about to be replayed (conversion from the consumer protocol). */
+/** Schedules a rebalance for the next wake-up. Used by a downgrade, where the classic group exists only after its record is replayed. */
 export function askForRebalance({ deadlines }: GroupsState, turn: Turn, groupId: string): void {
   deadlines.set(askedKey(groupId), turn.now, { kind: 'classicRebalance', groupId })
 }

@@ -6,7 +6,7 @@ import { activateClassicGroups } from './activation.ts'
 import { ClassicClient, Coordinator, hardState, protocols, settle, stableGroup } from './fixture.test.ts'
 import { groupMetadataRecord } from './group-metadata.ts'
 
-test('What a stable group has in the log is what the next coordinator goes on with', () => {
+test('A new coordinator continues a stable group from the log', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -19,7 +19,7 @@ test('What a stable group has in the log is what the next coordinator goes on wi
   }
 })
 
-test('Sessions begin anew with a coordinator, and end for those that are not heard', () => {
+test('A new coordinator restarts all sessions and expires silent members', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -33,7 +33,7 @@ test('Sessions begin anew with a coordinator, and end for those that are not hea
   assert.equal(follower.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('A generation that has begun without being assigned anything is followed by the next, with the same members', () => {
+test('A new coordinator rebalances a generation without assignments, with the same members', () => {
   const coordinator = new Coordinator()
   const clients = [0, 1, 2].map(() => new ClassicClient(coordinator))
   const joins = clients.map((client) => client.join())
@@ -50,7 +50,7 @@ test('A generation that has begun without being assigned anything is followed by
   )
 })
 
-test('Members of a begun generation that have not heard of it join the next', () => {
+test('Members that missed the response for a started generation join the next one', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const clients = [0, 1].map(() => new ClassicClient(coordinator, { rebalanceTimeoutMs: 5_000 }))
   const [deaf, leader] = clients
@@ -69,7 +69,7 @@ test('Members of a begun generation that have not heard of it join the next', ()
   )
 })
 
-test('The leader of a begun generation is the leader after a change of coordinator, though it did not come first', () => {
+test('The leader of a started generation stays the leader after a failover, even if it did not join first', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const [first, second] = stableGroup(coordinator, 2, { rebalanceTimeoutMs: 60_000 })
   assert.ok(first !== undefined && second !== undefined)
@@ -88,14 +88,14 @@ test('The leader of a begun generation is the leader after a change of coordinat
   assert.equal(next.synced(second.syncAll()).errorCode, ErrorCode.NONE)
 })
 
-test('A group that grew too large for its limit rebalances as soon as it is coordinated', () => {
+test('A new coordinator rebalances a group above group.max.size', () => {
   const coordinator = new Coordinator()
   stableGroup(coordinator, 3)
   assert.equal(coordinator.successor({ groupMaxSize: 3 }).group().state, 'Stable')
   assert.equal(coordinator.successor({ groupMaxSize: 2 }).group().state, 'PreparingRebalance')
 })
 
-test('A tombstone ends a group, and nothing is due for it any more', () => {
+test('A tombstone deletes the group and cancels its deadlines', () => {
   const coordinator = new Coordinator()
   const [only] = stableGroup(coordinator, 1)
   assert.equal(only?.leave(), ErrorCode.NONE)
@@ -107,7 +107,7 @@ test('A tombstone ends a group, and nothing is due for it any more', () => {
   coordinator.decide((turn) => turn.write(groupMetadataRecord('never there', null)))
 })
 
-test('Records of old Kafkas have no rebalance timeout and no time', () => {
+test('Records from old Kafka versions load without a rebalance timeout or a timestamp', () => {
   const member = {
     memberId: 'm',
     groupInstanceId: null,
@@ -128,7 +128,7 @@ test('Records of old Kafkas have no rebalance timeout and no time', () => {
   assert.equal(coordinator.group().generationId, 6)
 })
 
-test('When a group cannot be written, its members may join it all the same, and are in the log with their generation', () => {
+test('If writing a new group fails, members can still join and are persisted with their generation', () => {
   const coordinator = new Coordinator()
   coordinator.failing = true
   const client = new ClassicClient(coordinator)
@@ -139,7 +139,7 @@ test('When a group cannot be written, its members may join it all the same, and 
   assert.deepEqual(hardState(coordinator.successor().group()), hardState(coordinator.group()))
 })
 
-test('When a generation cannot be written, nobody is in it, and it begins when the members have joined again', () => {
+test('If writing a generation fails, it does not start until the members rejoin', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
   const before = hardState(coordinator.group())
@@ -159,7 +159,7 @@ test('When a generation cannot be written, nobody is in it, and it begins when t
   )
 })
 
-test('When a generation cannot be written and nobody joins again, the group is empty in the end', () => {
+test('If writing a generation fails and no member rejoins, the group becomes Empty', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
   clients[0]?.join()
@@ -171,7 +171,7 @@ test('When a generation cannot be written and nobody joins again, the group is e
   assert.equal(coordinator.group().state, 'Empty')
 })
 
-test('When assignments cannot be written, nobody has them, and leader and followers sync again', () => {
+test('If writing the assignments fails, no member gets them and all members sync again', () => {
   const coordinator = new Coordinator()
   const clients = [0, 1].map(() => new ClassicClient(coordinator))
   const [leader, follower] = clients
@@ -190,7 +190,7 @@ test('When assignments cannot be written, nobody has them, and leader and follow
   assert.equal(coordinator.synced(again).assignment.toString(), `${follower.memberId} in 1`)
 })
 
-test("When a static member's new id cannot be written, the member is given another", () => {
+test("If writing a static member's new id fails, the member gets another id", () => {
   const coordinator = new Coordinator()
   const before = new ClassicClient(coordinator, { groupInstanceId: 'one' })
   settle([before], () => coordinator.pass(6_000))
@@ -204,7 +204,7 @@ test("When a static member's new id cannot be written, the member is given anoth
   assert.equal(before.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
 })
 
-test('When becoming empty cannot be written, it is tried again', () => {
+test('A failed write of the Empty state is retried', () => {
   const coordinator = new Coordinator()
   const [only] = stableGroup(coordinator, 1)
   coordinator.failing = true
@@ -215,7 +215,7 @@ test('When becoming empty cannot be written, it is tried again', () => {
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 2])
 })
 
-test('A coordinator that leads again begins with what the log has', () => {
+test('A reactivated coordinator resets the group to its persisted state', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
   const before = hardState(coordinator.group())
@@ -232,7 +232,7 @@ test('A coordinator that leads again begins with what the log has', () => {
   )
 })
 
-/** Members that do whatever comes to their minds, in groups that change coordinators and cannot always write. */
+/** Runs random client actions against a group, with coordinator failovers and failed writes. */
 function wander(seed: number): void {
   const random = new Prng(seed)
   let coordinator = new Coordinator({ groupMaxSize: 5 })
@@ -259,7 +259,7 @@ function wander(seed: number): void {
         if (!told.has(client.generationId))
           assert.ok(client.generationId > highest || highest === 0, `generation ${client.generationId} after ${highest}`)
         highest = Math.max(highest, client.generationId)
-        // Static members come and go under other ids within a generation
+        // Compare sizes only, because static members change their ids within a generation
         const size = String(members.length)
         assert.equal(told.get(client.generationId) ?? size, size)
         told.set(client.generationId, size)
@@ -291,15 +291,15 @@ function wander(seed: number): void {
     const folded = coordinator.successor({ groupMaxSize: 100 }).state.groups.get('g')
     assert.equal(folded?.type, 'classic')
     assert.deepEqual([folded.generationId, folded.protocolName], [group.generationId, group.protocolName])
-    // Who has begun and assigned nothing begins once more
+    // A new coordinator rebalances a generation that has no assignments
     assert.equal(folded.state, group.state === 'CompletingRebalance' ? 'PreparingRebalance' : group.state)
   }
-  // Whatever happened, the group settles when the faults are over
+  // The group must stabilize once the faults stop
   coordinator.pass(120_000)
   for (const client of clients) client.memberId = ''
   settle(clients.slice(0, 4), () => coordinator.pass(7_000))
 }
 
-test('No generation is given out twice, and the fold of the log is the group, whatever happens', () => {
+test('Under random faults, no generation is issued twice and replaying the log reproduces the group', () => {
   for (let seed = 1; seed <= 40; seed += 1) wander(seed)
 })

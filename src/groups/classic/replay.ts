@@ -4,8 +4,9 @@ import { ClassicGroup } from './classic-group.ts'
 import { cancelDeadlines, joinKey } from './session.ts'
 
 /**
- * The last record of a group is what it is. On the coordinator it was decided by the very group that takes it over. A group of another type under the
- * same id was ended by tombstones before; should they have been compacted away, this ends it.
+ * Replays a GroupMetadata record, which replaces the group's persisted state. On the active coordinator, the group that applies the record
+ * also produced it. A consumer group with the same id is normally deleted by earlier tombstones; if compaction removed those, this record
+ * replaces it.
  */
 export function replayGroupMetadata(state: GroupsState, { key, value }: GroupRecordOf<'groupMetadata'>): void {
   const before = state.groups.get(key.group)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ClassicClient, Coordinator, settle } from './fixture.test.ts'
 
-test('A thousand members join, sync, send heartbeats and rebalance without work that grows with their square', () => {
+test('1,000 members join, sync, send heartbeats and rebalance without quadratic work', () => {
   const coordinator = new Coordinator()
   const clients = Array.from({ length: 1_000 }, () => new ClassicClient(coordinator))
   settle(clients, () => coordinator.pass(6_000))

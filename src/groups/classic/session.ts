@@ -4,27 +4,27 @@ import type { Turn } from '../turn.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicMember } from './classic-member.ts'
 
-/** Ids may have any characters in them: the length in front keeps two pairs from having one key. */
+/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
 function sessionKey(groupId: string, memberId: string): string {
   return `classic-session:${groupId.length}:${groupId}:${memberId}`
 }
 
-/** Until when the join phase of the group may last. */
+/** Key of the deadline for the join phase. */
 export function joinKey(groupId: string): string {
   return `classic-join:${groupId}`
 }
 
-/** A rebalance that was asked for, and begins at the next wake. */
+/** Key of the deadline that starts a scheduled rebalance. */
 export function askedKey(groupId: string): string {
   return `classic-asked:${groupId}`
 }
 
-/** Until when all members of the generation have to have synced. */
+/** Key of the deadline by which all members of the generation must sync. */
 export function syncKey(groupId: string): string {
   return `classic-sync:${groupId}`
 }
 
-/** The member has been heard: it is a member for another session at least. */
+/** Restarts the member's session timeout. */
 export function keepMember(
   state: GroupsState,
   now: Millis,
@@ -38,7 +38,7 @@ export function keepMemberFor(state: GroupsState, now: Millis, groupId: string, 
   state.deadlines.set(sessionKey(groupId, memberId), now + Math.max(timeoutMs, 0), { kind: 'classicSession', groupId, memberId })
 }
 
-/** An id that was given out has to be used within the session that was asked for. */
+/** A pending member id expires after the session timeout of the request that obtained it. */
 export function awaitPendingMember(state: GroupsState, now: Millis, groupId: string, memberId: string, timeoutMs: Millis): void {
   state.deadlines.set(sessionKey(groupId, memberId), now + timeoutMs, { kind: 'classicPendingJoin', groupId, memberId })
 }
@@ -48,8 +48,8 @@ export function endSession(state: GroupsState, groupId: string, memberId: string
 }
 
 /**
- * A member that commits is alive (OffsetMetadataManager.validateOffsetCommit): its session begins anew, also while a rebalance is being prepared. Who is
- * no member of this group is passed over.
+ * An offset commit renews the member's session, also in PreparingRebalance (OffsetMetadataManager.validateOffsetCommit). Unknown members
+ * are ignored.
  */
 export function refreshSession(state: GroupsState, turn: Turn, group: ClassicGroup, memberId: string): void {
   if (group.state !== 'Stable' && group.state !== 'PreparingRebalance') return
@@ -57,7 +57,7 @@ export function refreshSession(state: GroupsState, turn: Turn, group: ClassicGro
   if (member !== undefined) keepMember(state, turn.now, group.groupId, member)
 }
 
-/** Nothing is due for this group any more. */
+/** Cancels all deadlines of the group. */
 export function cancelDeadlines(state: GroupsState, group: ClassicGroup): void {
   const { groupId, members } = group
   for (const { memberId } of members.all()) endSession(state, groupId, memberId)

@@ -11,7 +11,7 @@ function pair(coordinator: Coordinator, options: ClientOptions = {}) {
   return { leader, follower }
 }
 
-test('A member that is not heard for a session is removed, and the others join again', () => {
+test('A member whose session expires is removed, and the others rejoin', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator)
   coordinator.pass(5_000)
@@ -23,7 +23,7 @@ test('A member that is not heard for a session is removed, and the others join a
   assert.equal(leader.generationId, 2)
 })
 
-test('Heartbeats are answered by the state of the group, and keep the member in all of them', () => {
+test('Heartbeats renew the session in every group state, and their error code reflects the state', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
@@ -55,7 +55,7 @@ test('Heartbeats with the wrong group, member or generation are refused', () => 
   assert.equal(errorOf({}), ErrorCode.NONE)
 })
 
-test('A member whose join or sync waits does not have to be heard', () => {
+test('A member with a pending join or sync needs no heartbeats', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
@@ -76,7 +76,7 @@ test('A member whose join or sync waits does not have to be heard', () => {
   assert.deepEqual([leader.heartbeat(), follower.heartbeat()], [ErrorCode.NONE, ErrorCode.NONE])
 })
 
-test('The join of the last member that was missing, or its end, lets the rebalance go on', () => {
+test('A rebalance completes when the session of the last missing member expires', () => {
   const coordinator = new Coordinator()
   const { leader } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
@@ -85,7 +85,7 @@ test('The join of the last member that was missing, or its end, lets the rebalan
   assert.equal(leader.members.length, 1)
 })
 
-test('A member that commits is alive, also while a rebalance is prepared', () => {
+test('An offset commit renews the session', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator)
   for (let commits = 0; commits < 3; commits += 1) {
@@ -97,7 +97,7 @@ test('A member that commits is alive, also while a rebalance is prepared', () =>
   assert.equal(follower.heartbeat(), ErrorCode.NONE)
 })
 
-test('A member that leaves makes the others join again, in every version', () => {
+test('LeaveGroup starts a rebalance, in every version', () => {
   for (const version of [0, 1, 2, 3, 4, 5]) {
     const coordinator = new Coordinator()
     const { leader, follower } = pair(coordinator)
@@ -107,7 +107,7 @@ test('A member that leaves makes the others join again, in every version', () =>
   }
 })
 
-test('Leaving a group that is not there is an error of each member', () => {
+test('Leaving an unknown group returns an error for each member', () => {
   const coordinator = new Coordinator()
   const stranger = new ClassicClient(coordinator)
   stranger.memberId = 'stranger'
@@ -126,7 +126,7 @@ test('Leaving a group that is not there is an error of each member', () => {
   })
 })
 
-test('Who leaves while its join or sync waits is told that it is no member', () => {
+test("Leaving fails the member's pending join or sync with UNKNOWN_MEMBER_ID", () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator)
   const rejoin = leader.join()
@@ -141,13 +141,13 @@ test('Who leaves while its join or sync waits is told that it is no member', () 
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('An id that is pending can be given back', () => {
+test('LeaveGroup removes a pending member id', () => {
   const coordinator = new Coordinator()
   const { leader } = pair(coordinator)
   const late = new ClassicClient(coordinator)
   late.memberId = coordinator.joined(late.sendJoin()).memberId
   assert.equal(late.leave(), ErrorCode.NONE)
   assert.ok(!coordinator.group().members.pendingJoin.has(late.memberId))
-  // As in Kafka, whose members have to join again for it
+  // As in Kafka, this starts a rebalance
   assert.equal(leader.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
 })

@@ -1,8 +1,8 @@
 import { ClassicGroup } from './classic-group.ts'
 
 /**
- * A group that nobody has joined: it has offsets, committed without a generation. It exists as long as they do, and has no record of its own; the first
- * JoinGroup makes an ordinary group of it.
+ * Creates a simple group: one that has only offsets, committed without a generation. It has no record of its own, and exists as long as its
+ * offsets do. The first JoinGroup makes it a regular group.
  */
 export function createSimpleGroup(groupId: string): ClassicGroup {
   return new ClassicGroup(groupId)

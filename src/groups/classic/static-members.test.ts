@@ -10,12 +10,12 @@ function statics(coordinator: Coordinator, count: number, options: ClientOptions
   return clients
 }
 
-/** The same instance after a restart: without the id it had. */
+/** The same instance after a restart, without its member id. */
 function restarted(client: ClassicClient, options: ClientOptions = {}): ClassicClient {
   return new ClassicClient(client.coordinator, { ...client.options, ...options })
 }
 
-test('A static follower that comes back without its id changes nothing but its id', () => {
+test('A restarted static follower gets a new member id and causes no rebalance', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -35,7 +35,7 @@ test('A static follower that comes back without its id changes nothing but its i
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
 })
 
-test('Who uses the id of before is fenced, in every request', () => {
+test('The old member id is fenced in every request type', () => {
   const coordinator = new Coordinator()
   const [, follower] = statics(coordinator, 2)
   assert.ok(follower !== undefined)
@@ -51,7 +51,7 @@ test('Who uses the id of before is fenced, in every request', () => {
   assert.equal(coordinator.group().commitError({ ...caller, memberId: again.memberId }, null), ErrorCode.NONE)
 })
 
-test('Who waits under the id of before is fenced, too', () => {
+test('A pending join of the old member id is fenced', () => {
   const coordinator = new Coordinator()
   const first = new ClassicClient(coordinator, { groupInstanceId: 'one' })
   const join = first.join()
@@ -63,7 +63,7 @@ test('Who waits under the id of before is fenced, too', () => {
   assert.equal(coordinator.group().members.size, 1)
 })
 
-test('A static leader that comes back is told from version 9 on that it leads and must not assign', () => {
+test('From version 9, a restarted static leader learns that it leads and must skip the assignment', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -75,7 +75,7 @@ test('A static leader that comes back is told from version 9 on that it leads an
   assert.equal(coordinator.group().leaderId, response.memberId)
 })
 
-test('Before version 9 a static leader that comes back takes itself for a follower', () => {
+test('Before version 9, a restarted static leader acts as a follower', () => {
   const coordinator = new Coordinator()
   const [leader] = statics(coordinator, 2)
   assert.ok(leader !== undefined)
@@ -84,7 +84,7 @@ test('Before version 9 a static leader that comes back takes itself for a follow
   assert.equal(coordinator.group().leaderId, response.memberId)
 })
 
-test('A static member that comes back with another choice of protocols begins a rebalance', () => {
+test('A static member that returns and changes the selected protocol starts a rebalance', () => {
   const coordinator = new Coordinator()
   const clients = [0, 1].map((at) =>
     Object.assign(new ClassicClient(coordinator, { groupInstanceId: `i${at}` }), { protocols: protocols('range', 'sticky') }),
@@ -96,7 +96,7 @@ test('A static member that comes back with another choice of protocols begins a 
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
-test('A static member that comes back between a generation and its assignments begins another, for the leader may be assigning to its old id', () => {
+test('A static member that returns in CompletingRebalance starts a rebalance, because the leader may assign to its old id', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -111,7 +111,7 @@ test('A static member that comes back between a generation and its assignments b
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.FENCED_INSTANCE_ID)
 })
 
-test('Static members that do not join again stay until their session ends', () => {
+test('Static members that do not rejoin stay until their sessions expire', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const [leader, follower] = statics(coordinator, 2, { rebalanceTimeoutMs: 1_000, sessionTimeoutMs: 10_000 })
   assert.ok(leader !== undefined && follower !== undefined)
@@ -122,7 +122,7 @@ test('Static members that do not join again stay until their session ends', () =
   assert.ok(coordinator.group().members.has(follower.memberId))
 })
 
-test('When only absent static members are left, nobody is told of a generation, and their sessions end in an empty group', () => {
+test('With only absent static members left, no generation starts, and the group becomes Empty when their sessions expire', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const [leader, follower] = statics(coordinator, 2, { rebalanceTimeoutMs: 1_000, sessionTimeoutMs: 10_000 })
   assert.ok(leader !== undefined && follower !== undefined)
@@ -135,7 +135,7 @@ test('When only absent static members are left, nobody is told of a generation, 
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 2])
 })
 
-test('A static member with an id has to be the one that has the instance', () => {
+test("A static member's id must match the owner of its instance id", () => {
   const coordinator = new Coordinator()
   const [first, second] = statics(coordinator, 2)
   assert.ok(first !== undefined && second !== undefined)
@@ -147,7 +147,7 @@ test('A static member with an id has to be the one that has the instance', () =>
   assert.equal(coordinator.joined(thief.sendJoin()).errorCode, ErrorCode.FENCED_INSTANCE_ID)
 })
 
-test('An administrator removes static members by their instance ids, each with its own error', () => {
+test('An admin client removes static members by instance id, with an error code for each', () => {
   const coordinator = new Coordinator()
   const [first, second] = statics(coordinator, 2)
   assert.ok(first !== undefined && second !== undefined)
@@ -165,7 +165,7 @@ test('An administrator removes static members by their instance ids, each with i
   assert.equal(second.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
 })
 
-test('A static member is the same after a change of coordinator', () => {
+test('Static membership survives a coordinator failover', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
@@ -206,7 +206,7 @@ test('A static member that returns with other topics starts a rebalance', () => 
   }
 })
 
-test('A static member that returns with the same topics starts no rebalance, whatever else its metadata says', () => {
+test('A static member that returns with the same topics starts no rebalance, even if other metadata differs', () => {
   for (const metadata of [
     writeSubscription(3, { topics: ['a', 'b'], ownedPartitions: [], generationId: -1, userData: Buffer.from('new'), rackId: 'r' }),
     writeSubscription(0, { topics: ['b', 'a', 'b'] }),

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ClassicClient, type ClientOptions, Coordinator, stableGroup } from './fixture.test.ts'
 
-/** Two members that have heard of their generation, and have not synced. */
+/** Two members that have joined a generation and have not synced. */
 function joinedPair(coordinator: Coordinator, options: ClientOptions = {}) {
   const [leader, follower] = [0, 1].map(() => new ClassicClient(coordinator, options))
   assert.ok(leader !== undefined && follower !== undefined)
@@ -15,7 +15,7 @@ function joinedPair(coordinator: Coordinator, options: ClientOptions = {}) {
   return { leader, follower }
 }
 
-test('Followers wait for the leader, and everybody is given its own assignment', () => {
+test('Followers wait for the leader, and each member gets its own assignment', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = joinedPair(coordinator)
   const waiting = follower.sync()
@@ -28,7 +28,7 @@ test('Followers wait for the leader, and everybody is given its own assignment',
   assert.equal(coordinator.log.at(-1)?.value?.leader, leader.memberId)
 })
 
-test('In a stable group a sync is answered with the assignment that is there', () => {
+test('In a stable group, SyncGroup returns the existing assignment', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = joinedPair(coordinator)
   leader.syncAll()
@@ -36,7 +36,7 @@ test('In a stable group a sync is answered with the assignment that is there', (
   assert.equal(coordinator.synced(follower.sync()).errorCode, ErrorCode.NONE)
 })
 
-test('Members that the leader forgets are assigned nothing, and what it assigns to strangers is dropped', () => {
+test('Members that the leader omits get an empty assignment, and assignments to unknown members are dropped', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = joinedPair(coordinator)
   leader.sync({ stranger: 'everything' })
@@ -44,7 +44,7 @@ test('Members that the leader forgets are assigned nothing, and what it assigns 
   assert.equal(coordinator.log.at(-1)?.value?.members.length, 2)
 })
 
-test('Syncs that do not fit the group are refused', () => {
+test('SyncGroup with the wrong group, member, generation or protocol is rejected', () => {
   const coordinator = new Coordinator()
   const { leader } = joinedPair(coordinator)
   const request = {
@@ -68,14 +68,14 @@ test('Syncs that do not fit the group are refused', () => {
   assert.equal(errorOf({ protocolType: 'consumer' }), ErrorCode.NONE)
 })
 
-test('While a rebalance is prepared a sync hears of it', () => {
+test('SyncGroup in PreparingRebalance returns REBALANCE_IN_PROGRESS', () => {
   const coordinator = new Coordinator()
   const [leader, follower] = stableGroup(coordinator, 2)
   leader?.join()
   assert.equal(coordinator.synced(follower?.sync() ?? -1).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
 })
 
-test('Members that do not sync within the rebalance timeout are removed, the others join again', () => {
+test('Members that do not sync within the rebalance timeout are removed, and the others rejoin', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   leader.syncAll()
@@ -86,7 +86,7 @@ test('Members that do not sync within the rebalance timeout are removed, the oth
   assert.equal(follower.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
-test('A leader that does not sync is removed, and waiting followers hear of the rebalance', () => {
+test('A leader that does not sync is removed, and waiting followers get REBALANCE_IN_PROGRESS', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   const sync = follower.sync()
@@ -98,7 +98,7 @@ test('A leader that does not sync is removed, and waiting followers hear of the 
   assert.equal(follower.generationId, 2)
 })
 
-test('When all have synced nothing is due but their sessions', () => {
+test('After all members have synced, only session deadlines remain', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   const sync = follower.sync()
@@ -109,7 +109,7 @@ test('When all have synced nothing is due but their sessions', () => {
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
 })
 
-test('Of two syncs of one member the later is answered', () => {
+test('When a member syncs twice, the second request gets the assignment', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = joinedPair(coordinator)
   const syncs = [follower.sync(), follower.sync()]
@@ -118,7 +118,7 @@ test('Of two syncs of one member the later is answered', () => {
   assert.equal(coordinator.synced(syncs[1] ?? -1).errorCode, ErrorCode.NONE)
 })
 
-test('Assignments too large for a batch are an error for all that wait, and the group rebalances', () => {
+test('Assignments too large for a batch fail all pending syncs, and the group rebalances', () => {
   const coordinator = new Coordinator({ recordBatchBytesMax: 2_000 })
   const { leader, follower } = joinedPair(coordinator)
   const written = coordinator.log.length
@@ -133,7 +133,7 @@ test('Assignments too large for a batch are an error for all that wait, and the 
   assert.equal(leader.generationId, 2)
 })
 
-test('Members too large for a batch are told of a generation that cannot become stable', () => {
+test('A generation whose members are too large for a batch starts but cannot become Stable', () => {
   const coordinator = new Coordinator({ recordBatchBytesMax: 300 })
   const { leader, follower } = joinedPair(coordinator)
   assert.equal(coordinator.group().generationId, 1)

@@ -11,7 +11,9 @@ import { keepMember, syncKey } from './session.ts'
 
 type Sync = Asked<'syncGroup'>
 
-/** SyncGroup 0 to 5: the leader brings the assignments of all, everybody is given its own once the log has them. Followers wait for the leader. */
+/**
+ * SyncGroup 0 to 5. The leader sends all assignments, and each member gets its own once they are in the log. Followers wait for the leader.
+ */
 export function syncGroup(state: GroupsState, turn: Turn, asked: Sync): void {
   const { request } = asked
   const to = waitingOf(asked)
@@ -43,12 +45,12 @@ function hasSynced({ deadlines }: GroupsState, { groupId, members }: ClassicGrou
 }
 
 function awaitSync(turn: Turn, member: ClassicMember, asked: Sync): void {
-  // Only who asked last is waited for, as with joins
+  // Only the latest sync stays pending, as with joins
   if (member.awaitingSync !== null) refuseSync(turn, member.awaitingSync, ErrorCode.REBALANCE_IN_PROGRESS)
   member.awaitingSync = waitingOf(asked)
 }
 
-/** Members that the leader has forgotten are assigned nothing; what it assigns to others is dropped. */
+/** Members that the leader omits get an empty assignment. Assignments to unknown members are dropped. */
 function assign(state: GroupsState, turn: Turn, group: ClassicGroup, assignments: GroupRequest<'syncGroup'>['assignments']): void {
   const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]))
   const metadata = assignedMetadata(group, byMember, state.world.wallTime())
@@ -64,7 +66,7 @@ function assign(state: GroupsState, turn: Turn, group: ClassicGroup, assignments
     if (member === undefined || sync === null) continue
     member.awaitingSync = null
     answerSync(turn, sync, metadata, assignment)
-    // Its session may have ended while it waited, which was passed over then
+    // A session deadline that expired while the sync was pending was ignored, so set a new one
     keepMember(state, turn.now, group.groupId, member)
   }
 }

@@ -2,13 +2,16 @@ import type { GroupsState } from '../state.ts'
 import type { Turn } from '../turn.ts'
 import { awaitRevocation, keepMember } from './sessions.ts'
 
-/** This node coordinates the groups from now on: all members have their whole session, and those that have to give partitions up their whole time to do so. */
+/**
+ * Called when this broker becomes the coordinator. Every member gets a full session, and a full rebalance timeout if it must revoke
+ * partitions.
+ */
 export function activateConsumerGroups(state: GroupsState, turn: Turn): void {
   for (const group of state.groups.values()) {
     if (group.type !== 'consumer') continue
     for (const member of group.members.values()) {
       keepMember(state, turn, group.groupId, member)
-      // A static member that is away has nothing to give up: its session alone decides, as it did where it left
+      // A static member that left temporarily has nothing to revoke, so only its session applies, as on the previous coordinator
       if (member.state === 'unrevoked' && member.pendingRevocation.size > 0) awaitRevocation(state, turn, group.groupId, member)
     }
   }

@@ -3,12 +3,12 @@ import type { OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import { type ConsumerMember, speaksClassic } from './consumer-member.ts'
 
-/** Members of the consumer protocol have to know of member epochs when they commit (KIP-848). */
+/** The first OffsetCommit version with member epochs, which consumer-protocol members must use (KIP-848). */
 const commitVersionMin = 9
 
 /**
- * Who may commit (ConsumerGroup.validateOffsetCommit). A member at its epoch may commit anything; one that has not heard of its newest epoch yet may commit
- * for a partition that it has had since the epoch that it knows (KIP-1251), so it cannot overwrite what another member has committed meanwhile.
+ * Validates an offset commit (ConsumerGroup.validateOffsetCommit). A member may commit any partition with its current epoch. With an older
+ * epoch, it may commit only partitions that it has owned since that epoch (KIP-1251), so it cannot overwrite another member's commit.
  */
 export function commitErrorOf(group: ConsumerGroup, caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode {
   const epoch = caller.generationIdOrMemberEpoch
@@ -26,7 +26,7 @@ function isAssignedSince(member: ConsumerMember, epoch: number, { topicId, parti
   return since !== undefined && epoch >= since
 }
 
-/** ConsumerGroup.validateOffsetFetch; versions of the request that know no members say null. */
+/** ConsumerGroup.validateOffsetFetch. `memberId` is null in request versions that lack the field. */
 export function fetchErrorOf(group: ConsumerGroup, memberId: string | null, memberEpoch: number): ErrorCode {
   if (memberId === null && memberEpoch < 0) return ErrorCode.NONE
   const member = memberId === null ? undefined : group.members.get(memberId)

@@ -11,55 +11,58 @@ import { groupTombstones } from './records.ts'
 
 export type ConsumerGroupStateName = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead'
 
-/** What a regular expression matched when it was last looked at. */
+/** The topics that a regular expression matched when it was last resolved. */
 export interface ResolvedRegex {
   readonly topics: ReadonlySet<string>
-  /** Of the metadata at that time; Kafka's own counting, and of no use here. */
+  /** Kafka's metadata version at that time. Unused here. */
   readonly version: number
   readonly timestamp: Timestamp
 }
 
 export const noTarget: MemberAssignment = new Map()
 
-/** Of a group that nothing has been written of: group and assignment epoch, as in Kafka 4.3. */
+/** The group and assignment epoch of a group without records, as in Kafka 4.3. */
 export const initialEpoch = 1
 
-/** Soft: no log holds it. It says what the next heartbeat has to look at. */
+/** In-memory flags for the work that the next heartbeat must do. */
 export interface RefreshState {
-  /** A topic that the group is subscribed to has changed, or nobody has looked since the group was loaded. */
+  /** A subscribed topic has changed, or the metadata hash has not been checked since the group was loaded. */
   metadata: boolean
-  /** Topics have come or gone that expressions match, or nobody has looked since the group was loaded. */
+  /** A matching topic was created or deleted, or the regexes have not been resolved since the group was loaded. */
   regexes: boolean
-  /** When expressions are resolved anew in any case; of the monotonic clock. */
+  /** Monotonic time of the next periodic regex refresh. */
   regexesAt: Millis
 }
 
 /**
- * A group of the consumer protocol (org.apache.kafka.coordinator.group.modern.consumer.ConsumerGroup): the fold of its records, changed by `replay.ts` alone,
- * through the methods below. What is decided is put together in a `GroupDraft`, and comes here as records.
+ * A group that uses the consumer protocol (org.apache.kafka.coordinator.group.modern.consumer.ConsumerGroup). Only `replay.ts` changes it.
+ * Request handlers collect their changes in a `GroupDraft`, which writes the records to be replayed.
  *
- *  Its state follows from the rest and is kept nowhere:
+ * The state is derived, not stored:
  *
  *    Empty         no members
- *    Assigning     group epoch > assignment epoch: a target is to be computed
- *    Reconciling   some member is not at its target yet
- *    Stable        all are
- *    Dead          a name only: a group that is gone is not there
+ *    Assigning     group epoch > assignment epoch: a new target assignment is needed
+ *    Reconciling   a member has not reached its target
+ *    Stable        all members have reached their targets
+ *    Dead          never returned, because a deleted group is removed
  *
- *  Three epochs, group ≥ assignment ≥ member, none of which ever goes back while the group exists:
+ * There are three epochs, group ≥ assignment ≥ member. None decreases while the group exists.
  *
- *  - the group epoch rises with every change of members, subscriptions or topics;
- *  - the assignment epoch is the group epoch for which the target was computed;
- *  - a member's epoch is the assignment epoch that it has been brought to. It fences: who sends or commits with another one is refused.
+ *  - The group epoch increases with every change to members, subscriptions or topics.
+ *  - The assignment epoch is the group epoch for which the target was computed.
+ *  - A member epoch is the assignment epoch that the member has reached. It fences heartbeats and commits with other epochs.
  *
- *  1. A partition is with one member at most, counting what is assigned to it and what it still has to give up. (G-1, G-5)
- *  2. A member gets a partition only when nobody has it: the former owner has said, in a heartbeat, that it does not use it any more, or was fenced
- *     and removed, after which its epoch is unknown here. (G-5)
- *  3. A member that has to give partitions up stays at its epoch until it has, or is fenced when its rebalance timeout is over.
- *  4. The epoch of a group outlives all its members; it starts again only when the group is deleted. (G-4)
- *  5. Static members: an instance id belongs to one member. One that is away for a while keeps its partitions at epoch -2 until its session is over.
+ * Invariants:
  *
- *  `MemberState` has a member's own states; `reconcile.ts` their transitions.
+ *  1. A partition belongs to at most one member, counting assigned partitions and those pending revocation. (G-1, G-5)
+ *  2. A member gets a partition only when it is free: the previous owner confirmed the revocation in a heartbeat, or was fenced and
+ *     removed, which invalidates its epoch. (G-5)
+ *  3. A member that must revoke partitions stays at its epoch until it has done so, or is fenced after its rebalance timeout.
+ *  4. The group epoch outlives all members. It restarts only when the group is deleted. (G-4)
+ *  5. An instance id belongs to one member. A static member that leaves temporarily keeps its partitions at epoch -2 until its
+ *     session expires.
+ *
+ * `MemberState` lists the member states, and `reconcile.ts` their transitions.
  */
 export class ConsumerGroup implements AnyGroup {
   readonly groupId: string
@@ -71,11 +74,11 @@ export class ConsumerGroup implements AnyGroup {
   private readonly targetById = new Map<string, MemberAssignment>()
   private readonly regexByExpression = new Map<string, ResolvedRegex>()
   private readonly partitionOwners = new PartitionOwners()
-  /** Subscribers by name of topic, expressions not counted. */
+  /** Subscriber counts by topic name, excluding regex subscriptions. */
   private readonly nameCounts: Counts = new Map()
   private readonly regexCounts: Counts = new Map()
   private readonly assignorCounts: Counts = new Map()
-  /** Classic members that support a protocol, by its name. */
+  /** The number of classic members that support each protocol. */
   private readonly protocolCounts: Counts = new Map()
   private classicMembers = 0
   private epoch = initialEpoch
@@ -91,7 +94,7 @@ export class ConsumerGroup implements AnyGroup {
     return this.epoch
   }
 
-  /** Of the subscribed topics (KIP-1101), when the group epoch was written last. */
+  /** The hash of the subscribed topics (KIP-1101) when the group epoch was last written. */
   get metadataHash(): number {
     return this.hash
   }
@@ -100,7 +103,7 @@ export class ConsumerGroup implements AnyGroup {
     return this.targetEpoch
   }
 
-  /** When the target was computed, that of an empty group when its last member left; 0: unknown. */
+  /** When the target was computed or, for an empty group, when its last member left. 0 if unknown. */
   get assignmentTimestamp(): Timestamp {
     return this.targetTimestamp
   }
@@ -190,7 +193,7 @@ export class ConsumerGroup implements AnyGroup {
     return this.isEmpty ? { kind: 'emptySince', at: this.targetTimestamp } : { kind: 'commit' }
   }
 
-  /** Only from here on does anything change, and only records change it. */
+  /** This method and those below mutate the group. Only replay may call them. */
   putMember(member: ConsumerMember): void {
     const before = this.memberById.get(member.memberId)
     if (before !== undefined) this.forget(before)
@@ -232,7 +235,7 @@ export class ConsumerGroup implements AnyGroup {
     this.tally(member, 1)
   }
 
-  /** An instance id may be another member's by now: who was replaced is removed after its successor has come. */
+  /** The instance id may already belong to a successor, which can be added before the replaced member is removed. */
   private forget(member: ConsumerMember): void {
     const { instanceId, memberId } = member
     if (instanceId !== null && this.memberIdByInstance.get(instanceId) === memberId) this.memberIdByInstance.delete(instanceId)

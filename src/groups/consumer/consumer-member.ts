@@ -1,26 +1,26 @@
 import type { Millis, Uuid } from '../../base/units.ts'
 import type { GroupRecordOf, GroupValue } from '../records/fact.ts'
 
-/** Partitions that a member has, by topic, each with the epoch at which it was given it (KIP-1251). No topic without partitions. */
+/** A member's partitions by topic, each with the epoch at which it was assigned (KIP-1251). Topics without partitions are omitted. */
 export type OwnedPartitions = ReadonlyMap<Uuid, ReadonlyMap<number, number>>
 
 export const noPartitions: OwnedPartitions = new Map()
 
 /**
- * Where a member stands between what it has and its target (org.apache.kafka.coordinator.group.modern.MemberState, whose numbers records have).
+ * A member's reconciliation state (org.apache.kafka.coordinator.group.modern.MemberState, whose numbers the records use).
  *
- *  - stable: it has its target, or has not been looked at since the target changed.
- *  - unrevoked: it has been told to give up partitions, and has not said that it did.
- *  - unreleased: it is at the epoch of its target, but some of the target is still with other members.
- *  - unknown: written by a later release; it has to give up everything and join anew.
+ *  - stable: the member has its target, or has not been reconciled since the target changed.
+ *  - unrevoked: the member was asked to revoke partitions and has not confirmed it.
+ *  - unreleased: the member is at the target's epoch, but other members still own part of its target.
+ *  - unknown: written by a later release. The member must abandon all partitions and rejoin.
  */
 export type MemberState = 'stable' | 'unrevoked' | 'unreleased' | 'unknown'
 
 export type ClassicMemberMetadata = NonNullable<GroupValue<'consumerGroupMemberMetadata'>['classicMemberMetadata']>
 
 /**
- * One member of a consumer group: an immutable value, all of it from the log (ConsumerGroupMember). Its metadata (what it said of itself) and its
- * current assignment (from `memberEpoch` on) are two records.
+ * An immutable member of a consumer group (ConsumerGroupMember). It is built from two records: the member metadata, and the current
+ * assignment (the fields from `memberEpoch` on).
  */
 export interface ConsumerMember {
   readonly memberId: string
@@ -28,22 +28,22 @@ export interface ConsumerMember {
   readonly rackId: string | null
   readonly clientId: string
   readonly clientHost: string
-  /** Sorted, each once. */
+  /** Sorted, without duplicates. */
   readonly subscribedTopicNames: readonly string[]
-  /** Null or '': none. */
+  /** Null or '' if there is no regex subscription. */
   readonly subscribedTopicRegex: string | null
   readonly rebalanceTimeoutMs: Millis
-  /** The assignor that it would like; null: it does not mind. */
+  /** The preferred assignor; null for no preference. */
   readonly serverAssignor: string | null
-  /** Not null: it speaks the classic protocol. */
+  /** Set only for members that use the classic protocol. */
   readonly classicMemberMetadata: ClassicMemberMetadata | null
 
-  /** 0: it has no assignment yet; `staticLeaveEpoch`: a static member that is away for a while. */
+  /** 0 before the first assignment; `staticLeaveEpoch` for a static member that left temporarily. */
   readonly memberEpoch: number
   readonly previousMemberEpoch: number
   readonly state: MemberState
   readonly assigned: OwnedPartitions
-  /** What it has to give up, and may still be using. Nobody else is given it. */
+  /** Partitions that the member must revoke and may still be consuming. No other member can get them. */
   readonly pendingRevocation: OwnedPartitions
 }
 
@@ -51,7 +51,7 @@ export const joinEpoch = 0
 export const leaveEpoch = -1
 export const staticLeaveEpoch = -2
 
-/** A member that nothing is known of but its id. */
+/** A member with default values. */
 export function newMember(memberId: string): ConsumerMember {
   return {
     memberId,
@@ -72,7 +72,7 @@ export function newMember(memberId: string): ConsumerMember {
   }
 }
 
-/** What a request says of a member; null: nothing new. */
+/** The member fields of a request. Null means unchanged. */
 export interface MemberUpdate {
   readonly instanceId: string | null
   readonly rackId: string | null
@@ -82,11 +82,11 @@ export interface MemberUpdate {
   readonly subscribedTopicRegex: string | null
   readonly clientId: string
   readonly clientHost: string
-  /** Always said: null when it speaks the consumer protocol. */
+  /** Always applied: null means that the member uses the consumer protocol. */
   readonly classicMemberMetadata: ClassicMemberMetadata | null
 }
 
-/** The very same object when nothing changes. */
+/** Returns `member` itself if nothing changes. */
 export function updatedMember(member: ConsumerMember, update: MemberUpdate): ConsumerMember {
   const updated = {
     ...member,
@@ -143,7 +143,7 @@ export function hasRegex(member: ConsumerMember): boolean {
   return member.subscribedTopicRegex !== null && member.subscribedTopicRegex !== ''
 }
 
-/** Whether it is done with the target of this epoch. */
+/** Whether the member has reached the target of this epoch. */
 export function isReconciledTo(member: ConsumerMember, assignmentEpoch: number): boolean {
   return member.state === 'stable' && member.memberEpoch === assignmentEpoch
 }
@@ -160,7 +160,7 @@ export function stateNumber(state: MemberState): number {
   return stateNumbers.get(state) ?? 127
 }
 
-/** With what the record of its metadata says. */
+/** Applies a ConsumerGroupMemberMetadata record. */
 export function withMetadata(
   member: ConsumerMember,
   value: NonNullable<GroupRecordOf<'consumerGroupMemberMetadata'>['value']>,
@@ -181,7 +181,7 @@ export function withMetadata(
 
 type CurrentAssignment = NonNullable<GroupRecordOf<'consumerGroupCurrentMemberAssignment'>['value']>
 
-/** With what the record of its current assignment says. */
+/** Applies a ConsumerGroupCurrentMemberAssignment record. */
 export function withCurrentAssignment(member: ConsumerMember, value: CurrentAssignment): ConsumerMember {
   return {
     ...member,
@@ -193,7 +193,7 @@ export function withCurrentAssignment(member: ConsumerMember, value: CurrentAssi
   }
 }
 
-/** Without epochs of its own (Kafka before 4.3) a partition counts as assigned at the member's epoch. */
+/** Records from before Kafka 4.3 have no assignment epochs. Their partitions count as assigned at the member epoch. */
 function ownedPartitions(topics: CurrentAssignment['assignedPartitions'], memberEpoch: number): OwnedPartitions {
   if (topics.length === 0) return noPartitions
   return new Map(

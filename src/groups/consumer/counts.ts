@@ -1,4 +1,4 @@
-/** How many there are of each; what there is none of is not there. */
+/** Counts by name. Names with a count of zero are removed. */
 export type Counts = Map<string, number>
 
 export function count(counts: Counts, name: string, by: 1 | -1): void {

@@ -4,8 +4,8 @@ import type { ConsumerDue } from './due.ts'
 import { fenceMembers } from './leaving.ts'
 
 /**
- * A member's time is up: its session, or the time that it had to give partitions up, to join or to sync. It is put out of the group. A deadline may
- * have outlived what it was set for: the member, the group, or the epoch that the member was to leave.
+ * Fences a member whose session, revocation, join or sync deadline has expired. Ignores the deadline if the group or member no longer
+ * exists, or if the member has left the epoch for which a revocation deadline was set.
  */
 export function consumerDue(state: GroupsState, turn: Turn, due: ConsumerDue): void {
   const group = state.groups.get(due.groupId)

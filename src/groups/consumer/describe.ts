@@ -13,7 +13,7 @@ type DescribedMember = DescribedGroup['members'][number]
 const classicMemberType = 0
 const consumerMemberType = 1
 
-/** ConsumerGroupDescribe: groups of the consumer protocol only; a classic one is not found here. */
+/** ConsumerGroupDescribe. A classic group gets GROUP_ID_NOT_FOUND. */
 export function consumerGroupDescribe(state: GroupsState, turn: Turn, asked: Asked<'consumerGroupDescribe'>): void {
   const groups = asked.request.groupIds.map((groupId) => describe(state, groupId))
   turn.answer(asked.ticket, { api: 'consumerGroupDescribe', response: { throttleTimeMs: 0, groups } })
@@ -57,7 +57,10 @@ function describedMember(topics: GroupTopics, group: ConsumerGroup, member: Cons
   }
 }
 
-/** What it has and what it has yet to give up: it may still be using both (ConsumerGroupMember.asConsumerGroupDescribeMember). */
+/**
+ * Assigned partitions plus those pending revocation, because the member may be consuming both
+ * (ConsumerGroupMember.asConsumerGroupDescribeMember).
+ */
 function held({ assigned, pendingRevocation }: ConsumerMember): ReadonlyMap<Uuid, readonly number[]> {
   const partitions = new Map<Uuid, number[]>()
   for (const [topicId, owned] of [...assigned, ...pendingRevocation])
@@ -65,7 +68,7 @@ function held({ assigned, pendingRevocation }: ConsumerMember): ReadonlyMap<Uuid
   return partitions
 }
 
-/** Topics that are gone have no name, and are left out. */
+/** Adds topic names. Deleted topics have no name and are omitted. */
 function named<T>(topics: GroupTopics, byTopic: ReadonlyMap<Uuid, T>, partitionsOf: (partitions: T) => Iterable<number>) {
   return [...byTopic].flatMap(([topicId, partitions]) => {
     const topic = topics.byId(topicId)

@@ -1,4 +1,4 @@
-/** What of a consumer group is due at a deadline. */
+/** The deadlines of a consumer group. */
 export type ConsumerDue =
   | { readonly kind: 'consumerSession'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'consumerRebalance'; readonly groupId: string; readonly memberId: string; readonly memberEpoch: number }

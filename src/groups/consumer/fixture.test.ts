@@ -46,7 +46,7 @@ const defaults: GroupSettings = {
   recordBatchBytesMax: 1_048_588,
 }
 
-/** The topic's id is made of its name and number: a topic that is made anew has another one. */
+/** Derives a topic id from the name and an incarnation number, so that a recreated topic gets a new id. */
 export function topicId(name: string, made = 0): Uuid {
   return Buffer.from(`${name}/${made}`.padEnd(16, '.').slice(0, 16)).toString('base64url')
 }
@@ -55,7 +55,7 @@ export function topic(name: string, partitionCount: number, made = 0, racks: rea
   return { name, id: topicId(name, made), partitionCount, racks: () => racks }
 }
 
-/** Partitions as a request says them: `{ orders: [0, 1] }`. */
+/** Converts `{ orders: [0, 1] }` to the form used in requests. */
 export function owned(partitions: Readonly<Record<string, readonly number[]>>): { topicId: Uuid; partitions: readonly number[] }[] {
   return Object.entries(partitions).map(([name, these]) => ({ topicId: topicId(name), partitions: these }))
 }
@@ -67,8 +67,9 @@ interface Options {
 }
 
 /**
- * Consumer groups without the rest of the ledger: what is decided is replayed at once, from its bytes; requests and answers go through theirs. Topics:
- * `orders` with four partitions, `clicks` with two. Assignments are computed at once, unless the test says otherwise. Nothing depends on real time.
+ * Runs the consumer group code without the rest of the state machine, on a fake clock. Records are replayed immediately. Records, requests
+ * and responses are all encoded and decoded. The default topics are `orders` with four partitions and `clicks` with two, and the default
+ * assignment interval is 0.
  */
 export class Bench {
   now: Millis = 1_000
@@ -76,10 +77,10 @@ export class Bench {
   readonly settings: { -readonly [K in keyof GroupSettings]: GroupSettings[K] }
   readonly config: { -readonly [K in keyof ConsumerGroupConfig]: ConsumerGroupConfig[K] }
   readonly topics = new Map<string, GroupTopic>()
-  /** All that was written, as read back from its bytes. */
+  /** All written records, decoded from their bytes. */
   readonly log: GroupRecord[] = []
   state: GroupsState
-  /** By the last turn. */
+  /** The records of the last operation. */
   written: readonly GroupRecord[] = []
   private ticket: Ticket = 0
   private readonly entropy = new Prng(1)
@@ -130,7 +131,7 @@ export class Bench {
     return decode(response, version, encode(response, version, reply.response))
   }
 
-  /** A first heartbeat; a subscription to `orders` unless the request has another. */
+  /** Sends a joining heartbeat, which subscribes to `orders` by default. */
   join(memberId: string, request: Partial<Heartbeat> = {}): Answer {
     return this.beat({
       memberId,
@@ -164,7 +165,7 @@ export class Bench {
     return answer.reply
   }
 
-  /** One decision, carried out as its host would. */
+  /** Runs one operation and replays its records, as the host would. */
   turn(decide: (turn: Turn) => void): Turn {
     const turn = new Turn(this.now)
     decide(turn)
@@ -174,7 +175,7 @@ export class Bench {
     return turn
   }
 
-  /** Time passes, and what comes due is seen to. Returns whether anything did. */
+  /** Advances the clock and runs expired deadlines. Returns whether there were any. */
   pass(ms: Millis): boolean {
     const end = this.now + ms
     let any = false
@@ -194,14 +195,14 @@ export class Bench {
     this.now = now
   }
 
-  /** What another coordinator would have, from the log alone. */
+  /** The state that another coordinator would load from the log. */
   replayed(log: readonly GroupRecord[] = this.log): GroupsState {
     const state = this.emptyState()
     for (const record of log) replayInto(state, record)
     return state
   }
 
-  /** Another coordinator takes over. */
+  /** Fails over to a new coordinator. */
   failOver(): void {
     this.state = this.replayed()
     this.turn((turn) => activateConsumerGroups(this.state, turn))
@@ -217,7 +218,7 @@ export class Bench {
     return this.written.map(({ type, value }) => (value === null ? `-${short(type)}` : short(type)))
   }
 
-  /** What the log says is what the state is, and that keeps the rules of groups. */
+  /** Checks that replaying the log, compacted or not, reproduces the state, and that the group invariants hold. */
   check(): void {
     const hard = hardState(this.state)
     assert.deepEqual(hardState(this.replayed()), hard)
@@ -228,7 +229,7 @@ export class Bench {
   }
 }
 
-/** What the cleaner leaves: of each key the last record, and no tombstones. */
+/** The log after compaction: the last record of each key, without tombstones. */
 function compacted(log: readonly GroupRecord[]): GroupRecord[] {
   const last = new Map<string, number>()
   const keyOf = ({ type, key }: GroupRecord): string => JSON.stringify([type, key])
@@ -252,7 +253,7 @@ export function replayInto(state: GroupsState, record: GroupRecord): void {
   else if (record.type !== 'offsetCommit') replayConsumerGroup(state, record)
 }
 
-/** By name, as `{ orders: [0, 1] }`. */
+/** Converts partitions to the form `{ orders: [0, 1] }`. */
 export function named(partitions: Iterable<{ readonly topicId: Uuid; readonly partitions: readonly number[] }>): Record<string, number[]> {
   const byName: Record<string, number[]> = {}
   for (const { topicId: id, partitions: these } of partitions) {
@@ -261,7 +262,7 @@ export function named(partitions: Iterable<{ readonly topicId: Uuid; readonly pa
   return byName
 }
 
-/** What the answer assigns; null: it says nothing. */
+/** The assignment in the response; null if it has none. */
 export function assignmentOf(answer: Answer): Record<string, number[]> | null {
   return answer.assignment === null ? null : named(answer.assignment.topicPartitions)
 }
@@ -274,7 +275,7 @@ function plain(partitions: OwnedPartitions): unknown {
   return ordered(partitions).map(([id]) => [id, [...(partitions.get(id) ?? [])].sort(([a], [b]) => a - b)])
 }
 
-/** All of the consumer groups that the log decides, derived counts included, in one order. */
+/** The persisted state of all consumer groups, including derived counts, in a canonical order. */
 export function hardState(state: GroupsState): unknown {
   const groups = [...state.groups.values()].flatMap((group) => (group.type === 'consumer' ? [group] : []))
   return ordered(groups.map((group) => [group.groupId, hardGroup(group)]))
@@ -295,18 +296,18 @@ function hardGroup(group: ConsumerGroup): unknown {
   ]
 }
 
-/** The invariants of `ConsumerGroup`. */
+/** Checks the invariants of `ConsumerGroup`. */
 export function checkGroup(group: ConsumerGroup): void {
   const seen = new Map<string, string>()
   assert.ok(group.groupEpoch >= group.assignmentEpoch)
   for (const member of group.members.values()) {
-    assert.ok(member.memberEpoch <= group.assignmentEpoch, `${member.memberId} at ${member.memberEpoch}`)
+    assert.ok(member.memberEpoch <= group.assignmentEpoch, `${member.memberId} has epoch ${member.memberEpoch}, above the assignment epoch`)
     for (const partitions of [member.assigned, member.pendingRevocation]) {
       for (const [id, these] of partitions) {
         assert.ok(these.size > 0)
         for (const [partition, epoch] of these) {
           const key = `${id}-${partition}`
-          assert.equal(seen.get(key), undefined, `${key} is with ${seen.get(key)} and with ${member.memberId}`)
+          assert.equal(seen.get(key), undefined, `${key} is owned by both ${seen.get(key)} and ${member.memberId}`)
           seen.set(key, member.memberId)
           assert.equal(group.owners.owner(id, partition), member.memberId)
           assert.ok(epoch <= group.assignmentEpoch)

@@ -24,8 +24,8 @@ function having(member: ConsumerMember, partitions: readonly number[]): Consumer
   return { ...member, assigned: new Map([[orders, new Map(partitions.map((partition) => [partition, 3]))]]) }
 }
 
-describe('a draft of a group', () => {
-  test('is the group as long as nothing is changed, and writes nothing', () => {
+describe('GroupDraft', () => {
+  test('mirrors the group and writes nothing until it is changed', () => {
     const base = twoMembers()
     const draft = draftOf(base)
     const group = base.group()
@@ -37,7 +37,7 @@ describe('a draft of a group', () => {
     assert.deepEqual(draft.turn.records, [])
   })
 
-  test('has the partitions of a removed member free, and forgets what it said', () => {
+  test('frees the partitions of a removed member and drops its metadata', () => {
     const draft = draftOf(twoMembers())
     draft.removeMember('a')
     assert.equal(draft.owner(orders, 0), null)
@@ -53,7 +53,7 @@ describe('a draft of a group', () => {
     )
   })
 
-  test('has the partitions of a changed member where it puts them', () => {
+  test("tracks partition ownership when a member's assignment changes", () => {
     const base = twoMembers()
     const draft = draftOf(base)
     const a = draft.member('a')
@@ -66,7 +66,7 @@ describe('a draft of a group', () => {
     assert.equal(draft.owner(orders, 1), null)
   })
 
-  test('gives an instance id to its new member', () => {
+  test('moves an instance id to the replacing member', () => {
     const draft = draftOf(twoMembers())
     const a = draft.member('a')
     assert.ok(a !== undefined)
@@ -88,7 +88,7 @@ describe('a draft of a group', () => {
     assert.equal(draft.memberCount, 3)
   })
 
-  test('is what the group is when its records are replayed', () => {
+  test('equals the group after its records are replayed', () => {
     const base = twoMembers()
     const draft = draftOf(base)
     const a = draft.member('a')

@@ -21,24 +21,24 @@ import {
 } from './records.ts'
 
 /**
- * A consumer group as it will be when the records of this turn have been replayed: what the log says, and over it what this turn changes. Every change writes
- * its record at once, in the order in which it is made, so the order of changes is the order in the log (see `heartbeat.ts`). The group itself is not touched.
+ * A consumer group with the current operation's changes overlaid on its replayed state. Each change writes its record immediately, so the
+ * log has the changes in call order (see `heartbeat.ts`). The group itself is not modified.
  *
- *  1. After the turn's records are replayed the group is what the draft was.
- *  2. A draft costs what is changed in it, not what the group holds: a heartbeat that changes nothing copies nothing.
- *  3. One draft for one group in one turn: two would not know of each other's changes.
+ *  1. After the records are replayed, the group equals the draft.
+ *  2. A draft's cost depends on its changes, not on the group's size: a heartbeat that changes nothing copies nothing.
+ *  3. An operation uses one draft per group, because two drafts would not see each other's changes.
  */
 export class GroupDraft {
   readonly state: GroupsState
   readonly turn: Turn
-  /** As the log has it; of a group that does not exist yet, an empty one that `state.groups` does not have. */
+  /** The replayed state. For a group that does not exist yet, an empty group that is not in `state.groups`. */
   readonly group: ConsumerGroup
-  /** Null: removed. */
+  /** Null marks a removed entry. */
   private readonly changedMembers = new Map<string, ConsumerMember | null>()
   private readonly changedInstances = new Map<string, string | null>()
   private readonly changedTargets = new Map<string, MemberAssignment | null>()
   private readonly changedRegexes = new Map<string, ResolvedRegex | null>()
-  /** Of members that this turn changes; partitions of others are in the group's. */
+  /** Ownership for the changed members only. `group.owners` covers the other members. */
   private readonly changedOwners = new PartitionOwners()
   private epoch: number
   private hash: number
@@ -54,13 +54,13 @@ export class GroupDraft {
     this.epoch = group.groupEpoch
     this.hash = group.metadataHash
     this.targetEpoch = group.assignmentEpoch
-    // Nobody was assigned anything when the group became empty: who comes next does not wait for the interval to pass
+    // An empty group's timestamp is not that of an assignment, so its next member need not wait for the assignment interval
     this.targetTimestamp = group.isEmpty ? 0 : group.assignmentTimestamp
     this.size = group.members.size
     this.classicSize = group.classicMemberCount
   }
 
-  /** A group that no log has yet may go on with the generation of a classic one. */
+  /** Whether the group has no records yet. A new group may take its epochs from the generation of a classic group. */
   private get isNew(): boolean {
     return this.state.groups.get(this.groupId) !== this.group
   }
@@ -104,7 +104,7 @@ export class GroupDraft {
     return memberId === null || memberId === undefined ? undefined : this.member(memberId)
   }
 
-  /** All of them: what this costs is the size of the group. */
+  /** Iterates over all members, at a cost proportional to the group's size. */
   *members(): Generator<ConsumerMember> {
     for (const [memberId, member] of this.group.members) if (!this.changedMembers.has(memberId)) yield member
     for (const member of this.changedMembers.values()) if (member !== null) yield member
@@ -120,7 +120,7 @@ export class GroupDraft {
     return changed === undefined ? this.group.targets.has(memberId) : changed !== null
   }
 
-  /** The member that has the partition, or still has to give it up; null: it is free. */
+  /** The member that has the partition assigned or pending revocation; null if the partition is free. */
   owner(topicId: Uuid, partition: number): string | null {
     const changed = this.changedOwners.owner(topicId, partition)
     if (changed !== null) return changed
@@ -138,7 +138,7 @@ export class GroupDraft {
     for (const [expression, resolved] of this.changedRegexes) if (resolved !== null) yield [expression, resolved]
   }
 
-  /** Subscribers by name of topic; expressions are not counted here. */
+  /** Subscriber counts by topic name, excluding regex subscriptions. */
   subscribersByName(): ReadonlyMap<string, number> {
     return this.counted(this.group.subscribersByName, (member) => member.subscribedTopicNames)
   }
@@ -172,7 +172,7 @@ export class GroupDraft {
     return after
   }
 
-  /** The member is new, or what it says of itself has changed. Its current assignment is as before (`putCurrentAssignment`). */
+  /** Writes the metadata of a new or changed member. `putCurrentAssignment` writes its assignment. */
   putMember(member: ConsumerMember): void {
     this.change(member)
     this.turn.write(memberMetadataRecord(this.groupId, member))
@@ -183,7 +183,7 @@ export class GroupDraft {
     this.turn.write(currentAssignmentRecord(this.groupId, member))
   }
 
-  /** With its target: a member that has gone leaves nothing behind. */
+  /** Removes the member with its current and target assignments. */
   removeMember(memberId: string): void {
     this.remove(memberId)
     this.changedTargets.set(memberId, null)
@@ -196,7 +196,7 @@ export class GroupDraft {
   }
 
   setEpoch(epoch: number, hash: number): void {
-    assert(this.isNew || epoch >= this.epoch, `${this.groupId}: the group epoch goes from ${this.epoch} to ${epoch}`)
+    assert(this.isNew || epoch >= this.epoch, `${this.groupId}: the group epoch would decrease from ${this.epoch} to ${epoch}`)
     this.epoch = epoch
     this.hash = hash
     this.turn.write(groupEpochRecord(this.groupId, epoch, hash))
@@ -208,7 +208,10 @@ export class GroupDraft {
   }
 
   setAssignmentEpoch(epoch: number, timestamp: number): void {
-    assert(this.isNew || epoch >= this.targetEpoch, `${this.groupId}: the assignment epoch goes from ${this.targetEpoch} to ${epoch}`)
+    assert(
+      this.isNew || epoch >= this.targetEpoch,
+      `${this.groupId}: the assignment epoch would decrease from ${this.targetEpoch} to ${epoch}`,
+    )
     this.targetEpoch = epoch
     this.targetTimestamp = timestamp
     this.turn.write(targetMetadataRecord(this.groupId, epoch, timestamp))
@@ -229,7 +232,7 @@ export class GroupDraft {
     const before = this.member(member.memberId)
     if (before === undefined) this.size += 1
     this.classicSize += Number(speaksClassic(member)) - Number(before !== undefined && speaksClassic(before))
-    // Partitions of a member that the group has, too, are looked up here from now on
+    // From now on `owner` looks up this member's partitions in `changedOwners`, even if the group also has the member
     this.changedOwners.replace(this.changedMembers.get(member.memberId) ?? undefined, member)
     this.changedMembers.set(member.memberId, member)
     const { memberId, instanceId } = member

@@ -5,10 +5,13 @@ import { type Refusal, refusal } from './refusal.ts'
 
 type Heartbeat = GroupRequest<'consumerGroupHeartbeat'>
 
-/** From this version on members make up their own ids. */
+/** The first version in which members generate their own ids. */
 const ownIdVersionMin = 1
 
-/** What is wrong with the request whatever the group; Kafka's order and words (GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid). */
+/**
+ * Validates the request independently of the group, with Kafka's order of checks and messages
+ * (GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid).
+ */
 export function heartbeatRefusal(settings: GroupSettings, version: number, request: Heartbeat): Refusal | null {
   if (!settings.consumerProtocolEnabled) return refusal('UNSUPPORTED_VERSION')
   const invalid = idsInvalid(version, request) ?? epochInvalid(request)
@@ -45,7 +48,7 @@ function assignorRefusal({ groupConsumerAssignors: supported }: GroupSettings, n
   return refusal('UNSUPPORTED_ASSIGNOR', `ServerAssignor ${name} is not supported. Supported assignors: ${supported.join(', ')}.`)
 }
 
-/** String.trim of Java: control characters and spaces. */
+/** Follows Java's String.trim, which strips spaces and control characters. */
 function isBlank(text: string): boolean {
   for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x20) return false
   return true

@@ -5,7 +5,7 @@ import { assignmentOf, Bench, groupId, type Heartbeat, owned, topic, wallStart }
 
 const all = { orders: [0, 1, 2, 3] }
 
-describe('what a heartbeat may say', () => {
+describe('request validation', () => {
   const join: Partial<Heartbeat> = { rebalanceTimeoutMs: 10_000, subscribedTopicNames: ['orders'], topicPartitions: [] }
   const wrong: readonly [Partial<Heartbeat>, string][] = [
     [{ ...join, memberId: '' }, "MemberId can't be empty."],
@@ -32,7 +32,7 @@ describe('what a heartbeat may say', () => {
     })
   }
 
-  test('in version 0 a member that joins is given an id', () => {
+  test('in version 0 the coordinator assigns the member id', () => {
     const bench = new Bench()
     const { memberId, memberEpoch } = bench.beat({ ...join, memberId: '' }, 0)
     assert.equal(memberId?.length, 22)
@@ -40,7 +40,7 @@ describe('what a heartbeat may say', () => {
     assert.equal(bench.beat({ memberId: '', memberEpoch: 2 }, 0).errorMessage, "MemberId can't be empty.")
   })
 
-  test('an assignor that there is not is refused at any time, by a message that lists those that there are', () => {
+  test('an unknown assignor is rejected in any heartbeat, with the list of supported assignors', () => {
     const bench = new Bench()
     const answer = bench.join('a', { serverAssignor: 'sticky' })
     assert.equal(answer.errorCode, ErrorCode.UNSUPPORTED_ASSIGNOR)
@@ -49,7 +49,7 @@ describe('what a heartbeat may say', () => {
     assert.equal(bench.beat({ memberEpoch: 2, serverAssignor: '' }).errorCode, ErrorCode.UNSUPPORTED_ASSIGNOR)
   })
 
-  test('an expression that is none is refused, and nothing is written', () => {
+  test('an invalid regex is rejected, and nothing is written', () => {
     const bench = new Bench()
     const answer = bench.join('a', { subscribedTopicNames: null, subscribedTopicRegex: '[' })
     assert.equal(answer.errorCode, ErrorCode.INVALID_REGULAR_EXPRESSION)
@@ -57,7 +57,7 @@ describe('what a heartbeat may say', () => {
     assert.deepEqual(bench.log, [])
   })
 
-  test('without the consumer protocol every heartbeat is UNSUPPORTED_VERSION', () => {
+  test('every heartbeat gets UNSUPPORTED_VERSION when the consumer protocol is disabled', () => {
     const bench = new Bench({ settings: { consumerProtocolEnabled: false } })
     assert.equal(bench.join('a').errorCode, ErrorCode.UNSUPPORTED_VERSION)
     assert.equal(bench.describe().errorCode, ErrorCode.UNSUPPORTED_VERSION)
@@ -65,7 +65,7 @@ describe('what a heartbeat may say', () => {
 })
 
 describe('joining', () => {
-  test('the first member gets everything, at epoch 2, and is told so', () => {
+  test('the first member gets all partitions at epoch 2', () => {
     const bench = new Bench()
     const answer = bench.join('a')
     assert.equal(answer.errorCode, ErrorCode.NONE)
@@ -77,7 +77,7 @@ describe('joining', () => {
     bench.check()
   })
 
-  test('records come in the order in which Kafka writes them', () => {
+  test("records are written in Kafka's order", () => {
     const bench = new Bench()
     bench.join('a', { subscribedTopicRegex: 'cl.*' })
     assert.deepEqual(bench.writtenTypes(), [
@@ -101,7 +101,7 @@ describe('joining', () => {
     )
   })
 
-  test('who is subscribed to nothing is a member all the same, at the epoch that a group begins with', () => {
+  test("a member with an empty subscription joins at the group's initial epoch", () => {
     const bench = new Bench()
     const answer = bench.join('a', { subscribedTopicNames: [] })
     assert.equal(answer.memberEpoch, 1)
@@ -110,7 +110,7 @@ describe('joining', () => {
     bench.check()
   })
 
-  test('topics that do not exist are assigned when they do', () => {
+  test('a subscribed topic is assigned once it is created', () => {
     const bench = new Bench()
     assert.deepEqual(assignmentOf(bench.join('a', { subscribedTopicNames: ['later'] })), {})
     bench.setTopics(topic('later', 2))
@@ -119,19 +119,19 @@ describe('joining', () => {
     assert.deepEqual(assignmentOf(answer), { later: [0, 1] })
   })
 
-  test('joining again with its id and epoch 0 a member keeps what it had, and is told', () => {
+  test('a member that rejoins with its id and epoch 0 keeps its target and gets its assignment', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
     const answer = bench.join('a')
     assert.equal(answer.memberEpoch, 3)
     assert.deepEqual(assignmentOf(answer), { orders: [0, 1] })
-    // With no partitions in use it has given up the others
+    // The rejoin reported no owned partitions, so the others are free
     assert.deepEqual(assignmentOf(bench.beat({ memberId: 'b', memberEpoch: 3 })), { orders: [2, 3] })
     bench.check()
   })
 
-  test('a full group takes nobody but those that are in it', () => {
+  test('a full group accepts only existing members', () => {
     const bench = new Bench({ settings: { groupConsumerMaxSize: 1 } })
     bench.join('a')
     const answer = bench.join('b')
@@ -140,7 +140,7 @@ describe('joining', () => {
     assert.equal(bench.join('a').errorCode, ErrorCode.NONE)
   })
 
-  test('members that come within the assignment interval are assigned together', () => {
+  test('members that join within the assignment interval are assigned together', () => {
     const bench = new Bench({ config: { assignmentIntervalMs: 1_000 } })
     bench.join('a')
     assert.deepEqual(assignmentOf(bench.join('b')), {})
@@ -156,17 +156,17 @@ describe('joining', () => {
     bench.check()
   })
 
-  test('who comes back to an empty group does not wait for the assignment interval', () => {
+  test('the first member of an empty group does not wait for the assignment interval', () => {
     const bench = new Bench({ config: { assignmentIntervalMs: 1_000 } })
     bench.join('a')
     bench.beat({ memberEpoch: -1 })
     bench.pass(10)
     assert.deepEqual(assignmentOf(bench.join('b')), all)
-    assert.deepEqual(assignmentOf(bench.join('c')), {}, 'the interval counts from what b was assigned')
+    assert.deepEqual(assignmentOf(bench.join('c')), {}, 'the interval counts from the assignment for b')
     bench.check()
   })
 
-  test('an assignment of the future, by the clock of another coordinator, keeps nobody waiting', () => {
+  test("an assignment timestamp in the future, from another coordinator's clock, does not delay the next assignment", () => {
     const bench = new Bench({ config: { assignmentIntervalMs: 1_000 } })
     bench.join('a')
     bench.wall -= 3_600_000
@@ -174,7 +174,7 @@ describe('joining', () => {
     assert.equal(bench.group().assignmentEpoch, 3)
   })
 
-  test('the assignor is the one that most ask for', () => {
+  test('the group uses the assignor that most members prefer', () => {
     const bench = new Bench()
     bench.join('a', { serverAssignor: 'range' })
     assert.equal(bench.describe().assignorName, 'range')
@@ -185,8 +185,8 @@ describe('joining', () => {
   })
 })
 
-describe('a heartbeat in a quiet group', () => {
-  test('writes nothing and is told nothing', () => {
+describe('a heartbeat in a stable group', () => {
+  test('writes nothing and returns no assignment', () => {
     const bench = new Bench()
     bench.join('a')
     for (const topicPartitions of [null, owned(all), owned({ orders: [0] }), owned({ nowhere: [7] })]) {
@@ -197,7 +197,7 @@ describe('a heartbeat in a quiet group', () => {
     }
   })
 
-  test('that says everything is told everything', () => {
+  test('returns the full assignment if it is a full request', () => {
     const bench = new Bench()
     bench.join('a')
     const full = { memberEpoch: 2, rebalanceTimeoutMs: 10_000, subscribedTopicNames: ['orders'], topicPartitions: owned(all) }
@@ -205,7 +205,7 @@ describe('a heartbeat in a quiet group', () => {
     assert.deepEqual(bench.written, [])
   })
 
-  test('a new client id is written down and moves nothing', () => {
+  test('persists a new rack id without changing the group epoch', () => {
     const bench = new Bench()
     bench.join('a')
     bench.beat({ memberEpoch: 2, rackId: 'east' })
@@ -216,7 +216,7 @@ describe('a heartbeat in a quiet group', () => {
 })
 
 describe('fencing', () => {
-  test('UNKNOWN_MEMBER_ID and GROUP_ID_NOT_FOUND for who is not there', () => {
+  test('an unknown member gets UNKNOWN_MEMBER_ID, and an unknown group GROUP_ID_NOT_FOUND', () => {
     const bench = new Bench()
     const none = bench.beat({ memberEpoch: 1 })
     assert.equal(none.errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
@@ -239,7 +239,7 @@ describe('fencing', () => {
     )
   })
 
-  test('the epoch before is good for who uses nothing but what it is assigned: its answer may have been lost', () => {
+  test('the previous epoch is accepted if the member owns only assigned partitions, because a response may have been lost', () => {
     const bench = new Bench()
     bench.join('a')
     bench.beat({ memberEpoch: 2, subscribedTopicNames: ['orders', 'clicks'] })
@@ -249,7 +249,7 @@ describe('fencing', () => {
     assert.equal(bench.beat({ memberEpoch: 1, topicPartitions: [] }).errorCode, ErrorCode.FENCED_MEMBER_EPOCH)
   })
 
-  test('a member in a state that a later release wrote has to give up everything', () => {
+  test('a member in a state written by a later release must abandon all partitions', () => {
     const bench = new Bench()
     bench.join('a')
     const last = bench.log.at(-1)
@@ -264,8 +264,8 @@ describe('fencing', () => {
   })
 })
 
-describe('partitions move when their owner has let go', () => {
-  test('step by step', () => {
+describe('partition revocation', () => {
+  test('a partition moves only after its owner has revoked it', () => {
     const bench = new Bench()
     bench.join('a')
     assert.deepEqual(assignmentOf(bench.join('b')), {})
@@ -282,7 +282,7 @@ describe('partitions move when their owner has let go', () => {
     bench.check()
   })
 
-  test('who does not let go within its rebalance timeout is put out', () => {
+  test('a member that does not revoke within its rebalance timeout is removed', () => {
     const bench = new Bench()
     bench.join('a', { rebalanceTimeoutMs: 7_000 })
     bench.join('b')
@@ -296,7 +296,7 @@ describe('partitions move when their owner has let go', () => {
     bench.check()
   })
 
-  test('who has let go in time is not put out', () => {
+  test('a member that revokes in time is not removed', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -305,7 +305,7 @@ describe('partitions move when their owner has let go', () => {
     assert.equal(bench.pass(20_000), false)
   })
 
-  test('what a member gives up and is to have after all it keeps', () => {
+  test('a member gets revoked partitions back if they return to its target', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -317,7 +317,7 @@ describe('partitions move when their owner has let go', () => {
     bench.check()
   })
 
-  test('a topic that a member drops from its subscription is given up at once', () => {
+  test('a member revokes a topic as soon as it unsubscribes from it', () => {
     const bench = new Bench({ config: { assignmentIntervalMs: 1_000 } })
     bench.join('a', { subscribedTopicNames: ['orders', 'clicks'] })
     const using = owned({ ...all, clicks: [0, 1] })
@@ -329,8 +329,8 @@ describe('partitions move when their owner has let go', () => {
   })
 })
 
-describe('a batch of records has its limit', () => {
-  test('what does not fit in it is not done, and tried again with the next heartbeat', () => {
+describe('the batch size limit', () => {
+  test('a change that does not fit is rejected, and the next heartbeat retries it', () => {
     const bench = new Bench()
     bench.join('a')
     bench.settings.recordBatchBytesMax = 300
@@ -347,7 +347,7 @@ describe('a batch of records has its limit', () => {
 })
 
 describe('leaving', () => {
-  test('a member that leaves is gone, and its partitions are free', () => {
+  test('a member that leaves is removed, and its partitions are freed', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -361,7 +361,7 @@ describe('leaving', () => {
     bench.check()
   })
 
-  test('the epoch of the group outlives its members', () => {
+  test('the group epoch outlives the members', () => {
     const bench = new Bench()
     bench.join('a')
     bench.beat({ memberEpoch: -1 })
@@ -370,13 +370,13 @@ describe('leaving', () => {
     assert.equal(bench.join('a').memberEpoch, 4)
   })
 
-  test('a group that does not exist cannot be left', () => {
+  test('leaving an unknown group returns GROUP_ID_NOT_FOUND', () => {
     const answer = new Bench().beat({ memberEpoch: -1 })
     assert.equal(answer.errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
     assert.equal(answer.errorMessage, `Group ${groupId} not found.`)
   })
 
-  test('a member that is silent for its session timeout is put out; each heartbeat begins the session anew', () => {
+  test('each heartbeat renews the session, and a member is removed when its session expires', () => {
     const bench = new Bench()
     bench.join('a')
     bench.pass(40_000)
@@ -391,7 +391,7 @@ describe('leaving', () => {
 describe('static members', () => {
   const one = { instanceId: 'one' }
 
-  test('another member cannot have the instance id of one that is there', () => {
+  test('a new member cannot take the instance id of an active member', () => {
     const bench = new Bench()
     bench.join('a', one)
     const answer = bench.join('b', one)
@@ -402,7 +402,7 @@ describe('static members', () => {
     )
   })
 
-  test('one that left for a while is replaced by whoever comes with its instance id, and nothing moves', () => {
+  test('a member that left temporarily is replaced by the next one with its instance id, and no partition moves', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.join('c', { subscribedTopicNames: ['clicks'] })
@@ -419,7 +419,7 @@ describe('static members', () => {
     bench.check()
   })
 
-  test('one that returns with another subscription gets a new target and inherits nothing from the old subscription', () => {
+  test('a member that returns with another subscription gets a new target and inherits nothing from the old subscription', () => {
     const byName = (name: string) => ({ subscribedTopicNames: [name] })
     const byRegex = (name: string) => ({ subscribedTopicNames: null, subscribedTopicRegex: `${name}.*` })
     for (const [before, after] of [
@@ -444,7 +444,7 @@ describe('static members', () => {
     }
   })
 
-  test('its session goes on while it is away', () => {
+  test('the session keeps running after a temporary leave', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.beat({ memberEpoch: -2, ...one })
@@ -453,7 +453,7 @@ describe('static members', () => {
     assert.equal(bench.group().stateName, 'Empty')
   })
 
-  test('whoever takes its place may commit for what it takes over with the epoch that it is told, whatever that is', () => {
+  test('a replacing member can commit inherited partitions with any epoch it was given', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.beat({ memberEpoch: -2, ...one })
@@ -473,7 +473,7 @@ describe('static members', () => {
     assert.equal(bench.group().commitError(caller, target), ErrorCode.NONE)
   })
 
-  test('its session alone decides, also when another coordinator takes over while it is away', () => {
+  test('only the session timeout applies after a temporary leave, also after a failover', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.join('b')
@@ -486,7 +486,7 @@ describe('static members', () => {
     assert.equal(bench.group().members.has('a'), false)
   })
 
-  test('it comes back under its own id', () => {
+  test('a member can return with its old member id', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.beat({ memberEpoch: -2, ...one })
@@ -494,7 +494,7 @@ describe('static members', () => {
     bench.check()
   })
 
-  test('what it had to give up is free when it goes away', () => {
+  test('partitions pending revocation are freed by a temporary leave', () => {
     const bench = new Bench()
     bench.join('a', one)
     bench.join('b')
@@ -504,7 +504,7 @@ describe('static members', () => {
     bench.check()
   })
 
-  test('an instance id that nobody has is unknown, one that another has fences', () => {
+  test('an unknown instance id is rejected, and one that another member owns is fenced', () => {
     const bench = new Bench()
     bench.join('a', one)
     assert.equal(bench.beat({ memberEpoch: 2, instanceId: 'two' }).errorMessage, 'Instance id two is unknown.')

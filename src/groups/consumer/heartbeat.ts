@@ -27,7 +27,7 @@ import { maybeAssign } from './target-assignment.ts'
 type Heartbeat = Asked<'consumerGroupHeartbeat'>
 type Response = GroupResponse<'consumerGroupHeartbeat'>
 
-/** Each in its own file or below, in the order in which Kafka does and writes them (GroupMetadataManager.consumerGroupHeartbeat). */
+/** ConsumerGroupHeartbeat. The steps run, and write their records, in Kafka's order (GroupMetadataManager.consumerGroupHeartbeat). */
 export function consumerGroupHeartbeat(state: GroupsState, turn: Turn, asked: Heartbeat): void {
   const trial = new Turn(turn.now)
   const outcome = respond(state, trial, asked)
@@ -36,7 +36,7 @@ export function consumerGroupHeartbeat(state: GroupsState, turn: Turn, asked: He
   turn.answer(asked.ticket, { api: 'consumerGroupHeartbeat', response })
 }
 
-/** All records of a turn are one batch. When they are too large for one, the group stays as it is, and the next heartbeat tries again. */
+/** Writes the records if they fit in one batch. Otherwise the group is unchanged, and the next heartbeat retries. */
 function written({ world, groups }: GroupsState, turn: Turn, { records }: Turn, groupId: string, response: Response): Response {
   if (records.length === 0 || fitInOneBatch(records, world.settings.recordBatchBytesMax)) {
     for (const record of records) turn.write(record)
@@ -56,9 +56,11 @@ function respond(state: GroupsState, turn: Turn, asked: Heartbeat): Response | R
 }
 
 /**
- *  1. The member is made or changed; what it is subscribed to may raise the group epoch, and so may changes of topics.
- *  2. If the group epoch is above that of the target, a new target is computed.
- *  3. The member is led on towards the target.
+ * Handles a heartbeat that is not a leave:
+ *
+ *  1. Create or update the member. A changed subscription or changed topics bump the group epoch.
+ *  2. If the group epoch is above the assignment epoch, compute a new target assignment.
+ *  3. Reconcile the member towards its target.
  */
 function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): Response | Refusal {
   const { groupId, rebalanceTimeoutMs } = request
@@ -73,7 +75,7 @@ function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): 
   maybeBumpGroupEpoch(draft, change.needsTarget)
   maybeAssign(draft)
   const reconciled = maybeReconcile(draft, updated, { owned: request.topicPartitions, subscriptionChanged: change.subscription })
-  // What it may have been asked for as a classic member is not due any more
+  // The member has switched from the classic protocol, so its join and sync deadlines no longer apply
   if (speaksClassic(member)) cancelClassicTimeouts(state, groupId, memberId)
   keepMember(state, turn, groupId, reconciled)
   const isToBeTold = isFull(request) || !isSamePartitions(member.assigned, reconciled.assigned)
@@ -89,7 +91,7 @@ function subscriptionOf({ instanceId, memberEpoch, subscribedTopicNames, subscri
   return { subscribedTopicNames: subscribedTopicNames ?? [], subscribedTopicRegex: subscribedTopicRegex ?? '' }
 }
 
-/** Who joins, or has lost an answer, says all of itself, and is told all. */
+/** Whether this is a full request, which a member sends when it joins or has lost a response. The response then includes the assignment. */
 function isFull(request: GroupRequest<'consumerGroupHeartbeat'>): boolean {
   const { memberEpoch, rebalanceTimeoutMs, subscribedTopicNames, subscribedTopicRegex, topicPartitions } = request
   if (memberEpoch === joinEpoch) return true
@@ -111,7 +113,7 @@ function topicPartitions(assigned: OwnedPartitions): { topicId: Uuid; partitions
   return [...assigned].map(([topicId, partitions]) => ({ topicId, partitions: [...partitions.keys()] }))
 }
 
-/** For good, or of a static member for a while (GroupMetadataManager.consumerGroupLeave). */
+/** Handles a permanent leave, or a static member's temporary leave (GroupMetadataManager.consumerGroupLeave). */
 function leave(state: GroupsState, turn: Turn, request: GroupRequest<'consumerGroupHeartbeat'>): Response | Refusal {
   const { groupId, memberId, memberEpoch, instanceId } = request
   const group = state.groups.get(groupId)

@@ -9,8 +9,8 @@ const subscriptions = [['orders'], ['clicks'], ['orders', 'clicks'], ['orders', 
 const expressions = ['', 'orders.*', '.*s']
 
 /**
- * A consumer as the protocol wants it: it uses what it was assigned, and gives up what it is to give up before it says so. Its requests and the answers to
- * them may be lost; then it says everything again. `using` is the truth about it.
+ * A well-behaved consumer: it consumes its assigned partitions, and revokes partitions before it reports them as revoked. After a lost
+ * request or response it sends a full request. `using` holds the partitions that it really consumes.
  */
 class Consumer {
   readonly name: string
@@ -20,11 +20,11 @@ class Consumer {
   memberId: string
   epoch = 0
   using: ReadonlySet<string> = new Set()
-  /** What it has not given up yet, though it was told to. */
+  /** Partitions that it was asked to revoke and still consumes. */
   giving: ReadonlySet<string> = new Set()
-  /** Paused, crashed or gone: it sends nothing, and knows nothing of what happens. */
+  /** Paused or crashed: it sends no heartbeats. */
   silent = false
-  /** Does at once what it is told, and says so. */
+  /** Revokes partitions and reports it without delay. */
   isPrompt = false
   names: readonly string[]
   regex = ''
@@ -46,7 +46,7 @@ class Consumer {
     return one
   }
 
-  /** `loss` of requests and of answers, each by 1 of so many; 0: none. */
+  /** Requests and responses are each lost with probability 1 / `loss`; 0 disables loss. */
   beat(loss: number): void {
     if (this.epoch === 0) this.using = new Set()
     this.letGo()
@@ -102,7 +102,7 @@ class Consumer {
       default:
         assert.fail(`${answer.errorCode} ${answer.errorMessage}`)
     }
-    assert.ok(answer.memberEpoch >= this.epoch, `${this.name} goes from ${this.epoch} to ${answer.memberEpoch}`)
+    assert.ok(answer.memberEpoch >= this.epoch, `the epoch of ${this.name} decreased from ${this.epoch} to ${answer.memberEpoch}`)
     this.epoch = answer.memberEpoch
     if (answer.assignment === null) return
     const assigned = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) => partitions.map((one) => `${topicId} ${one}`))
@@ -117,7 +117,7 @@ class Consumer {
     this.sayAll = true
   }
 
-  /** For good, or for a while; the answer does not matter. A static one comes back under another id. */
+  /** Leaves permanently or temporarily, and ignores the response. After a temporary leave it returns with a new member id. */
   leave(forAWhile: boolean): void {
     if (this.epoch === 0) return
     this.bench.beat({ memberId: this.memberId, memberEpoch: forAWhile ? -2 : -1, instanceId: this.instanceId })
@@ -132,7 +132,7 @@ class Consumer {
     this.sayAll = true
   }
 
-  /** The coordinator has not put it out since it was told its epoch. */
+  /** Whether the coordinator still has this member. */
   get isMember(): boolean {
     const group = this.bench.state.groups.get(groupId)
     return this.epoch > 0 && group?.type === 'consumer' && group.members.has(this.memberId)
@@ -192,12 +192,12 @@ class Run {
     const group = this.bench.state.groups.get(groupId)
     if (group?.type !== 'consumer') return
     checkGroup(group)
-    assert.ok(group.groupEpoch >= this.epoch, 'the group epoch goes back')
+    assert.ok(group.groupEpoch >= this.epoch, 'the group epoch decreased')
     this.epoch = group.groupEpoch
     this.checkOwners()
   }
 
-  /** No partition is used by two members that are in the group, and none may be committed for by two (G-1, G-5). */
+  /** Checks that no two members consume, or may commit for, the same partition (G-1, G-5). */
   private checkOwners(): void {
     const users = new Map<string, Consumer>()
     const committers = new Map<string, Consumer>()
@@ -208,13 +208,17 @@ class Run {
           users.set(key, consumer)
         }
         if (consumer.epoch === 0 || !consumer.mayCommit(key)) continue
-        assert.equal(committers.get(key)?.name, undefined, `${key} is committed for by ${committers.get(key)?.name} and ${consumer.name}`)
+        assert.equal(
+          committers.get(key)?.name,
+          undefined,
+          `${key} can be committed by both ${committers.get(key)?.name} and ${consumer.name}`,
+        )
         committers.set(key, consumer)
       }
     }
   }
 
-  /** All faults end: within a few rounds of heartbeats everybody has and uses its target, and every partition is somebody's. */
+  /** Stops all faults and runs enough heartbeat rounds for every member to reach its target. */
   settle(): void {
     for (let round = 0; round < 24; round++) {
       for (const consumer of this.consumers) {
@@ -222,7 +226,7 @@ class Run {
         consumer.isPrompt = true
         consumer.beat(0)
       }
-      // In all longer than a session: static members that nobody is any more are forgotten by then
+      // The rounds add up to more than a session, so abandoned static members expire
       this.bench.pass(4_000)
       this.check()
     }
@@ -238,8 +242,8 @@ class Run {
   }
 }
 
-describe('whatever members do and whatever is lost', () => {
-  test('a partition is with one member at a time, epochs never go back, all settles, and the log says the same', () => {
+describe('under random member actions and message loss', () => {
+  test('a partition has one owner at a time, epochs never decrease, the group stabilizes, and replay reproduces it', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const run = new Run(seed)
       try {

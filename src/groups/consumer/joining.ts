@@ -14,15 +14,15 @@ import { endDeadlines } from './sessions.ts'
 
 type Heartbeat = GroupRequest<'consumerGroupHeartbeat'>
 
-/** Who beats: the member as it is known before this request, new ones and those that take another's place included. */
+/** The sender of a heartbeat, before the request's changes are applied. It may be a new member, or one that replaces a static member. */
 export interface Beating {
   readonly draft: GroupDraft
   readonly member: ConsumerMember
 }
 
 /**
- * The group and the member that a heartbeat speaks for. Everything that may be refused is refused before anything is changed. A join makes the group; an empty
- * classic group is ended by it, one with members becomes a consumer group, if it may (getOrMaybeCreateConsumerGroup).
+ * Finds or creates the group and the member for a heartbeat (getOrMaybeCreateConsumerGroup). All validation happens before any change. A
+ * join creates a missing group, replaces an empty classic group, and upgrades a non-empty one if that is allowed.
  */
 export function beating(state: GroupsState, turn: Turn, request: Heartbeat, memberId: string): Beating | Refusal {
   const { groupId, memberEpoch } = request
@@ -55,7 +55,7 @@ function joiningClassic(state: GroupsState, turn: Turn, group: ClassicGroup, req
   return refused ?? theMember(upgradeToConsumerGroup(state, turn, group), request, memberId)
 }
 
-/** As the request names the member: one that has no id yet is new. */
+/** Enforces `group.consumer.max.size`. `memberId` is the id in the request, where '' means a new member. */
 export function fullRefusal(
   { world }: GroupsState,
   members: { readonly size: number; has(memberId: string): boolean },
@@ -74,7 +74,7 @@ function memberRefusal(group: ConsumerGroup, request: Heartbeat, memberId: strin
   return isRefusal(member) ? member : epochRefusal(member, request)
 }
 
-/** Null: a new one. */
+/** Returns null for a new member. */
 function dynamicMember(group: ConsumerGroup, { memberEpoch }: Heartbeat, memberId: string): ConsumerMember | Refusal | null {
   const member = group.members.get(memberId)
   if (member !== undefined) return member
@@ -85,7 +85,7 @@ export function unknownMember(groupId: string, memberId: string): Refusal {
   return refusal('UNKNOWN_MEMBER_ID', `Member ${memberId} is not a member of group ${groupId}.`)
 }
 
-/** The member with this instance id, if it is the one that asks. */
+/** Returns the owner of the instance id if its member id matches, and otherwise an error. */
 export function staticMember(group: ConsumerGroup, instanceId: string, memberId: string): ConsumerMember | Refusal {
   const owner = group.staticMemberId(instanceId)
   const member = owner === undefined ? undefined : group.members.get(owner)
@@ -95,7 +95,9 @@ export function staticMember(group: ConsumerGroup, instanceId: string, memberId:
   return refusal('FENCED_INSTANCE_ID', message)
 }
 
-/** An instance id is another member's until that has said that it is away. Members of the classic protocol do not say so, and can be replaced at any time. */
+/**
+ * An instance id stays taken until its owner leaves temporarily. Classic members cannot signal that, so they can be replaced at any time.
+ */
 function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: string): Refusal | null {
   const owner = group.members.get(group.staticMemberId(instanceId) ?? '')
   if (owner === undefined || owner.memberId === memberId || owner.memberEpoch === staticLeaveEpoch || speaksClassic(owner)) return null
@@ -107,8 +109,8 @@ function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: s
 }
 
 /**
- * The epoch before is good, too, if what the member says it uses is its own: it may not have had the answer that told it of the newer one
- * (throwIfConsumerGroupMemberEpochIsInvalid).
+ * Validates the member epoch (throwIfConsumerGroupMemberEpochIsInvalid). The previous epoch is accepted if the member owns only assigned
+ * partitions, because the response with the new epoch may have been lost.
  */
 function epochRefusal(member: ConsumerMember, { memberEpoch, topicPartitions }: Heartbeat): Refusal | null {
   if (memberEpoch === joinEpoch) return null
@@ -130,7 +132,7 @@ function fenced(how: 'greater' | 'smaller', epoch: number, member: ConsumerMembe
   )
 }
 
-/** An expression that some member is subscribed to has been found good. */
+/** A regex that the group already subscribes to needs no validation. */
 function regexRefusal(group: ConsumerGroup | null, { subscribedTopicRegex: expression }: Heartbeat): Refusal | null {
   if (expression === null || expression === '' || group?.subscribersByRegex.has(expression) === true) return null
   const regex = compileRegex(expression)
@@ -144,11 +146,11 @@ function theMember(draft: GroupDraft, { instanceId, memberEpoch }: Heartbeat, me
 }
 
 /**
- * A static member has come back under another id: it takes over what the other said of itself, was to have and had, and starts at epoch 0
- * (GroupMetadataManager.replaceMember).
+ * Replaces a static member that returned with a new id. The new member inherits the metadata, target and current assignment, and starts at
+ * epoch 0 (GroupMetadataManager.replaceMember).
  */
 export function replaceMember(draft: GroupDraft, old: ConsumerMember, memberId: string): ConsumerMember {
-  assert(old.memberId !== memberId, `member ${memberId} replaces itself`)
+  assert(old.memberId !== memberId, `member ${memberId} cannot replace itself`)
   const member = { ...old, memberId, memberEpoch: joinEpoch, previousMemberEpoch: joinEpoch }
   const target = draft.target(old.memberId)
   endDeadlines(draft.state, draft.groupId, old.memberId)

@@ -9,9 +9,9 @@ import { endDeadlines } from './sessions.ts'
 import { metadataHash } from './subscribing.ts'
 
 /**
- * These members leave, or are put out: their partitions are free from now on, and their epochs unknown. The group needs a new target, which the next heartbeat
- * of whomever computes. If only members of the classic protocol stay, the group may become a classic one. Of `group` nothing may have been changed in
- * this turn. (consumerGroupFenceMembers)
+ * Removes members that left or timed out, which frees their partitions and invalidates their epochs (consumerGroupFenceMembers). The next
+ * heartbeat of any member computes a new target. If only classic members remain, the group may be downgraded. `result` must not already
+ * contain changes to `group`.
  */
 export function fenceMembers(state: GroupsState, turn: Turn, group: ConsumerGroup, memberIds: ReadonlySet<string>): void {
   const gone = [...memberIds].flatMap((memberId) => group.members.get(memberId) ?? [])
@@ -23,13 +23,13 @@ export function fenceMembers(state: GroupsState, turn: Turn, group: ConsumerGrou
   }
   removeUnusedRegexes(draft, gone)
   draft.setEpoch(draft.groupEpoch + 1, metadataHash(draft))
-  // The old target's time is what the log says of when the group became empty
+  // The assignment timestamp records when the group became empty, which offset expiry needs
   if (draft.memberCount === 0) draft.setAssignmentEpoch(draft.assignmentEpoch, state.world.wallTime())
 }
 
 /**
- * A static member goes away for a while: it keeps what it is assigned, which nobody is to commit for meanwhile; what it was to give up it does not use any
- * more. Its session goes on. (consumerGroupStaticMemberGroupLeave)
+ * Handles a static member's temporary leave (consumerGroupStaticMemberGroupLeave). Its assigned partitions stay reserved, and those pending
+ * revocation are freed. Its session keeps running.
  */
 export function leaveForAWhile(state: GroupsState, turn: Turn, group: ConsumerGroup, member: ConsumerMember): void {
   const away = {
@@ -41,7 +41,7 @@ export function leaveForAWhile(state: GroupsState, turn: Turn, group: ConsumerGr
   new GroupDraft(state, turn, group).putCurrentAssignment(away)
 }
 
-/** Whoever takes its place starts at epoch 0, and may commit for what it takes over. */
+/** Resets the assignment epochs, so that the replacing member, which starts at epoch 0, can commit the partitions it inherits. */
 export function atEpochZero(owned: OwnedPartitions): OwnedPartitions {
   return new Map([...owned].map(([topicId, partitions]) => [topicId, new Map([...partitions.keys()].map((partition) => [partition, 0]))]))
 }

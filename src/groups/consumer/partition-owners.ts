@@ -2,8 +2,8 @@ import type { Uuid } from '../../base/units.ts'
 import type { ConsumerMember, OwnedPartitions } from './consumer-member.ts'
 
 /**
- * Which member has a partition, whether assigned or still to be given up. A log may tell of a partition's new owner before it tells that the old one has let
- * go (a compacted one, or one from Kafka): the later owner counts, and who loses a partition that is another's by now changes nothing.
+ * Maps each partition to the member that has it assigned or pending revocation. A compacted log, or one written by Kafka, may record the
+ * new owner before the old owner's release. So the later owner wins, and a release by a member that is not the owner is ignored.
  */
 export class PartitionOwners {
   private readonly byTopic = new Map<Uuid, Map<number, string>>()

@@ -2,17 +2,17 @@ import type { Uuid } from '../../base/units.ts'
 import type { MemberAssignment } from '../assignors/assign.ts'
 import { type ConsumerMember, type MemberState, noPartitions, type OwnedPartitions } from './consumer-member.ts'
 
-/** What a member is to be led to, and what it says. */
+/** The inputs for reconciling one member. */
 export interface Reconciliation {
   readonly targetEpoch: number
   readonly target: MemberAssignment
-  /** Topics that it is not subscribed to (any more) it gives up without waiting for a new target. */
+  /** A member revokes unsubscribed topics without waiting for a new target. */
   isSubscribed(topicId: Uuid): boolean
-  /** The member that has a partition or still has to give it up. */
+  /** The member that has the partition assigned or pending revocation. */
   owner(topicId: Uuid, partition: number): string | null
-  /** What the member says it uses; null: it does not say. */
+  /** The partitions that the member reports as owned; null if the request omits them. */
   readonly owned: readonly OwnedTopic[] | null
-  /** With this request. */
+  /** Whether this request changed the subscription. */
   readonly subscriptionChanged: boolean
 }
 
@@ -22,20 +22,20 @@ export interface OwnedTopic {
 }
 
 /**
- * The next current assignment of a member (CurrentAssignmentBuilder); the very same object when it stays where it is.
+ * Computes a member's next current assignment (CurrentAssignmentBuilder). Returns `member` itself if nothing changes.
  *
- *                target epoch is another, nothing to give up, all of it free
+ *                new target epoch, nothing to revoke, whole target free
  *      stable ------------------------------------------------------------------> stable
  *         |                                                                         ^
- *         | something to give up                                  all of it is free |
- *         v                     has given up, some not free                         |
+ *         | partitions to revoke                                  whole target free |
+ *         v                 revoked, part of the target not free                    |
  *      unrevoked -----------------------------------------------------> unreleased -'
  *         ^                                                                |
- *         '---------------- something to give up --------------------------'
+ *         '---------------- partitions to revoke --------------------------'
  *
- *  1. Giving up comes first: the member stays at its epoch until it says that it does not use the partitions any more.
- *  2. Then it moves to the epoch of the target, with all of the target that is free, and gets the rest when others have let go of it.
- *  3. A partition that it has keeps the epoch at which it got it; one that it gets has the epoch of the target.
+ *  1. Revocation comes first: the member stays at its epoch until it no longer reports the partitions as owned.
+ *  2. It then moves to the target epoch with the free part of its target, and gets the rest when other members release it.
+ *  3. A retained partition keeps its assignment epoch. A new partition gets the target epoch.
  */
 export function reconcile(member: ConsumerMember, to: Reconciliation): ConsumerMember {
   const after = next(member, to)
@@ -68,9 +68,9 @@ type Partitions = Map<Uuid, Map<number, number>>
 interface Comparison {
   readonly kept: Partitions
   readonly revoked: Partitions
-  /** Of the target, what it does not have and nobody has. */
+  /** Target partitions that the member lacks and no other member owns. */
   readonly free: Partitions
-  /** There is more, which others have. */
+  /** Whether other members still own part of the target. */
   readonly unreleased: boolean
 }
 
@@ -95,12 +95,12 @@ function compare(member: ConsumerMember, to: Reconciliation): Comparison {
   return { kept, revoked, free, unreleased }
 }
 
-/** What it is giving up itself is nobody else's: it may have it back. */
+/** A partition that the member itself is revoking counts as free, so the member can get it back. */
 function isFree(member: ConsumerMember, owner: string | null): boolean {
   return owner === null || owner === member.memberId
 }
 
-/** The subscription has shrunk: what it covered no more is given up at once, the rest when there is a new target. */
+/** Revokes the partitions of unsubscribed topics at once. Other changes wait for the new target. */
 function withoutUnsubscribed(member: ConsumerMember, to: Reconciliation): ConsumerMember {
   const kept: Partitions = new Map()
   const lost: Partitions = new Map()
@@ -111,7 +111,7 @@ function withoutUnsubscribed(member: ConsumerMember, to: Reconciliation): Consum
   return assigned(member, member.memberEpoch, member.state, kept, member.pendingRevocation)
 }
 
-/** Whether the member says that it uses any of these; when it does not say, it may. */
+/** Whether the member reports any of `partitions` as owned. True if the request omits the owned partitions. */
 function uses(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
   if (owned === null) return true
   return owned.some((topic) => {
@@ -174,7 +174,7 @@ function isSameEpochs(one: ReadonlyMap<number, number>, other: ReadonlyMap<numbe
   return other !== undefined && one.size === other.size && [...one].every(([partition, epoch]) => other.get(partition) === epoch)
 }
 
-/** Whether it uses nothing but these. */
+/** Whether the reported partitions are a subset of `partitions`. False if the request omits them. */
 export function usesOnly(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
   if (owned === null) return false
   return owned.every((topic) => {

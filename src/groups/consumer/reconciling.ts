@@ -5,14 +5,14 @@ import { type OwnedTopic, reconcile } from './reconcile.ts'
 import { awaitRevocation, hasRevoked } from './sessions.ts'
 
 export interface Reported {
-  /** What the member says it uses; null: it does not say. */
+  /** The partitions that the member reports as owned; null if the request omits them. */
   readonly owned: readonly OwnedTopic[] | null
   readonly subscriptionChanged: boolean
 }
 
 /**
- * Leads a member on towards the target of the group, as far as it gets, and writes its new current assignment, if it is new (maybeReconcile). A member of the
- * consumer protocol that has to give partitions up is given its rebalance timeout to do so; those of the classic protocol have a time to join.
+ * Reconciles a member towards its target, and writes its current assignment if that changed (maybeReconcile). A consumer-protocol member
+ * gets its rebalance timeout to revoke partitions. Classic members have a join deadline instead.
  */
 export function maybeReconcile(draft: GroupDraft, member: ConsumerMember, { owned, subscriptionChanged }: Reported): ConsumerMember {
   const { state, turn, groupId } = draft
@@ -34,7 +34,7 @@ export function maybeReconcile(draft: GroupDraft, member: ConsumerMember, { owne
   return reconciled
 }
 
-/** A topic that is gone is nobody's subscription. */
+/** A deleted topic counts as unsubscribed. */
 function subscriptionOf(draft: GroupDraft, member: ConsumerMember): (topicId: Uuid) => boolean {
   const names = new Set(member.subscribedTopicNames)
   const matched = member.subscribedTopicRegex === null ? undefined : draft.regex(member.subscribedTopicRegex)?.topics

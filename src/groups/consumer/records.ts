@@ -3,7 +3,7 @@ import type { GroupRecord } from '../records/fact.ts'
 import type { ResolvedRegex } from './consumer-group.ts'
 import { type ConsumerMember, type OwnedPartitions, stateNumber } from './consumer-member.ts'
 
-/** The records of consumer groups, as GroupCoordinatorRecordHelpers of Kafka 4.3 makes them. */
+/** This file builds the records of consumer groups, like GroupCoordinatorRecordHelpers in Kafka 4.3. */
 
 export function groupEpochRecord(groupId: string, epoch: number, metadataHash: number): GroupRecord {
   return { type: 'consumerGroupMetadata', key: { groupId }, value: { epoch, metadataHash } }
@@ -83,7 +83,7 @@ export function regexTombstone(groupId: string, regularExpression: string): Grou
   return { type: 'consumerGroupRegularExpression', key: { groupId, regularExpression }, value: null }
 }
 
-/** All that a group has in the log, members first: as long as the group's own record stands, so does the group. */
+/** Tombstones for all records of a group. The group's own record comes last, because its tombstone deletes the group. */
 export function groupTombstones(groupId: string, memberIds: Iterable<string>, expressions: Iterable<string>): GroupRecord[] {
   const ids = [...memberIds]
   return [

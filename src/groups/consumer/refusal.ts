@@ -1,9 +1,9 @@
 import type { ErrorName } from '../../protocol/errors.ts'
 
-/** A request that is not carried out: nothing has been decided, nothing written. */
+/** A rejected request. Nothing was changed or written. */
 export interface Refusal {
   readonly error: ErrorName
-  /** Kafka's words for the client's log. */
+  /** Kafka's error message, for the client's log. */
   readonly message: string | null
 }
 

@@ -5,18 +5,18 @@ import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
 
 /**
- * Expressions that members are subscribed to. What each stands for is in the log, one record for each expression of a group: it is looked up in the
- * turn in which the first member asks for it, again when topics come or go that it matches, and in any case every
- * `group.consumer.regex.refresh.interval.ms`. Kafka looks it up after the turn, so its members are told one heartbeat later.
+ * Regex subscriptions. The log has one record per regex and group, with the matching topics. A regex is resolved when the first member
+ * subscribes to it, when a matching topic is created or deleted, and every `group.consumer.regex.refresh.interval.ms`. Resolution is part
+ * of the heartbeat; Kafka resolves asynchronously, so its members learn the result one heartbeat later.
  */
 
-/** Kafka numbers the states of its metadata here; 0 has it look anew. */
+/** Kafka stores its metadata version in this field. 0 makes Kafka resolve the regex again. */
 const noVersion = 0
 
-/** 'unmatched': another expression, which matches nothing: no reason for a new target as long as the subscribed topics are the same. */
+/** 'unmatched': the new regex matches no topic, so a new target is needed only if the subscribed topics change. */
 export type RegexChange = 'same' | 'unmatched' | 'changed'
 
-/** The member's metadata must have been put in the draft. */
+/** Writes the regex records for a changed subscription. The member's metadata must already be in the draft. */
 export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: ConsumerMember): RegexChange {
   const old = before.subscribedTopicRegex ?? ''
   const expression = after.subscribedTopicRegex ?? ''
@@ -26,12 +26,12 @@ export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: Cons
   if (expression === '' || draft.regex(expression) !== undefined) return 'changed'
   const resolved = resolve(draft.state, expression)
   draft.putRegex(expression, resolved)
-  // Even then the topics of the old one may be nobody's now
+  // Even if the new regex matches nothing, the old one's topics may have lost their last subscriber
   draft.group.refresh.metadata = true
   return resolved.topics.size > 0 ? 'changed' : 'unmatched'
 }
 
-/** Looks all expressions up anew, if it is time to. True: some stand for other topics than before. */
+/** Resolves all regexes again if a refresh is due. Returns true if any result changed. */
 export function refreshRegexes(draft: GroupDraft): boolean {
   const { refresh } = draft.group
   const { state, turn } = draft
@@ -48,7 +48,7 @@ export function refreshRegexes(draft: GroupDraft): boolean {
   return changed
 }
 
-/** Members have gone: expressions that only they were subscribed to go, too. */
+/** Removes the regexes that only the removed members subscribed to. */
 export function removeUnusedRegexes(draft: GroupDraft, gone: Iterable<ConsumerMember>): void {
   const subscribers = draft.subscribersByRegex()
   for (const { subscribedTopicRegex: expression } of gone) {

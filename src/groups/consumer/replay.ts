@@ -7,8 +7,8 @@ import { leaveEpoch, newMember, noPartitions, withCurrentAssignment, withMetadat
 type ConsumerRecord = Extract<GroupRecord, { readonly type: `consumerGroup${string}` }>
 
 /**
- * Applies one record. It may be the first of its group, or of its member: a log that has been compacted begins anywhere. A classic group under the same id was
- * ended by tombstones before; one that is there yet has offsets alone, and no record.
+ * Replays one record. In a compacted log, any record can be the first of its group or member. A classic group with the same id was deleted
+ * by earlier tombstones, unless it is a simple group, which has no record and is replaced here.
  */
 export function replayConsumerGroup(state: GroupsState, record: ConsumerRecord): void {
   const { groupId } = record.key

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { assignmentOf, Bench, topic } from './fixture.test.ts'
 
-/** The work of a decision is told by what it looks at: times on a shared machine say little. Bounds are ten times what is needed. */
+/** Timings on a shared machine are noisy, so these tests mainly count records. Time limits are ten times the expected value. */
 function millisOf(run: () => void): number {
   const before = process.hrtime.bigint()
   run()
@@ -10,7 +10,7 @@ function millisOf(run: () => void): number {
 }
 
 describe('many members', () => {
-  test('1,000 members of one group: they are assigned once in an interval, and a quiet heartbeat costs nothing', () => {
+  test('1,000 members of one group are assigned once per interval, and an idle heartbeat is cheap', () => {
     const bench = new Bench({ topics: [topic('orders', 2_000)], config: { assignmentIntervalMs: 1_000, sessionTimeoutMs: 45_000 } })
     const ids = Array.from({ length: 1_000 }, (_, at) => `member-${at}`)
     for (const memberId of ids) bench.join(memberId)

@@ -3,7 +3,7 @@ import type { Turn } from '../turn.ts'
 import { cancelClassicTimeouts } from './classic/timeouts.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 
-/** Ids may have any characters in them: the length in front keeps two pairs from having one key. */
+/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
 function sessionKey(groupId: string, memberId: string): string {
   return `consumer-session:${groupId.length}:${groupId}:${memberId}`
 }
@@ -13,8 +13,8 @@ function rebalanceKey(groupId: string, memberId: string): string {
 }
 
 /**
- * The member has been heard of: it may be silent for another session timeout. Members of the classic protocol bring one of their own, the others have the
- * group's. Deadlines are soft: whoever comes to coordinate the group starts them anew (`activation.ts`).
+ * Restarts the member's session timeout. Classic members have their own timeout, and other members use the group's. Deadlines are not
+ * persisted: a new coordinator restarts them (`activation.ts`).
  */
 export function keepMember({ world, deadlines }: GroupsState, turn: Turn, groupId: string, member: ConsumerMember): void {
   const { memberId, classicMemberMetadata } = member
@@ -22,7 +22,7 @@ export function keepMember({ world, deadlines }: GroupsState, turn: Turn, groupI
   deadlines.set(sessionKey(groupId, memberId), turn.now + Math.max(timeoutMs, 0), { kind: 'consumerSession', groupId, memberId })
 }
 
-/** The member has been told to give partitions up, and has its rebalance timeout to leave the epoch that it is at. */
+/** Gives the member its rebalance timeout to revoke partitions and move past its current epoch. */
 export function awaitRevocation({ deadlines }: GroupsState, turn: Turn, groupId: string, member: ConsumerMember): void {
   const { memberId, memberEpoch, rebalanceTimeoutMs } = member
   const at = turn.now + Math.max(rebalanceTimeoutMs, 0)
@@ -33,7 +33,7 @@ export function hasRevoked({ deadlines }: GroupsState, groupId: string, memberId
   deadlines.cancel(rebalanceKey(groupId, memberId))
 }
 
-/** The member is gone, or its group is none of consumers any more: nothing is due from it. */
+/** Cancels all deadlines of a member that was removed, or whose group was downgraded. */
 export function endDeadlines(state: GroupsState, groupId: string, memberId: string): void {
   state.deadlines.cancel(sessionKey(groupId, memberId))
   hasRevoked(state, groupId, memberId)

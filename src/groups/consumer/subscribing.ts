@@ -4,17 +4,17 @@ import { type ConsumerMember, isSameNames } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
 import { refreshRegexes, saveRegex } from './regular-expressions.ts'
 
-/** What a request has changed about what the member is subscribed to. */
+/** The effect of a request on the member's subscription. */
 export interface SubscriptionChange {
-  /** Names or expression are others than before. */
+  /** Whether the topic names or the regex changed. */
   readonly subscription: boolean
-  /** There has to be a new target. */
+  /** Whether a new target assignment is needed. */
   readonly needsTarget: boolean
 }
 
 /**
- * Writes what the member says of itself, if that is new, and what its expression stands for. `before`: as it is known, or as `newMember` makes one.
- * (hasMemberSubscriptionChanged, maybeUpdateRegularExpressions)
+ * Writes the member's metadata if it changed, and the resolution of its regex (hasMemberSubscriptionChanged,
+ * maybeUpdateRegularExpressions). `before` is the existing member, or the result of `newMember`.
  */
 export function saveMember(draft: GroupDraft, before: ConsumerMember, member: ConsumerMember): SubscriptionChange {
   if (member === before && draft.member(member.memberId) === before) {
@@ -28,8 +28,8 @@ export function saveMember(draft: GroupDraft, before: ConsumerMember, member: Co
 }
 
 /**
- * The group epoch goes up when a new target is needed, or when anything about the subscribed topics has changed since it was written; that is looked at only
- * when something may have (updateSubscriptionMetadata).
+ * Bumps the group epoch if a new target is needed or the subscribed topics' metadata hash has changed. The hash is computed only when it
+ * may have changed (updateSubscriptionMetadata).
  */
 export function maybeBumpGroupEpoch(draft: GroupDraft, needsTarget: boolean): void {
   const { refresh } = draft.group
@@ -39,7 +39,7 @@ export function maybeBumpGroupEpoch(draft: GroupDraft, needsTarget: boolean): vo
   if (needsTarget || hash !== draft.metadataHash) draft.setEpoch(draft.groupEpoch + 1, hash)
 }
 
-/** Of the topics that are there, of those that members are subscribed to, by name or expression. */
+/** The hash of all existing topics that members subscribe to, by name or regex. */
 export function metadataHash(draft: GroupDraft): number {
   const names = new Set(draft.subscribersByName().keys())
   for (const [, { topics }] of draft.regexes()) for (const name of topics) names.add(name)

@@ -5,8 +5,8 @@ import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
 
 /**
- * Computes the target for the group epoch, if there is none yet and the last one is older than the group's assignment interval: members that come in numbers
- * are assigned together. Until then the target is what it was, and the next heartbeat of whomever tries again. (maybeUpdateTargetAssignment)
+ * Computes the target assignment for the group epoch if it is missing and the assignment interval has passed (maybeUpdateTargetAssignment).
+ * The interval batches members that join together. Until it passes, the old target stays and every heartbeat checks again.
  */
 export function maybeAssign(draft: GroupDraft): void {
   const { world } = draft.state
@@ -21,12 +21,12 @@ export function maybeAssign(draft: GroupDraft): void {
   draft.setAssignmentEpoch(draft.groupEpoch, now)
 }
 
-/** The time of the last target may be another coordinator's: one that lies ahead says nothing. */
+/** `last` may come from another coordinator's clock, so a time in the future is ignored. */
 function isTimeToAssign(last: Timestamp, intervalMs: number, now: Timestamp): boolean {
   return last === 0 || now < last || now - last >= intervalMs
 }
 
-/** The one that most members ask for, of those that there are; the first of the configuration when nobody does, or as many ask for each. */
+/** The configured assignor that most members prefer. Ties, including no preference at all, go to the earliest in the configuration. */
 export function preferredAssignor(membersByAssignor: ReadonlyMap<string, number>, settings: GroupSettings): AssignorName {
   let preferred: AssignorName = settings.groupConsumerAssignors[0] ?? 'uniform'
   let votes = 0
@@ -49,7 +49,7 @@ function inputOf(draft: GroupDraft): AssignmentInput {
   return { members, partitionCounts: subscriptions.partitionCounts }
 }
 
-/** The ids of subscribed topics, looked up once for all members that are subscribed alike. */
+/** Resolves subscriptions to topic ids, once for each distinct subscription. */
 class Subscriptions {
   readonly partitionCounts = new Map<Uuid, number>()
   private readonly draft: GroupDraft

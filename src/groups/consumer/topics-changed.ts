@@ -2,7 +2,7 @@ import type { GroupsState, GroupTopics } from '../state.ts'
 import { compileRegex, isInvalid } from '../subscriptions/regex.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
-/** Marks the groups that these topics concern. Their next heartbeat sees to it: nobody can be told before that anyway. */
+/** Flags the groups that these topics affect. Their next heartbeat does the work, since no member can be notified earlier. */
 export function onTopicsChanged(state: GroupsState, names: ReadonlySet<string>): void {
   for (const group of state.groups.values()) {
     if (group.type !== 'consumer') continue

@@ -3,8 +3,8 @@ import { describe, test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { assignmentOf, Bench, owned, topic } from './fixture.test.ts'
 
-describe('topics that change', () => {
-  test('more partitions are assigned with the next heartbeat of whomever', () => {
+describe('topic changes', () => {
+  test('new partitions are assigned with the next heartbeat', () => {
     const bench = new Bench()
     bench.join('a')
     bench.setTopics(topic('orders', 5))
@@ -13,7 +13,7 @@ describe('topics that change', () => {
     assert.deepEqual(assignmentOf(answer), { orders: [0, 1, 2, 3, 4] })
   })
 
-  test('topics that nobody is subscribed to concern nobody', () => {
+  test('a change to an unsubscribed topic does not affect the group', () => {
     const bench = new Bench()
     bench.join('a')
     bench.beat({ memberEpoch: 2 })
@@ -23,7 +23,7 @@ describe('topics that change', () => {
     assert.deepEqual(bench.written, [])
   })
 
-  test('a topic that is gone is given up, and given out anew when it is made again', () => {
+  test('a deleted topic is revoked, and assigned again when it is recreated', () => {
     const bench = new Bench()
     bench.join('a', { subscribedTopicNames: ['orders', 'clicks'] })
     bench.removeTopic('orders')
@@ -36,7 +36,7 @@ describe('topics that change', () => {
     bench.check()
   })
 
-  test('replicas in other racks raise the group epoch; a coordinator that finds all as it was does not', () => {
+  test('a rack change bumps the group epoch; a failover with unchanged topics does not', () => {
     const bench = new Bench()
     bench.join('a')
     bench.failOver()
@@ -50,7 +50,7 @@ describe('topics that change', () => {
 describe('regular expressions', () => {
   const orders = { subscribedTopicNames: null, subscribedTopicRegex: 'order.*' }
 
-  test('stand for topics from the first heartbeat on', () => {
+  test('are resolved in the first heartbeat', () => {
     const bench = new Bench()
     const answer = bench.join('a', orders)
     assert.deepEqual(assignmentOf(answer), { orders: [0, 1, 2, 3] })
@@ -66,7 +66,7 @@ describe('regular expressions', () => {
     assert.equal(answer.memberEpoch, 1)
   })
 
-  test('are looked up again when topics come or go that they match, and for no others', () => {
+  test('are resolved again only when a matching topic is created or deleted', () => {
     const bench = new Bench()
     bench.join('a', orders)
     bench.beat({ memberEpoch: 2 })
@@ -83,11 +83,11 @@ describe('regular expressions', () => {
     bench.check()
   })
 
-  test('are looked up again when their interval is over', () => {
+  test('are resolved again after the refresh interval', () => {
     const bench = new Bench({ settings: { groupConsumerRegexRefreshIntervalMs: 60_000 }, config: { sessionTimeoutMs: 120_000 } })
     bench.join('a', orders)
     bench.beat({ memberEpoch: 2 })
-    // Nobody has told the coordinator
+    // Add the topic without notifying the coordinator
     bench.topics.set('orders-2', topic('orders-2', 1))
     bench.pass(59_999)
     assert.equal(bench.beat({ memberEpoch: 2 }).assignment, null)
@@ -95,7 +95,7 @@ describe('regular expressions', () => {
     assert.deepEqual(assignmentOf(bench.beat({ memberEpoch: 2 })), { orders: [0, 1, 2, 3], 'orders-2': [0] })
   })
 
-  test('share one record in a group, which goes with the last member that has them', () => {
+  test('have one record per group, which is deleted with the last subscriber', () => {
     const bench = new Bench()
     bench.join('a', orders)
     bench.join('b', orders)
@@ -116,7 +116,7 @@ describe('regular expressions', () => {
     bench.check()
   })
 
-  test('go together with names', () => {
+  test('can be combined with topic names', () => {
     const bench = new Bench()
     const answer = bench.join('a', { subscribedTopicNames: ['clicks'], subscribedTopicRegex: 'order.*' })
     assert.deepEqual(assignmentOf(answer), { clicks: [0, 1], orders: [0, 1, 2, 3] })
@@ -126,7 +126,7 @@ describe('regular expressions', () => {
     bench.check()
   })
 
-  test('an expression that matches nothing any more takes away what the one before gave', () => {
+  test('revoke the old partitions when the new regex matches nothing', () => {
     const bench = new Bench()
     bench.join('a', orders)
     const answer = bench.beat({ memberEpoch: 2, subscribedTopicRegex: 'none', topicPartitions: [] })
@@ -136,8 +136,8 @@ describe('regular expressions', () => {
   })
 })
 
-describe('a coordinator that takes over', () => {
-  test('gives every member its whole session, and those that revoke their whole time', () => {
+describe('a new coordinator', () => {
+  test('gives every member a full session, and revoking members a full rebalance timeout', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -152,7 +152,7 @@ describe('a coordinator that takes over', () => {
     assert.equal(bench.group().stateName, 'Empty')
   })
 
-  test('goes on with the epochs that there were', () => {
+  test('continues with the existing epochs', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -163,8 +163,8 @@ describe('a coordinator that takes over', () => {
   })
 })
 
-describe('a group as others see it', () => {
-  test('ConsumerGroupDescribe names members, assignments and targets', () => {
+describe('describing and deleting a group', () => {
+  test('ConsumerGroupDescribe returns members, assignments and targets', () => {
     const bench = new Bench()
     bench.join('a', { rackId: 'east' })
     bench.join('b')
@@ -183,7 +183,7 @@ describe('a group as others see it', () => {
     assert.equal(bench.describe('readers', 0).members[0]?.memberType, -1)
   })
 
-  test('ConsumerGroupDescribe does not find what is not there, and no group without a name', () => {
+  test('ConsumerGroupDescribe rejects an unknown group and an empty group id', () => {
     const bench = new Bench()
     const none = bench.describe('none')
     assert.equal(none.errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
@@ -191,7 +191,7 @@ describe('a group as others see it', () => {
     assert.equal(bench.describe('').errorCode, ErrorCode.INVALID_GROUP_ID)
   })
 
-  test('tombstones of a group leave nothing of it', () => {
+  test('the tombstones of a group cover all its records', () => {
     const bench = new Bench()
     bench.join('a', { subscribedTopicRegex: 'c.*' })
     bench.join('b')
@@ -212,7 +212,7 @@ describe('a group as others see it', () => {
   })
 })
 
-describe('who may commit', () => {
+describe('offset commit and fetch validation', () => {
   const target = (partition: number) => ({ topic: 'orders', topicId: owned({ orders: [] })[0]?.topicId ?? '', partition })
   const caller = (memberId: string, generationIdOrMemberEpoch: number, version = 10) => ({
     memberId,
@@ -221,7 +221,7 @@ describe('who may commit', () => {
     version,
   })
 
-  test('members at their epoch, in versions that know of epochs; others while there are none', () => {
+  test('members commit with their epoch and version 9 or later; other clients only while the group is empty', () => {
     const bench = new Bench()
     bench.join('a')
     const group = bench.group()
@@ -235,7 +235,7 @@ describe('who may commit', () => {
     assert.equal(group.commitError(caller('a', 2), null), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('with an older epoch for partitions that the member has had since then', () => {
+  test('an older epoch is accepted for partitions that the member has owned since that epoch', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -251,7 +251,7 @@ describe('who may commit', () => {
     assert.equal(group.commitError(caller('a', 1), target(0)), ErrorCode.STALE_MEMBER_EPOCH)
   })
 
-  test('partitions that are still to be given up may be committed for', () => {
+  test('partitions pending revocation can be committed', () => {
     const bench = new Bench()
     bench.join('a')
     bench.join('b')
@@ -259,7 +259,7 @@ describe('who may commit', () => {
     assert.equal(bench.group().commitError(caller('a', 2), target(3)), ErrorCode.NONE)
   })
 
-  test('fetches have to come from members at their epoch, if they name one', () => {
+  test('a fetch that names a member must carry its current epoch', () => {
     const bench = new Bench()
     bench.join('a')
     const group = bench.group()

@@ -8,7 +8,7 @@ function remove(bench: OffsetsBench, ...groupsNames: readonly string[]): readonl
 }
 
 describe('DeleteGroups', () => {
-  test('a group goes with its offsets and what is pending, in one decision', () => {
+  test('deletes a group with its committed and pending offsets in one batch', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0, 1], 5)
     bench.commit('h', 'orders', [0], 5)
@@ -22,7 +22,7 @@ describe('DeleteGroups', () => {
     assert.deepEqual(remove(bench, 'g'), [['g', ErrorCode.GROUP_ID_NOT_FOUND]])
   })
 
-  test('each group has its own error, and a group that is named twice is deleted once', () => {
+  test('returns an error code per group, and deletes a group that is named twice once', () => {
     const bench = new OffsetsBench()
     bench.group('busy', {})
     bench.commit('g', 'orders', [0], 5)
@@ -35,14 +35,14 @@ describe('DeleteGroups', () => {
     assert.deepEqual(bench.writtenKeys, ['-g/orders/0', '-groupMetadata:g'])
   })
 
-  test('the group with the empty name is deleted like any other', () => {
+  test('deletes the group with the empty id like any other', () => {
     const bench = new OffsetsBench()
     bench.commit('', 'orders', [0], 5)
     assert.deepEqual(remove(bench, ''), [['', 0]])
     assert.equal(bench.state.groups.size, 0)
   })
 
-  test('a group that does not fit in the batch any more stays whole', () => {
+  test('leaves a group intact if its tombstones do not fit in the batch', () => {
     const bench = new OffsetsBench({ recordBatchBytesMax: 800 })
     const some = [0, 1, 2, 3, 4, 5, 6, 7]
     for (const name of ['a', 'b', 'c']) for (const topic of ['orders', 'clicks']) bench.commit(name, topic, some, 5)

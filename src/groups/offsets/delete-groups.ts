@@ -5,9 +5,9 @@ import { BatchRoom } from './record-size.ts'
 import { offsetTombstonesOf } from './tombstones.ts'
 
 /**
- * DeleteGroups 0 to 2. A group goes with all of its offsets, in one batch with the other groups of the request: either all of it is gone or nothing. The
- * group with the empty name is one like any other here, as in Kafka. Errors of a group: GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and UNKNOWN_SERVER_ERROR for
- * one that does not fit in the batch any more (Kafka refuses all groups of such a request).
+ * DeleteGroups 0 to 2. Each group is deleted atomically with its offsets, in one batch for the whole request. As in Kafka, the empty group
+ * id is valid. Errors per group: GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and UNKNOWN_SERVER_ERROR if its tombstones do not fit in the rest of
+ * the batch (Kafka fails all groups of such a request).
  */
 export function deleteGroups(state: GroupsState, turn: Turn, { ticket, request }: Asked<'deleteGroups'>): void {
   const room = new BatchRoom(state.world.settings.recordBatchBytesMax)

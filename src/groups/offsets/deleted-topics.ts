@@ -7,11 +7,11 @@ import { offsetTombstone } from './tombstones.ts'
 import { isOfAnotherTopic } from './topic-offsets.ts'
 
 /**
- * Removes the offsets of topics that have been deleted, committed and pending ones (OffsetMetadataManager.onTopicsDeleted). `names` are topics of
- * which anything has changed: those that are there still keep their offsets, but not those of a topic of the same name before them.
+ * Removes the committed and pending offsets of deleted topics (OffsetMetadataManager.onTopicsDeleted). `names` lists all changed topics. A
+ * topic that still exists keeps its offsets, except those of an earlier topic with the same name.
  *
- * Nobody is subscribed in a way that matters: what a consumer would commit next for such a topic is refused before it comes here.
- * Writes one batch; if that is full, what is left comes in turns of its own, soon.
+ * Subscriptions are ignored, because further commits for a deleted topic are rejected before they reach the coordinator. Writes one batch,
+ * and schedules the remainder if the batch is full.
  */
 export function deleteOffsetsOfTopics(state: GroupsState, turn: Turn, names: Iterable<string>): void {
   const changed = [...names]

@@ -4,7 +4,7 @@ import type { Turn } from '../turn.ts'
 import { deleteOffsetsOfTopics } from './deleted-topics.ts'
 import { expireIn } from './expiry.ts'
 
-/** What has not found room in the batch of the turn in which it began. */
+/** Cleanup work that did not fit in one batch and continues at a deadline. */
 export type OffsetsDue =
   | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[] }
   | { readonly kind: 'offsetsOfDeletedTopics'; readonly names: readonly string[] }

@@ -5,7 +5,9 @@ import { offsetKey, offsetValue, OffsetsBench, wallStart } from './fixture.test.
 
 const retentionMs = 10_000
 
-/** A group with an offset of partition 0 of `orders`, committed at `wallStart`; what it says of itself is `told`. */
+/**
+ * A group with an offset for partition 0 of `orders`, committed at `wallStart`. With `overrides` it is a stub, otherwise a simple group.
+ */
 function benchWith(told: Partial<AnyGroup> | null): OffsetsBench {
   const bench = new OffsetsBench({ offsetsRetentionMs: retentionMs })
   if (told !== null) bench.group('g', told)
@@ -19,8 +21,8 @@ function expireAt(bench: OffsetsBench, afterMs: number): readonly string[] {
   return bench.writtenKeys
 }
 
-describe('expiry of offsets', () => {
-  test('an offset of a simple group expires when it is as old as the retention, and the group with its last one', () => {
+describe('offset expiry', () => {
+  test("a simple group's offset expires after the retention, and the group is deleted with its last offset", () => {
     const bench = benchWith(null)
     assert.deepEqual(expireAt(bench, retentionMs - 1), [])
     bench.commit('g', 'orders', [1], 6)
@@ -29,7 +31,7 @@ describe('expiry of offsets', () => {
     assert.equal(bench.state.groups.size, 0)
   })
 
-  test('in a group that became empty the time since then counts, or since a later commit', () => {
+  test('in an empty group, retention counts from when it became empty or from a later commit', () => {
     const bench = benchWith({ isEmpty: true, expiryBasis: { kind: 'emptySince', at: wallStart + 3_000 } })
     bench.wall = wallStart + 5_000
     bench.commit('g', 'orders', [1], 6)
@@ -38,18 +40,18 @@ describe('expiry of offsets', () => {
     assert.deepEqual(expireAt(bench, 5_000 + retentionMs), ['-g/orders/1', '-groupMetadata:g'])
   })
 
-  test('offsets of subscribed topics are kept, those of others expire by their commit, and the group stays', () => {
+  test('offsets of subscribed topics are kept, others expire by commit time, and the group stays', () => {
     const bench = benchWith({ isSubscribedTo: (topic) => topic === 'orders' })
     bench.commit('g', 'clicks', [0], 5)
     assert.deepEqual(expireAt(bench, 100 * retentionMs), ['-g/clicks/0'])
     assert.ok(bench.state.groups.has('g'))
   })
 
-  test('a group that says never keeps all of them', () => {
+  test('a group whose expiry basis is never keeps all offsets', () => {
     assert.deepEqual(expireAt(benchWith({ expiryBasis: { kind: 'never' } }), 100 * retentionMs), [])
   })
 
-  test('a commit that named the time of its expiry has that time, sooner or later than the retention', () => {
+  test('an explicit expiry time overrides the retention, whether earlier or later', () => {
     const bench = benchWith({ isEmpty: true })
     for (const [partition, afterMs] of [
       [1, 500],
@@ -65,7 +67,7 @@ describe('expiry of offsets', () => {
     assert.deepEqual(expireAt(bench, 50_000), ['-g/orders/2', '-groupMetadata:g'])
   })
 
-  test('an offset with one pending in a transaction is kept, and so is a group with nothing else', () => {
+  test('a pending transactional offset keeps the committed offset and the group from expiring', () => {
     const bench = benchWith(null)
     const pend = (partition: number): void =>
       bench.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', partition), value: offsetValue(9) })
@@ -85,11 +87,11 @@ describe('expiry of offsets', () => {
     assert.deepEqual(expireAt(bench, 0), ['-groupMetadata:empty'])
   })
 
-  test('a clock that was set back expires nothing', () => {
+  test('setting the clock back expires nothing', () => {
     assert.deepEqual(expireAt(benchWith(null), -1_000_000), [])
   })
 
-  test('a clean-up that does not fit in one batch goes on in turns of its own, until all is gone', () => {
+  test('a cleanup that does not fit in one batch continues in further batches', () => {
     const bench = new OffsetsBench({ recordBatchBytesMax: 2_000, offsetsRetentionMs: retentionMs })
     const partitions = Array.from({ length: 20 }, (_, i) => i)
     for (let i = 0; i < 5; i += 1) for (const topic of ['orders', 'clicks']) bench.commit(`g${i}`, topic, partitions, 5)
@@ -107,7 +109,7 @@ describe('expiry of offsets', () => {
 })
 
 describe('offsets of deleted topics', () => {
-  test('go when the topic has gone, whoever is subscribed to it, and those of other topics stay', () => {
+  test('are deleted regardless of subscriptions, and other topics keep theirs', () => {
     const bench = new OffsetsBench()
     bench.group('g', { isSubscribedTo: () => true })
     bench.commit('g', 'orders', [0, 1], 5)
@@ -119,10 +121,10 @@ describe('offsets of deleted topics', () => {
     assert.deepEqual(bench.writtenKeys, ['-g/orders/0', '-g/orders/1', '-h/orders/0', '-h/orders/3'])
     bench.replay({ type: 'endTransaction', producerId: 7, committed: true })
     assert.deepEqual(bench.fetch('h', 'orders', [0, 3]), ['none', 'none'])
-    assert.ok(bench.state.groups.has('h'), 'until the next clean-up')
+    assert.ok(bench.state.groups.has('h'), 'the group stays until the next cleanup')
   })
 
-  test('go when another topic has the name now; what was committed for it, and what has no topic id, stays', () => {
+  test('are deleted when the topic is recreated, except offsets of the new topic and those without a topic id', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0, 1], 5)
     bench.replay({
@@ -136,14 +138,14 @@ describe('offsets of deleted topics', () => {
     assert.deepEqual(bench.writtenKeys, ['-g/orders/0'])
   })
 
-  test('a topic that was made, or given partitions, loses nothing', () => {
+  test('are not deleted when a topic is created or gets more partitions', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0], 5)
     bench.topicsChanged('orders', 'clicks', 'unheard')
     assert.deepEqual(bench.writtenKeys, [])
   })
 
-  test('more of them than one batch holds go in turns of their own', () => {
+  test('are deleted in several batches if they do not fit in one', () => {
     const bench = new OffsetsBench({ recordBatchBytesMax: 1_000 })
     const partitions = Array.from({ length: 10 }, (_, i) => i)
     for (let i = 0; i < 10; i += 1) for (const topic of ['orders', 'clicks']) bench.commit(`g${i}`, topic, partitions, 5)

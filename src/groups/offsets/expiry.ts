@@ -8,28 +8,29 @@ import { BatchRoom } from './record-size.ts'
 import { offsetTombstone } from './tombstones.ts'
 import type { CommittedOffset } from './topic-offsets.ts'
 
-/** Between the batches of one clean-up: commits and heartbeats come first. */
+/** Pause between the batches of one cleanup, so that commits and heartbeats go first. */
 export const cleanupPauseMs: Millis = 20
 const noTimestamp: Timestamp = -1
 
 /**
- * Offsets that have expired, and groups with nobody and nothing in them (KIP-211; GroupCoordinatorShard.cleanupGroupMetadata). An offset expires
- * `offsets.retention.minutes` after its commit, in an empty group after the group became empty if that was later; at its own time if its commit
- * named one. It does not while the group is subscribed to its topic, nor while a transaction that has not ended has committed one for its partition.
+ * Deletes expired offsets, and groups without members and offsets (KIP-211; GroupCoordinatorShard.cleanupGroupMetadata). An offset expires
+ * `offsets.retention.minutes` after its commit, or after the group became empty if that is later. An explicit expiry time in the commit
+ * overrides this. An offset does not expire while the group subscribes to its topic, or while an open transaction has an offset for its
+ * partition.
  *
- * Writes one batch; if that is full, the other groups come in turns of their own, soon.
+ * Writes one batch, and schedules the remaining groups if the batch is full.
  */
 export function expireOffsets(state: GroupsState, turn: Turn, wallTime: Timestamp): void {
   expireIn(state, turn, [...state.groups.keys()], wallTime)
 }
 
-/** As expireOffsets, of these groups. */
+/** Like `expireOffsets`, for the given groups only. */
 export function expireIn(state: GroupsState, turn: Turn, groupIds: readonly string[], wallTime: Timestamp): void {
   const room = new BatchRoom(state.world.settings.recordBatchBytesMax)
   for (const [i, groupId] of groupIds.entries()) {
     const group = state.groups.get(groupId)
     if (group === undefined || expireGroup(state, turn, room, group, wallTime)) continue
-    // Not even an empty batch has room for it: nor will it later
+    // The records do not fit even in an empty batch, so a retry cannot succeed
     if (turn.records.length === 0) continue
     const due = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i) } as const
     state.deadlines.set('offsets/expiry', turn.now + cleanupPauseMs, due)
@@ -37,7 +38,7 @@ export function expireIn(state: GroupsState, turn: Turn, groupIds: readonly stri
   }
 }
 
-/** False when the batch is full. */
+/** Returns false if the batch is full. */
 function expireGroup(state: GroupsState, turn: Turn, room: BatchRoom, group: Group, wallTime: Timestamp): boolean {
   const { groupId } = group
   let left = state.offsets.isPendingInGroup(groupId)

@@ -54,8 +54,8 @@ function topic(name: string, id: string): GroupTopic {
 }
 
 /**
- * The offsets of a ledger without the rest of it: what is decided is replayed at once, from its bytes. Requests and responses go through theirs.
- * There are two topics, `orders` and `clicks`. Nothing here depends on real time.
+ * Runs the offsets code without the rest of the state machine, on a fake clock. Records are replayed immediately, and records and requests
+ * are encoded and decoded. The topics are `orders` and `clicks`.
  */
 export class OffsetsBench {
   now = 0
@@ -63,9 +63,9 @@ export class OffsetsBench {
   readonly ids = ids
   readonly topics = new Map<string, GroupTopic>(Object.entries(ids).map(([name, id]) => [name, topic(name, id)]))
   readonly state: GroupsState
-  /** Groups that are none of the classic or consumer protocol, but of the test. */
+  /** Ids of the stub groups. */
   private readonly told = new Set<string>()
-  /** What the last turn wrote. */
+  /** The records of the last operation. */
   written: readonly GroupRecord[] = []
 
   constructor(changed: Partial<GroupSettings> = {}) {
@@ -92,7 +92,7 @@ export class OffsetsBench {
     else this.topics.set(name, topic(name, id))
   }
 
-  /** A group of which the test says how it answers. */
+  /** Adds a stub group whose behaviour the test overrides. */
   group(groupId: string, told: Partial<AnyGroup>): void {
     const group: AnyGroup = {
       groupId,
@@ -126,7 +126,7 @@ export class OffsetsBench {
     assert.equal(answers.length, 1)
     const reply = answers[0]?.reply as ApiReply
     assert.equal(reply.api, api)
-    // A topic's name is not sent where its id is: the handler's tests look at that
+    // The response is not encoded, because versions with topic ids omit the names. The handler's tests cover that
     return reply.response as unknown as Response<K>
   }
 
@@ -138,7 +138,7 @@ export class OffsetsBench {
     this.turn((turn) => deleteOffsetsOfTopics(this.state, turn, names))
   }
 
-  /** One thing that is due, if there is one. */
+  /** Runs the next deadline. Returns false if there is none. */
   wake(): boolean {
     this.now = Math.max(this.now, Math.min(this.state.deadlines.wakeAt(), Number.MAX_SAFE_INTEGER))
     const due = this.state.deadlines.take(this.now)
@@ -159,17 +159,17 @@ export class OffsetsBench {
   replay(fact: GroupFact): void {
     if (fact.type === 'offsetCommit' || fact.type === 'pendingOffset') replayOffset(this.state, fact)
     else if (fact.type === 'endTransaction') this.state.offsets.endTransaction(fact)
-    else if (fact.type !== 'groupMetadata') assert.fail(`${fact.type} in a test of offsets`)
+    else if (fact.type !== 'groupMetadata') assert.fail(`unexpected ${fact.type} record in an offsets test`)
     else if (this.told.has(fact.key.group)) this.state.groups.delete(fact.key.group)
     else replayGroupMetadata(this.state, fact)
   }
 
-  /** The keys of the last turn's records, tombstones with '-' before them. */
+  /** The keys of the last operation's records. Tombstones are prefixed with '-'. */
   get writtenKeys(): readonly string[] {
     return this.written.map((record) => `${record.value === null ? '-' : ''}${shownKey(record)}`)
   }
 
-  /** `offset@metadata` for each partition, 'none', or the error's code. */
+  /** Returns `offset@metadata`, 'none' or the error code for each partition. */
   fetch(groupId: string, name: string, partitions: readonly number[], requireStable = false): readonly string[] {
     const response = this.ask('offsetFetch', { groups: [{ groupId, topics: [{ name, partitionIndexes: partitions }] }], requireStable }, 9)
     const [group] = response.groups
@@ -178,7 +178,7 @@ export class OffsetsBench {
     return (group.topics[0]?.partitions ?? []).map(shown)
   }
 
-  /** Commits `offset` for each partition, as somebody who is nobody's member. Returns the error of each. */
+  /** Commits `offset` for each partition as a non-member, and returns the error codes. */
   commit(groupId: string, name: string, partitions: readonly number[], offset: number, metadata: string | null = ''): readonly number[] {
     const request = {
       groupId,

@@ -12,7 +12,7 @@ import { offsetKey, offsetValue, OffsetsBench } from './fixture.test.ts'
 
 const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
 
-/** The whole ledger of groups, with the world of an OffsetsBench. */
+/** The full `GroupStateMachine`, with the dependencies of an `OffsetsHarness`. */
 class Groups {
   readonly bench: OffsetsBench
   readonly ledger: GroupStateMachine
@@ -39,7 +39,7 @@ class Groups {
     this.log.push(...facts)
   }
 
-  /** All that is due, however late that is. */
+  /** Runs all deadlines, advancing the clock as needed. */
   wakeUp(): void {
     while (this.ledger.wakeAt() !== NEVER) {
       this.now = Math.max(this.now, this.ledger.wakeAt())
@@ -58,7 +58,7 @@ class Groups {
     return (reply.response.topics ?? []).flatMap((topic) => (topic.partitions ?? []).map(({ errorCode }) => errorCode ?? 0))
   }
 
-  /** Of a member of the consumer protocol, subscribed to `orders`: 0 joins, -1 leaves. */
+  /** Sends a ConsumerGroupHeartbeat for a subscriber of `orders`. Epoch 0 joins and -1 leaves. */
   beat(groupId: string, memberEpoch: number): void {
     const schema = apis.consumerGroupHeartbeat.request
     const joining = memberEpoch === 0 ? { rebalanceTimeoutMs: 10_000, subscribedTopicNames: ['orders'], topicPartitions: [] } : {}
@@ -85,8 +85,8 @@ class Groups {
   }
 }
 
-describe('offsets in the ledger of groups', () => {
-  test('whoever folds the same log has the same groups and offsets', () => {
+describe('offsets in the group state machine', () => {
+  test('replaying the same log gives the same groups and offsets', () => {
     const first = new Groups()
     first.commit('g', [0, 1])
     first.commit('h', [0])
@@ -98,7 +98,7 @@ describe('offsets in the ledger of groups', () => {
     assert.deepEqual([second.committed('g', 0), second.committed('g', 1), second.committed('h', 0)], [5, -1, 5])
   })
 
-  test('a group of which the log has a pending offset alone is there, and its offset is unstable until the marker', () => {
+  test('a pending offset creates its group, and is unstable until the transaction marker', () => {
     const groups = new Groups()
     groups.append([{ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', 0), value: offsetValue(9) }])
     assert.deepEqual([groups.list(), groups.committed('g', 0)], [['g'], undefined])
@@ -106,7 +106,7 @@ describe('offsets in the ledger of groups', () => {
     assert.equal(groups.committed('g', 0), 9)
   })
 
-  test('when the last member of the consumer protocol leaves, old offsets stay for the whole retention, whoever coordinates', () => {
+  test('after the last consumer-protocol member leaves, old offsets stay for the full retention, also after a failover', () => {
     const first = new Groups(new OffsetsBench({ offsetsRetentionMs: 10_000 }))
     const { bench } = first
     first.commit('g', [0])
@@ -116,7 +116,7 @@ describe('offsets in the ledger of groups', () => {
       groups.ask({ api: 'expire', wallTime: bench.wall })
       return groups.committed('g', 0)
     }
-    assert.equal(expireAfter(first, 12_000), 5, 'somebody is subscribed')
+    assert.equal(expireAfter(first, 12_000), 5, 'a member is subscribed')
     first.beat('g', -1)
     assert.equal(expireAfter(first, 5_000), 5)
     const second = new Groups(bench)
@@ -126,7 +126,7 @@ describe('offsets in the ledger of groups', () => {
     assert.deepEqual(second.list(), [])
   })
 
-  test('a clean-up of more than a batch goes on by itself, and so does the removal of the offsets of a deleted topic', () => {
+  test('expiry and the cleanup of deleted topics continue beyond one batch', () => {
     const partitions = Array.from({ length: 20 }, (_, i) => i)
     const filled = (): Groups => {
       const groups = new Groups(new OffsetsBench({ recordBatchBytesMax: 1_500 }))

@@ -16,7 +16,7 @@ function list(made: OffsetsBench, statesFilter: readonly string[] = [], typesFil
 }
 
 describe('ListGroups', () => {
-  test('lists all groups with type, state and protocol, a group of offsets alone too', () => {
+  test('lists all groups with type, state and protocol type, including simple groups', () => {
     assert.deepEqual(bench().ask('listGroups', {}), {
       errorCode: 0,
       groups: [
@@ -28,14 +28,14 @@ describe('ListGroups', () => {
     })
   })
 
-  test('filters by state and by type, in any case of letters', () => {
+  test('filters by state and type, ignoring case', () => {
     assert.deepEqual(list(bench(), ['empty']), ['simple', 'others'])
     assert.deepEqual(list(bench(), [' PREPARINGREBALANCE ', 'Stable']), ['old', 'new'])
     assert.deepEqual(list(bench(), [], ['Consumer']), ['new'])
     assert.deepEqual(list(bench(), ['stable'], ['classic']), [])
   })
 
-  test('states and types that do not exist let nothing pass, and are no error', () => {
+  test('unknown states and types match nothing and cause no error', () => {
     assert.deepEqual(list(bench(), ['Confused']), [])
     assert.deepEqual(list(bench(), [], ['share', 'nonsense']), [])
     assert.deepEqual(list(bench(), ['Confused', 'stable']), ['new'])

@@ -4,8 +4,8 @@ import type { GroupsState } from '../state.ts'
 import type { Asked, Turn } from '../turn.ts'
 
 /**
- * ListGroups 0 to 5: all groups, also those that are nothing but offsets. A filter that is empty lets everything pass; letters may
- * be of either case. States and types that no group can have let nothing pass, and are no error.
+ * ListGroups 0 to 5, including simple groups. An empty filter matches everything, and filters ignore case. Unknown states and types match
+ * nothing and cause no error.
  */
 export function listGroups(state: GroupsState, turn: Turn, { ticket, request }: Asked<'listGroups'>): void {
   const states = lowerCased(request.statesFilter)

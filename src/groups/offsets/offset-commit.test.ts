@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { OffsetsCaller, OffsetsTarget } from '../group.ts'
 import { errorsOf, OffsetsBench, wallStart } from './fixture.test.ts'
 
-/** A commit of partitions 0 and 1 of `orders`. */
+/** A commit for partitions 0 and 1 of `orders`. */
 function request(
   changed: { readonly generationIdOrMemberEpoch?: number; readonly memberId?: string; readonly retentionTimeMs?: number } = {},
 ) {
@@ -14,7 +14,7 @@ function request(
 }
 
 describe('OffsetCommit', () => {
-  test('a commit without a generation makes a simple group, and its offsets can be fetched', () => {
+  test('a commit without a generation creates a simple group, whose offsets can be fetched', () => {
     const bench = new OffsetsBench()
     assert.deepEqual(bench.commit('g', 'orders', [0, 1], 5), [0, 0])
     const group = bench.state.groups.get('g')
@@ -22,7 +22,7 @@ describe('OffsetCommit', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0, 1, 2]), ['5@', '5@', 'none'])
   })
 
-  test('one with a generation to a group that is not there is refused: by name from version 9 on, as an illegal generation before', () => {
+  test('a commit with a generation to an unknown group gets GROUP_ID_NOT_FOUND from version 9, and ILLEGAL_GENERATION before', () => {
     const bench = new OffsetsBench()
     for (const [version, error] of [
       [10, ErrorCode.GROUP_ID_NOT_FOUND],
@@ -39,7 +39,7 @@ describe('OffsetCommit', () => {
     }
   })
 
-  test('what the group says of its member is said for every partition, and nothing is written', () => {
+  test('a member validation error is returned for every partition, and nothing is written', () => {
     const bench = new OffsetsBench()
     const callers: [OffsetsCaller, OffsetsTarget | null][] = []
     bench.group('g', {
@@ -65,7 +65,7 @@ describe('OffsetCommit', () => {
     )
   })
 
-  test('a consumer group is asked for each partition, and if one may not be committed none is', () => {
+  test('a consumer group validates each partition, and one failure rejects the whole commit', () => {
     const bench = new OffsetsBench()
     const targets: OffsetsTarget[] = []
     bench.group('g', {
@@ -84,7 +84,7 @@ describe('OffsetCommit', () => {
     )
   })
 
-  test('metadata that is too long is refused for its partition alone, and counted in characters as Kafka counts them', () => {
+  test('oversized metadata fails only its own partition, and is measured in characters as in Kafka', () => {
     const bench = new OffsetsBench({ offsetMetadataMaxBytes: 4 })
     assert.deepEqual(bench.commit('g', 'orders', [0], 5, 'ääää'), [0])
     assert.deepEqual(bench.commit('g', 'orders', [0], 6, 'abcde'), [ErrorCode.OFFSET_METADATA_TOO_LARGE])
@@ -99,7 +99,7 @@ describe('OffsetCommit', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0, 1]), ['5@ääää', '7@'])
   })
 
-  test('the record says when it was committed, of which topic, in which leader epoch, and when it expires if the client said so', () => {
+  test('the record holds the commit time, topic id, leader epoch and any requested expiry time', () => {
     const bench = new OffsetsBench()
     const partitions = [{ partitionIndex: 3, committedOffset: 2 ** 40, committedLeaderEpoch: 6, committedMetadata: 'm' }]
     const byId = { groupId: 'g', memberId: '', topics: [{ topicId: bench.ids.orders, partitions }] }
@@ -123,13 +123,13 @@ describe('OffsetCommit', () => {
     })
   })
 
-  test('an offset of a topic that nobody knows has no topic id', () => {
+  test('an offset of an unknown topic has no topic id', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'unheard', [0], 5)
     assert.equal(bench.state.offsets.get('g', 'unheard', 0)?.topicId, NO_UUID)
   })
 
-  test('all partitions are in one decision, and more of them than a batch holds are refused as Kafka refuses them', () => {
+  test('all partitions go in one batch, and a commit that exceeds it is rejected as in Kafka', () => {
     const bench = new OffsetsBench({ recordBatchBytesMax: 2_000 })
     const some = Array.from({ length: 20 }, (_, i) => i)
     assert.deepEqual(new Set(bench.commit('g', 'orders', some, 5)), new Set([0]))
@@ -140,7 +140,7 @@ describe('OffsetCommit', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0]), ['5@'])
   })
 
-  test('a commit of a member of a classic group is a sign of life: its session begins anew', () => {
+  test("a commit renews a classic member's session", () => {
     const bench = new OffsetsBench()
     const member = {
       memberId: 'm',
@@ -167,15 +167,15 @@ describe('OffsetCommit', () => {
     bench.now = 6_000
     const stale = request({ generationIdOrMemberEpoch: 0, memberId: 'm' })
     assert.deepEqual(errorsOf(bench.ask('offsetCommit', stale, 9)), [ErrorCode.ILLEGAL_GENERATION, ErrorCode.ILLEGAL_GENERATION])
-    assert.equal(bench.state.deadlines.wakeAt(), 15_000, 'a refused one is none')
+    assert.equal(bench.state.deadlines.wakeAt(), 15_000, 'a rejected commit does not renew the session')
   })
 
-  test('a request without topics is answered without topics', () => {
+  test('a request without topics gets a response without topics', () => {
     const bench = new OffsetsBench()
     assert.deepEqual(bench.ask('offsetCommit', { groupId: 'g', memberId: '', topics: [] }, 9).topics, [])
   })
 
-  test('the group with the empty name is one like any other', () => {
+  test('the empty group id is valid', () => {
     const bench = new OffsetsBench()
     assert.deepEqual(bench.commit('', 'orders', [0], 5), [0])
     assert.deepEqual(bench.fetch('', 'orders', [0]), ['5@'])

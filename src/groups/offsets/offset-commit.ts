@@ -12,17 +12,16 @@ type Request = GroupRequest<'offsetCommit'>
 type Topic = Request['topics'][number]
 type Partition = Topic['partitions'][number]
 
-/** From this version on a group that is not there is said to be so. */
+/** The first version that returns GROUP_ID_NOT_FOUND for an unknown group. */
 const versionThatNamesUnknownGroups = 9
 const noTimestamp: Timestamp = -1
 
 /**
- * OffsetCommit 2 to 10. Who may commit is the group's to say. A commit of somebody without a generation to a group that is not there makes a simple
- * group (in replay); one with a generation is refused. All records are one batch: after a failure either all partitions have been committed or none.
+ * OffsetCommit 2 to 10. The group validates the caller. For an unknown group, a commit without a generation creates a simple group (during
+ * replay), and a commit with a generation is rejected. All records go in one batch, so the commit is atomic.
  *
- * An error of a single partition is OFFSET_METADATA_TOO_LARGE. All others are given for every partition, and nothing is committed, as in Kafka: also
- * when a member of the consumer protocol may not commit just one of them (STALE_MEMBER_EPOCH, KIP-1251), and when the records do not fit in one
- * batch (UNKNOWN_SERVER_ERROR: what Kafka makes of a batch that is too large).
+ * OFFSET_METADATA_TOO_LARGE fails a single partition. As in Kafka, any other error fails all partitions and commits nothing. That includes
+ * STALE_MEMBER_EPOCH for just one partition (KIP-1251), and UNKNOWN_SERVER_ERROR for records that do not fit in one batch.
  */
 export function offsetCommit(state: GroupsState, turn: Turn, asked: Asked<'offsetCommit'>): void {
   const { request, context } = asked
@@ -59,7 +58,7 @@ function errorWithoutGroup({ generationIdOrMemberEpoch, version }: OffsetsCaller
   return version >= versionThatNamesUnknownGroups ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
 }
 
-/** Clients before version 10 do not know it: then it is what the topic is now, so that the offset does not outlive the topic. */
+/** Requests before version 10 have no topic id. The topic's current id is used, so that the offset does not outlive the topic. */
 function topicIdOf({ world }: GroupsState, { name, topicId }: Topic): Uuid {
   return topicId === NO_UUID ? (world.topics.byName(name)?.id ?? NO_UUID) : topicId
 }

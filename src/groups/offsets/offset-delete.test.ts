@@ -9,7 +9,7 @@ function remove(bench: OffsetsBench, groupId: string, topics: readonly (readonly
 }
 
 describe('OffsetDelete', () => {
-  test('offsets are gone, those that were not there too, and the group stays', () => {
+  test('deletes offsets, accepts missing ones, and keeps the group', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0, 1], 5)
     const response = remove(bench, 'g', [['orders', [0, 9]]])
@@ -20,7 +20,7 @@ describe('OffsetDelete', () => {
     assert.ok(bench.state.groups.has('g'))
   })
 
-  test('of a topic that the group is subscribed to nothing is deleted', () => {
+  test('does not delete the offsets of a subscribed topic', () => {
     const bench = new OffsetsBench()
     bench.group('g', { isSubscribedTo: (topic) => topic === 'orders' })
     bench.commit('g', 'orders', [0], 5)
@@ -34,7 +34,7 @@ describe('OffsetDelete', () => {
     assert.deepEqual(bench.writtenKeys, ['-g/clicks/0'])
   })
 
-  test('an offset that is pending in a transaction is deleted, and its end does not bring it back', () => {
+  test('deletes a pending offset, and committing the transaction does not restore it', () => {
     const bench = new OffsetsBench()
     bench.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', 0), value: offsetValue(9) })
     remove(bench, 'g', [['orders', [0]]])
@@ -43,7 +43,7 @@ describe('OffsetDelete', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0]), ['none'])
   })
 
-  test('no group, the group without a name, and a group that says no are errors of the request', () => {
+  test('an unknown group, an empty group id and a non-empty group cause top-level errors', () => {
     const bench = new OffsetsBench()
     bench.group('busy', { offsetDeleteError: () => ErrorCode.NON_EMPTY_GROUP })
     for (const [groupId, error] of [
@@ -56,7 +56,7 @@ describe('OffsetDelete', () => {
     }
   })
 
-  test('more tombstones than one batch holds are refused, and nothing is deleted', () => {
+  test('deletes nothing if the tombstones do not fit in one batch', () => {
     const bench = new OffsetsBench({ recordBatchBytesMax: 2_000 })
     const partitions = Array.from({ length: 100 }, (_, i) => i)
     for (let i = 0; i < 100; i += 20) bench.commit('g', 'orders', partitions.slice(i, i + 20), 5)

@@ -9,9 +9,9 @@ import { offsetTombstone } from './tombstones.ts'
 type Response = GroupResponse<'offsetDelete'>
 
 /**
- * OffsetDelete 0. Of a topic that the group is subscribed to nothing is deleted: GROUP_SUBSCRIBED_TO_TOPIC for its partitions. What has not been
- * committed is deleted without an error. Errors of the whole request: INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, what the group says, and
- * UNKNOWN_SERVER_ERROR for more tombstones than one batch holds.
+ * OffsetDelete 0. Partitions of a subscribed topic get GROUP_SUBSCRIBED_TO_TOPIC. Deleting a missing offset is not an error. Top-level
+ * errors: INVALID_GROUP_ID, GROUP_ID_NOT_FOUND, the group's `offsetDeleteError`, and UNKNOWN_SERVER_ERROR if the tombstones do not fit in
+ * one batch.
  */
 export function offsetDelete(state: GroupsState, turn: Turn, { ticket, request }: Asked<'offsetDelete'>): void {
   const { groupId } = request

@@ -10,7 +10,7 @@ function pend(bench: OffsetsBench, groupId: string, partition: number): void {
 }
 
 describe('OffsetFetch', () => {
-  test('what was never committed is -1 without an error: in a group, for a topic, of a group that is not there', () => {
+  test('returns -1 without an error for a partition, topic or group without commits', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0], 5, 'm')
     assert.deepEqual(bench.fetch('g', 'orders', [0, 7]), ['5@m', 'none'])
@@ -18,7 +18,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual(bench.fetch('nobody', 'orders', [0]), ['none'])
   })
 
-  test('null topics are all that the group has committed, and several groups are answered each for itself', () => {
+  test('null topics return all offsets of the group, and each group gets its own result', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [1, 0], 5)
     bench.commit('g', 'clicks', [3], 6)
@@ -52,7 +52,7 @@ describe('OffsetFetch', () => {
     ])
   })
 
-  test('an offset that a transaction may yet change is not told to who wants stable ones', () => {
+  test('requireStable hides an offset that an open transaction may change', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0, 1], 5)
     pend(bench, 'g', 0)
@@ -72,7 +72,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0, 1, 2], true), ['9@', '5@', '9@'])
   })
 
-  test('an offset that was committed after that of an open transaction is stable, whether or not it ever ends', () => {
+  test('an offset committed after that of an open transaction is stable, whether or not the transaction ends', () => {
     const bench = new OffsetsBench()
     pend(bench, 'g', 0)
     bench.commit('g', 'orders', [0], 5)
@@ -81,7 +81,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0], true), ['5@'])
   })
 
-  test('a transaction that nobody ends holds back no offset for longer than one may be open', () => {
+  test('an abandoned transaction blocks stable fetches only for the maximum transaction timeout', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0], 5)
     pend(bench, 'g', 0)
@@ -91,7 +91,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual(bench.fetch('g', 'orders', [0], true), ['5@'])
   })
 
-  test('what the group says of its member is the error of the group', () => {
+  test("a member validation error becomes the group's error", () => {
     const bench = new OffsetsBench()
     const asked: unknown[] = []
     bench.group('g', {
@@ -116,14 +116,14 @@ describe('OffsetFetch', () => {
     ])
   })
 
-  test('a group that says it is not there has no offsets, and that is no error', () => {
+  test('a dead group returns no offsets and no error', () => {
     const bench = new OffsetsBench()
     bench.group('g', { fetchError: () => ErrorCode.GROUP_ID_NOT_FOUND })
     bench.replay({ type: 'offsetCommit', key: offsetKey('g', 'orders', 0), value: offsetValue(5) })
     assert.deepEqual(bench.fetch('g', 'orders', [0]), ['none'])
   })
 
-  test('an offset of a topic that was deleted is none of the topic that has its name now', () => {
+  test('a recreated topic does not inherit the offsets of the deleted one', () => {
     const bench = new OffsetsBench()
     bench.commit('g', 'orders', [0, 1], 5)
     bench.setTopic('orders', otherId)
@@ -137,7 +137,7 @@ describe('OffsetFetch', () => {
     )
   })
 
-  test('the id in the request says which topic is meant', () => {
+  test('the topic id in the request selects the topic', () => {
     const bench = new OffsetsBench()
     bench.replay({ type: 'offsetCommit', key: offsetKey('g', '', 0), value: offsetValue(5) })
     const fetched = (topicId: string): unknown => {
@@ -150,7 +150,7 @@ describe('OffsetFetch', () => {
     assert.deepEqual(fetched(otherId), [otherId, -1])
   })
 
-  test('an offset that was stored without a topic id, as Kafka before 4.1 did, is one of the topic with that name', () => {
+  test('an offset without a topic id, as written before Kafka 4.1, matches by topic name', () => {
     const bench = new OffsetsBench()
     bench.replay({
       type: 'offsetCommit',

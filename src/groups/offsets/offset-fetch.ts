@@ -12,15 +12,15 @@ type TopicAnswer = NonNullable<GroupAnswer['topics']>[number]
 type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number]
 
 /**
- * OffsetFetch, in the form of versions 8 to 10. What was never committed is offset -1 without an error, in a group that is not there, too; it is
- * said only by who has read the whole log, and when all that it was seen in is committed (the ledger's host holds the answer until then).
+ * OffsetFetch, in the shape of versions 8 to 10. A missing offset is -1 without an error, also for an unknown group. Only a coordinator
+ * that has loaded the whole log responds, and the host holds the response until all records it depends on are committed.
  *
- * Errors: of a group what its rules say of the member that asks (UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, …); of a partition UNSTABLE_OFFSET_COMMIT,
- * when only stable offsets are wanted and a transaction that has not ended may yet change this one.
+ * Group errors come from member validation (UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, …). A partition gets UNSTABLE_OFFSET_COMMIT if
+ * `requireStable` is set and an open transaction may still change its offset.
  *
- * An offset that was committed for a topic of the same name that has been deleted since is no offset of this one. Which topic is meant the request
- * says (10), or the cluster's metadata: they are never older than those by which a stored offset was accepted, since who leads this partition has
- * learned so from them.
+ * An offset of a deleted topic is not returned for a new topic with the same name. The topic id comes from the request (version 10) or from
+ * the cluster metadata. That metadata is never older than the metadata that accepted a stored offset, because this broker learned of its
+ * leadership from the same metadata log.
  */
 export function offsetFetch(state: GroupsState, turn: Turn, { ticket, request }: Asked<'offsetFetch'>): void {
   const groups = request.groups.map((group) => fetchGroup(state, group, request.requireStable))

@@ -26,7 +26,7 @@ function end(offsets: OffsetStore, producerId: number, committed: boolean): void
 const at = (offsets: OffsetStore, partition = 0): number | null => offsets.get('g', 'orders', partition)?.offset ?? null
 
 describe('committed offsets', () => {
-  test('the last commit of a partition stands, with all it said', () => {
+  test('the last commit of a partition wins, with all its fields', () => {
     const offsets = store()
     offsets.commit(0, 1)
     const value = offsetValue(2 ** 40, { leaderEpoch: 7, metadata: 'm', expireTimestamp: 9, topicId: 'AmG1Xq2yRg2k3sTnJw7ZQQ' })
@@ -37,7 +37,7 @@ describe('committed offsets', () => {
     assert.deepEqual(offsets.get('g', 'orders', 0), offsetValue(3))
   })
 
-  test('a tombstone takes it away, and the last one its topic and its group', () => {
+  test('a tombstone removes the offset, and the last one removes the topic and the group', () => {
     const offsets = store()
     offsets.commit(0, 1)
     offsets.commit(1, 1)
@@ -48,7 +48,7 @@ describe('committed offsets', () => {
     assert.deepEqual([offsets.size, offsets.hasGroup('g'), offsets.topicsOf('g').size], [0, false, 0])
   })
 
-  test('a hundred thousand random commits and deletions leave what a plain map would', () => {
+  test('100,000 random commits and deletions match a plain map', () => {
     const prng = new Prng(1)
     const offsets = new OffsetStore()
     const plain = new Map<string, Value>()
@@ -83,8 +83,8 @@ describe('committed offsets', () => {
   })
 })
 
-describe('offsets in transactions, as a log of Kafka has them', () => {
-  test('an offset of a transaction counts when it is committed, and not before', () => {
+describe('transactional offsets from a Kafka log', () => {
+  test('an offset takes effect only when its transaction commits', () => {
     const offsets = store()
     offsets.commit(0, 1)
     pend(offsets, 7, 5)
@@ -101,7 +101,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     assert.deepEqual([at(offsets), offsets.hasGroup('g'), offsets.size], [null, false, 0])
   })
 
-  test('the end of a transaction concerns its producer alone, and one without offsets is nothing', () => {
+  test('a transaction marker affects only its own producer, and does nothing without pending offsets', () => {
     const offsets = store()
     pend(offsets, 7, 5)
     pend(offsets, 8, 6, 1)
@@ -110,7 +110,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     assert.deepEqual([at(offsets, 0), at(offsets, 1), offsets.isPending('g', 'orders', 1)], [5, null, true])
   })
 
-  test('the last offset that a transaction committed for a partition is the one that counts', () => {
+  test('the last offset for a partition within a transaction wins', () => {
     const offsets = store()
     pend(offsets, 7, 5)
     pend(offsets, 7, 4)
@@ -118,7 +118,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     assert.equal(at(offsets), 4)
   })
 
-  test('a plain commit that was written after it is not put back by a transaction that ends later', () => {
+  test('a transaction that commits late does not overwrite a later plain commit', () => {
     const offsets = store()
     pend(offsets, 7, 5)
     offsets.commit(0, 9)
@@ -126,7 +126,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     assert.equal(at(offsets), 9)
   })
 
-  test('of two transactions the record that was written later counts, whichever ends first', () => {
+  test('between two transactions, the later record wins, whichever commits first', () => {
     for (const order of [
       [7, 8],
       [8, 7],
@@ -139,7 +139,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     }
   })
 
-  test('what an aborted transaction wrote later does not keep an earlier one from counting', () => {
+  test('a later record of an aborted transaction does not override an earlier one', () => {
     const offsets = store()
     pend(offsets, 7, 5)
     pend(offsets, 8, 6)
@@ -148,7 +148,7 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     assert.equal(at(offsets), 5)
   })
 
-  test('a tombstone drops what is pending, too, whoever wrote it', () => {
+  test('a tombstone also drops the pending offsets of all producers', () => {
     const offsets = store()
     offsets.commit(0, 1)
     pend(offsets, 7, 5)
@@ -160,10 +160,10 @@ describe('offsets in transactions, as a log of Kafka has them', () => {
     pend(offsets, 8, 7)
     pend(offsets, 9, null)
     end(offsets, 8, true)
-    assert.equal(at(offsets), null, 'also one in a transaction')
+    assert.equal(at(offsets), null, 'a tombstone inside a transaction has the same effect')
   })
 
-  test('a random log gives what the records’ offsets say (as Kafka resolves it)', () => {
+  test('a random log resolves by record offset, as in Kafka', () => {
     const prng = new Prng(2)
     const offsets = store()
     const committed = new Map<number, { readonly offset: number; readonly record: number }>()

@@ -7,22 +7,22 @@ type Topics = Map<string, TopicOffsets>
 const noTopics: ReadonlyMap<string, TopicOffsets> = new Map()
 
 /**
- * The committed offsets of the groups of one ledger: the fold of the offset records and transaction markers of its log.
+ * The committed offsets of one coordinator partition, built by replaying offset records and transaction markers.
  *
- *  1. There is no group without a topic, and no topic without an offset, in `groups`.
- *  2. What is pending is in no answer; it can only be told that something is (`isPending`).
+ *  1. `groups` contains no group without topics and no topic without offsets.
+ *  2. Pending offsets are never returned to clients, which can only learn that one exists (`isPending`).
  */
 export class OffsetStore {
   private readonly groups = new Map<string, Topics>()
   private readonly pending = new PendingOffsets()
   private count = 0
 
-  /** Committed offsets, those that are pending not counted. */
+  /** The number of committed offsets, excluding pending ones. */
   get size(): number {
     return this.count
   }
 
-  /** A commit, or a tombstone (null), which also drops what is pending for the partition. */
+  /** Replays a commit or a tombstone (null). A tombstone also drops the partition's pending offsets. */
   replay(key: GroupKey<'offsetCommit'>, value: GroupValue<'offsetCommit'> | null): void {
     if (value === null) {
       this.delete(key)
@@ -38,7 +38,7 @@ export class OffsetStore {
     else this.pending.put(fact, fact.value)
   }
 
-  /** Committed offsets of the transaction count, unless a later record has spoken for the partition meanwhile; aborted ones are forgotten. */
+  /** A commit applies the transaction's offsets, except those superseded by a later record. An abort discards them. */
   endTransaction(fact: EndTransactionFact): void {
     const ended = this.pending.end(fact.producerId)
     if (!fact.committed) return
@@ -49,7 +49,7 @@ export class OffsetStore {
     }
   }
 
-  /** Null: never committed, or deleted, or expired. */
+  /** Null if the offset was never committed, was deleted or has expired. */
   get(groupId: string, topic: string, partition: number): CommittedOffset | null {
     return this.groups.get(groupId)?.get(topic)?.get(partition) ?? null
   }
@@ -58,12 +58,12 @@ export class OffsetStore {
     return this.groups.get(groupId)?.get(topic)?.has(partition) ?? false
   }
 
-  /** What the group has committed, by topic; what is pending is not among it. */
+  /** The group's committed offsets by topic, excluding pending ones. */
   topicsOf(groupId: string): ReadonlyMap<string, TopicOffsets> {
     return this.groups.get(groupId) ?? noTopics
   }
 
-  /** Whether the group has committed offsets, or has some pending. */
+  /** Whether the group has committed or pending offsets. */
   hasGroup(groupId: string): boolean {
     return this.groups.has(groupId) || this.pending.hasGroup(groupId)
   }
@@ -73,7 +73,7 @@ export class OffsetStore {
     return this.groups.keys()
   }
 
-  /** Whether a transaction that has not ended has committed an offset of the partition. */
+  /** Whether an open transaction has an offset for the partition. */
   isPending(groupId: string, topic: string, partition: number): boolean {
     return this.pending.has(groupId, topic, partition)
   }
@@ -82,7 +82,7 @@ export class OffsetStore {
     return this.pending.hasGroup(groupId)
   }
 
-  /** Offsets of transactions that have not ended. */
+  /** The offsets of open transactions. */
   get transactional(): PendingOffsets {
     return this.pending
   }

@@ -9,15 +9,15 @@ export interface PendingOffset {
   readonly producerId: number
   readonly key: Key
   readonly value: Value
-  /** Rises with the log: which of two pending offsets was written first. */
+  /** Increases in log order, to compare two pending offsets. */
   readonly order: number
-  /** A later record of the log has spoken for the partition: the transaction's end will change nothing. */
+  /** Set when a later record for the partition has taken effect. Committing the transaction then leaves the partition unchanged. */
   overtaken: boolean
 }
 
 /**
- * So long is a transaction open at most, by the default of `transaction.max.timeout.ms`. One that was open when Kafka handed over to this broker nobody
- * ends any more.
+ * The default `transaction.max.timeout.ms`. A transaction that was open when the log was migrated from Kafka never ends, so it is ignored
+ * after this time.
  */
 const openMsMax: Millis = 900_000
 
@@ -26,9 +26,9 @@ type ByPartition = Map<number, ByProducer>
 type ByTopic = Map<string, ByPartition>
 
 /**
- * The offsets of transactions that have not ended (OffsetMetadataManager.pendingTransactionalOffsets and openTransactions). What is committed in
- * the end goes by the order of records, not of ends: an offset is not put back by a transaction that ends late. Kafka compares offsets of records;
- * here whoever writes later marks what was pending before it as overtaken, which needs no offset beside every committed one.
+ * The offsets of open transactions (OffsetMetadataManager.pendingTransactionalOffsets and openTransactions). The order of the records, not
+ * of the markers, decides which offset wins, so a transaction that commits late cannot move an offset back. Kafka compares record offsets.
+ * Here a later write marks earlier pending offsets as superseded, which avoids storing a record offset with every committed offset.
  */
 export class PendingOffsets {
   private readonly byGroup = new Map<string, ByTopic>()
@@ -47,7 +47,7 @@ export class PendingOffsets {
     all.add(pending)
   }
 
-  /** The offsets of the transaction that `producerId` has open, which has ended: they are pending no more. */
+  /** Removes and returns the pending offsets of the producer's transaction. */
   end(producerId: number): readonly PendingOffset[] {
     const ended = [...(this.byProducer.get(producerId) ?? [])]
     this.byProducer.delete(producerId)
@@ -55,14 +55,14 @@ export class PendingOffsets {
     return ended
   }
 
-  /** A plain commit (or one of a transaction, whose record had that order) has been written: pending offsets before it will not count. */
+  /** Marks the key's earlier pending offsets as superseded by a plain commit, or by a committed transactional record with this `order`. */
   overtake(key: Key, order = this.nextOrder): void {
     for (const pending of this.at(key.group, key.topic, key.partition)?.values() ?? []) {
       if (pending.order < order) pending.overtaken = true
     }
   }
 
-  /** A tombstone drops what is pending, too. */
+  /** Drops the key's pending offsets, for a tombstone. */
   drop(key: Key): void {
     for (const pending of this.at(key.group, key.topic, key.partition)?.values() ?? []) {
       const all = this.byProducer.get(pending.producerId)
@@ -80,7 +80,7 @@ export class PendingOffsets {
     return this.at(groupId, topic, partition) !== undefined
   }
 
-  /** Whether the end of a transaction may yet change what is committed. */
+  /** Whether an open transaction may still change the committed offset. */
   mayCount(groupId: string, topic: string, partition: number, wallTime: Timestamp): boolean {
     for (const { overtaken, value } of this.at(groupId, topic, partition)?.values() ?? []) {
       if (!overtaken && wallTime - value.commitTimestamp < openMsMax) return true
@@ -115,7 +115,7 @@ export class PendingOffsets {
     return byProducer
   }
 
-  /** `producerId` null: of all producers. */
+  /** A null `producerId` removes the offsets of all producers. */
   private removeAt({ group, topic, partition }: Key, producerId: number | null): void {
     const byTopic = this.byGroup.get(group)
     const byPartition = byTopic?.get(topic)

@@ -24,8 +24,8 @@ function bytesOf(all: readonly GroupRecord[]): number {
   ).length
 }
 
-describe('room in a batch', () => {
-  test('records fit in the batch that they make, and in none that is a byte smaller', () => {
+describe('batch capacity', () => {
+  test('records fit in a batch of their exact size, and not in one that is a byte smaller', () => {
     const prng = new Prng(1)
     for (const count of [1, 2, 10, 63, 64, 65, 300]) {
       const all = records(prng, count)
@@ -35,7 +35,7 @@ describe('room in a batch', () => {
     }
   })
 
-  test('what is taken piece by piece leaves the same room', () => {
+  test('adding records one by one uses the same capacity', () => {
     const all = records(new Prng(2), 200)
     const size = bytesOf(all)
     const room = new BatchRoom(size)

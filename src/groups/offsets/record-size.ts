@@ -2,13 +2,13 @@ import { recordBytes } from '../../protocol/records/record-size.ts'
 import type { GroupRecord } from '../records/fact.ts'
 import { encodeGroupRecord } from '../records/record-bytes.ts'
 
-/** A batch of version 2 without its records. */
+/** The header size of a v2 record batch. */
 const batchHeaderBytes = 61
-/** More than an offset's record takes beside its texts: the frame of the record, lengths, numbers, the topic's id. */
+/** Upper bound on an offset record's size without its strings: framing, lengths, numbers and the topic id. */
 const offsetRecordBytesBeside = 100
 const utf8BytesPerCharMax = 3
 
-/** What the record takes in a batch that is not compressed, as the `offsetDelta`th one. */
+/** The record's size at `offsetDelta` in an uncompressed batch. */
 function bytesOf(record: GroupRecord, offsetDelta: number): number {
   const { key, value } = encodeGroupRecord(record)
   return recordBytes(offsetDelta, key, value)
@@ -20,13 +20,13 @@ function recordBytesMax(record: GroupRecord): number {
   return offsetRecordBytesBeside + utf8BytesPerCharMax * chars
 }
 
-/** Whether the records can be written as one batch, compressed or not. Almost always a glance at the lengths of strings says that they can. */
+/** Whether the records fit in one batch, even uncompressed. A bound from the string lengths usually avoids encoding them. */
 export function fitInOneBatch(records: readonly GroupRecord[], recordBatchBytesMax: number): boolean {
   const bound = records.reduce((sum, record) => sum + recordBytesMax(record), batchHeaderBytes)
   return bound <= recordBatchBytesMax || new BatchRoom(recordBatchBytesMax).take(records)
 }
 
-/** The room that is left in the one batch that a turn may write. */
+/** Tracks the free space in the single batch that an operation may write. */
 export class BatchRoom {
   private leftBytes: number
   private records = 0
@@ -35,7 +35,7 @@ export class BatchRoom {
     this.leftBytes = recordBatchBytesMax - batchHeaderBytes
   }
 
-  /** Room for all of them or for none: then false, and nothing is taken. */
+  /** Reserves space for all the records. Returns false, and reserves nothing, if they do not fit. */
   take(records: readonly GroupRecord[]): boolean {
     const bytes = records.reduce((sum, record, i) => sum + bytesOf(record, this.records + i), 0)
     if (bytes > this.leftBytes) return false

@@ -3,8 +3,8 @@ import type { GroupRecordOf, PendingOffsetFact } from '../records/fact.ts'
 import type { GroupsState } from '../state.ts'
 
 /**
- * Replays a committed offset or a pending one. Whoever commits without being a member of anything has a group all the same, a simple one: it comes
- * into being with its first offset, and stays until a tombstone of the group ends it (OffsetMetadataManager.replay).
+ * Replays a committed or pending offset. The first offset of an unknown group creates a simple group, which stays until a group tombstone
+ * deletes it (OffsetMetadataManager.replay).
  */
 export function replayOffset(state: GroupsState, fact: GroupRecordOf<'offsetCommit'> | PendingOffsetFact): void {
   const groupId = fact.key.group

@@ -5,7 +5,7 @@ export function offsetTombstone(groupId: string, topic: string, partition: numbe
   return { type: 'offsetCommit', key: { group: groupId, topic, partition }, value: null }
 }
 
-/** Of all that the group has committed, and of what is pending in transactions: a tombstone keeps their end from bringing it back. */
+/** Tombstones for all offsets of the group. Pending offsets are included, so that committing their transaction cannot restore them. */
 export function* offsetTombstonesOf(store: OffsetStore, groupId: string): Generator<GroupRecord> {
   for (const [topic, offsets] of store.topicsOf(groupId)) {
     for (const partition of offsets.partitions()) yield offsetTombstone(groupId, topic, partition)

@@ -2,35 +2,35 @@ import { assert } from '../../base/assert.ts'
 import { NO_UUID, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
 import type { OffsetCommitValue } from '../records/offset-commit.ts'
 
-/** What a group has committed for one partition. */
+/** A group's committed offset for one partition. */
 export interface CommittedOffset {
   readonly offset: Offset
-  /** Of the last record consumed; -1 when the client did not say. */
+  /** The leader epoch of the last consumed record; -1 if the client sent none. */
   readonly leaderEpoch: number
   readonly metadata: string
   readonly commitTimestamp: Timestamp
-  /** When it expires whatever the broker's retention (OffsetCommit 2 to 4 could say so); -1: it does not. */
+  /** An explicit expiry time that overrides the broker's retention (OffsetCommit 2 to 4); -1 if there is none. */
   readonly expireTimestamp: Timestamp
-  /** Of the topic at the time of the commit; NO_UUID in logs of Kafka before 4.1. */
+  /** The topic's id at commit time; NO_UUID in logs from before Kafka 4.1. */
   readonly topicId: Uuid
 }
 
-/** Numbers of one offset, in this order: partition, offset, leaderEpoch, commitTimestamp, expireTimestamp. */
+/** Numbers per offset, in this order: partition, offset, leaderEpoch, commitTimestamp, expireTimestamp. */
 const stride = 5
-/** Texts of one offset: metadata, topicId. */
+/** Strings per offset: metadata, topicId. */
 const textStride = 2
-/** From so many offsets on, their places are looked up instead of searched for. */
+/** From this many offsets on, an index replaces the linear search. */
 const indexedFromCount = 8
 
 /**
- * The offsets that one group has committed for one topic. A broker may hold millions of them, most of one shape: five numbers, no metadata, the
- * topic's present id. So the numbers lie in one array (which V8 keeps unboxed), texts in another if there are any to keep, and no offset has an object
- * of its own.
+ * One group's committed offsets for one topic. A broker may hold millions of offsets, and most consist of five numbers, empty metadata and
+ * the topic's current id. So no offset has its own object: the numbers share one array, which V8 keeps unboxed, and the strings share
+ * another that is allocated only when needed.
  *
- *  1. `numbers` has `stride` numbers for each offset, in no order; what is removed is replaced by the last.
- *  2. `places` is null while there are few, and otherwise has the place in `numbers` of every partition.
- *  3. `texts` is null while every metadata is '' and every topic id is `topicId`, and otherwise has `textStride` of them for each offset, in the order
- *     of `numbers`.
+ *  1. `numbers` has `stride` entries per offset, unordered. Deleting an offset moves the last one into its position.
+ *  2. `positions` is null while there are few offsets. Otherwise it maps each partition to its position in `numbers`.
+ *  3. `texts` is null while all metadata is '' and all topic ids equal `topicId`. Otherwise it has `textStride` entries per offset,
+ *     in the order of `numbers`.
  */
 export class TopicOffsets {
   private readonly numbers: number[]
@@ -65,7 +65,7 @@ export class TopicOffsets {
     for (let place = 0; place < this.numbers.length; place += stride) yield [this.numberAt(place), this.at(place)]
   }
 
-  /** True when the partition had none before. */
+  /** Returns true if the partition had no offset before. */
   set(partition: number, value: OffsetCommitValue): boolean {
     const { numbers } = this
     const found = this.placeOf(partition)
@@ -80,7 +80,7 @@ export class TopicOffsets {
     return found < 0
   }
 
-  /** True when there was one. */
+  /** Returns true if the partition had an offset. */
   delete(partition: number): boolean {
     const { numbers } = this
     const place = this.placeOf(partition)
@@ -108,7 +108,7 @@ export class TopicOffsets {
     this.places = places
   }
 
-  /** The numbers of the offset are there already. */
+  /** The offset's numbers must already be stored. */
   private setTexts(place: number, { metadata, topicId }: OffsetCommitValue): void {
     if (this.texts === null) {
       if (metadata === '' && topicId === this.topicId) return
@@ -116,11 +116,11 @@ export class TopicOffsets {
     }
     const at = textPlace(place)
     this.texts[at] = metadata
-    // One string for all, not one for each record that was read
+    // Share one string instance instead of keeping one per decoded record
     this.texts[at + 1] = topicId === this.topicId ? this.topicId : topicId
   }
 
-  /** -1: nowhere. */
+  /** Returns -1 if the partition has no offset. */
   private placeOf(partition: number): number {
     const { numbers } = this
     if (this.places !== null) return this.places.get(partition) ?? -1
@@ -141,7 +141,7 @@ export class TopicOffsets {
 
   private numberAt(index: number): number {
     const number = this.numbers[index]
-    assert(number !== undefined, `no number at ${index} of ${this.numbers.length}`)
+    assert(number !== undefined, `index ${index} is out of range for ${this.numbers.length} numbers`)
     return number
   }
 }
@@ -150,7 +150,7 @@ function textPlace(place: number): number {
   return (place / stride) * textStride
 }
 
-/** Whether an offset was committed for another topic of the same name (KIP-848 topic ids; OffsetMetadataManager.isMismatchedTopicId). */
+/** Whether the offset was committed for another topic with the same name (KIP-848 topic ids; OffsetMetadataManager.isMismatchedTopicId). */
 export function isOfAnotherTopic(committed: CommittedOffset, topicId: Uuid): boolean {
   return committed.topicId !== NO_UUID && topicId !== NO_UUID && committed.topicId !== topicId
 }

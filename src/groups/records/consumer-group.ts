@@ -61,7 +61,7 @@ export const consumerGroupMemberMetadataValue = message(
     subscribedTopicRegex: string('0+', { nullable: '0+' }),
     rebalanceTimeoutMs: int32('0+', { default: -1 }),
     serverAssignor: string('0+', { nullable: '0+' }),
-    // Absent is an empty struct here, as in Kafka's class, and null is said: whoever has none (a member of the consumer protocol) writes null
+    // As in Kafka's class, an absent field means an empty struct, so consumer-protocol members write an explicit null
     classicMemberMetadata: struct(
       '0+',
       {
@@ -142,7 +142,7 @@ export type ConsumerGroupCurrentMemberAssignmentKeyDraft = Draft<typeof consumer
 const topicPartitions = {
   topicId: uuid('0+'),
   partitions: array('0+', 'int32'),
-  // Absent is empty, as in Kafka's class
+  // As in Kafka's class, an absent field means an empty array
   assignmentEpochs: array('0+', 'int32', { nullable: '0+', tag: 0 }),
 }
 

@@ -16,7 +16,7 @@ import {
 import { groupMetadataKey, groupMetadataValue } from './group-metadata.ts'
 import { offsetCommitKey, offsetCommitValue } from './offset-commit.ts'
 
-/** The records of `__consumer_offsets` that say something here; the number in front of a key is the `apiKey` of its schema. */
+/** The supported record types of `__consumer_offsets`. A key starts with its schema's `apiKey`. */
 export const groupRecordTypes = {
   offsetCommit: { key: offsetCommitKey, value: offsetCommitValue },
   groupMetadata: { key: groupMetadataKey, value: groupMetadataValue },
@@ -38,17 +38,17 @@ export type GroupRecordType = keyof typeof groupRecordTypes
 export type GroupKey<K extends GroupRecordType> = Message<(typeof groupRecordTypes)[K]['key']>
 export type GroupValue<K extends GroupRecordType> = Message<(typeof groupRecordTypes)[K]['value']>
 
-/** One record: what stands for this key from now on. A null value is a tombstone: nothing does. */
+/** A record, which replaces the value of its key. A null value is a tombstone. */
 export interface GroupRecordOf<K extends GroupRecordType> {
   readonly type: K
   readonly key: GroupKey<K>
   readonly value: GroupValue<K> | null
 }
 
-/** A record of a coordinator's log, decoded: a union discriminated by `type`. */
+/** A decoded record of the coordinator's log, discriminated by `type`. */
 export type GroupRecord = { [K in GroupRecordType]: GroupRecordOf<K> }[GroupRecordType]
 
-/** An offset that was committed in a transaction; it counts when the transaction is committed, and waits until then. */
+/** An offset written in a transaction. It takes effect when the transaction commits. */
 export interface PendingOffsetFact {
   readonly type: 'pendingOffset'
   readonly producerId: number
@@ -56,12 +56,12 @@ export interface PendingOffsetFact {
   readonly value: GroupValue<'offsetCommit'> | null
 }
 
-/** The end of the transaction that `producerId` has open in this partition, by its marker. */
+/** The marker that ends the open transaction of `producerId` in this partition. */
 export interface EndTransactionFact {
   readonly type: 'endTransaction'
   readonly producerId: number
   readonly committed: boolean
 }
 
-/** All that the log of a coordinator can say. The last two are read from logs only: nothing here writes transactions. */
+/** Any entry of a coordinator's log. The transactional ones are only read, because Odradek writes no transactions. */
 export type GroupFact = GroupRecord | PendingOffsetFact | EndTransactionFact

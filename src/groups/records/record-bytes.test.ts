@@ -35,7 +35,7 @@ interface Sample {
   readonly valueSchema: Schema
 }
 
-/** Records of all types in all versions of their values. */
+/** Random records of every type and value version. */
 function samples(prng: Prng, each: number): readonly Sample[] {
   const all: Sample[] = []
   for (const [name, { key, value }] of Object.entries(groupRecordTypes)) {
@@ -64,8 +64,8 @@ function offset(expireTimestamp = -1): GroupRecord {
   }
 }
 
-describe('records of groups', () => {
-  test('every record of every type is read in every version of its value, and says the same when it is written again', () => {
+describe('group records', () => {
+  test('every record type round-trips in every value version', () => {
     for (const { what, type, version, key, value, valueSchema } of samples(new Prng(1), 40)) {
       const record = decodeGroupRecord(key, value)
       assert.ok(record.type === type && record.value !== null, what)
@@ -75,7 +75,7 @@ describe('records of groups', () => {
     }
   })
 
-  test('what this release writes it reads as it was', () => {
+  test('records round-trip in the version that this release writes', () => {
     for (const { what, type, key, value } of samples(new Prng(2), 40)) {
       const record = decodeGroupRecord(key, value)
       assert.ok(record.type === type, what)
@@ -86,7 +86,7 @@ describe('records of groups', () => {
     }
   })
 
-  test('an offset is written as version 4, and as version 1 when its commit named the time of its expiry', () => {
+  test('an offset is written as version 4, or as version 1 if it has an explicit expiry time', () => {
     assert.deepEqual(encodeGroupRecord(offset()).value?.subarray(0, 2), int16(4))
     assert.deepEqual(encodeGroupRecord(offset(5)).value?.subarray(0, 2), int16(1))
     const { key, value } = encodeGroupRecord(offset(5))
@@ -102,7 +102,7 @@ describe('records of groups', () => {
     })
   })
 
-  test('the bytes of an offset are those that Kafka 4.3 writes', () => {
+  test('an offset has the same bytes as in Kafka 4.3', () => {
     const { key, value } = encodeGroupRecord(offset())
     assert.equal(key.toString('hex'), '0001' + '000167' + '000174' + '00000007')
     const id = Buffer.from(topicId, 'base64url').toString('hex')
@@ -117,13 +117,13 @@ describe('records of groups', () => {
     }
   })
 
-  test('an offset whose key is of type 0, as before Kafka 0.9, is one', () => {
+  test('key type 0, from before Kafka 0.9, is read as an offset', () => {
     const { key, value } = encodeGroupRecord(offset())
     const old = Buffer.concat([int16(0), key.subarray(2)])
     assert.deepEqual(decodeGroupRecord(old, value), decodeGroupRecord(key, value))
   })
 
-  test('keys of other types are told by their type and not looked into', () => {
+  test('an unknown key type is reported without parsing the record', () => {
     for (const keyType of [4, 9, 10, 15, 17, 32_767, -1]) {
       assert.deepEqual(decodeGroupRecord(Buffer.concat([int16(keyType), Buffer.from('whatever')]), Buffer.from('x')), {
         type: 'unknown',
@@ -132,7 +132,7 @@ describe('records of groups', () => {
     }
   })
 
-  test('a value in a version that is not known is malformed, and so are bytes too few or too many', () => {
+  test('an unknown value version, missing bytes and trailing bytes are malformed', () => {
     const { key, value } = encodeGroupRecord(offset())
     assert.ok(value !== null)
     const malformed = (badKey: Buffer | null, badValue: Buffer | null): void => {
@@ -151,7 +151,7 @@ describe('records of groups', () => {
     malformed(key, Buffer.concat([value, Buffer.from([0])]))
   })
 
-  test('bent bytes are read or malformed, and nothing else', () => {
+  test('mutated bytes either decode or throw MalformedError', () => {
     const prng = new Prng(4)
     const sound = samples(prng, 20)
     let read = 0

@@ -5,8 +5,8 @@ import { Writer } from '../../protocol/writer.ts'
 import { type GroupRecord, groupRecordTypes, type GroupRecordType } from './fact.ts'
 
 /**
- * The bytes of a record: the key is an int16 (which record this is) and the key message, the value an int16 (its version) and the value message
- * (CoordinatorRecordSerde). An offset's key is of type 1; type 0, of Kafka before 0.9, is laid out alike and read, too.
+ * Record encoding (CoordinatorRecordSerde): the key is an int16 record type followed by the key message, and the value is an int16 version
+ * followed by the value message. Offsets use type 1. Type 0, from before Kafka 0.9, has the same layout and is also read.
  */
 const legacyOffsetCommitKeyType = 0
 const keyVersion = 0
@@ -17,7 +17,10 @@ const typeByKey = new Map<number, GroupRecordType>(
 )
 typeByKey.set(legacyOffsetCommitKeyType, 'offsetCommit')
 
-/** What GroupCoordinatorRecordHelpers of 4.3 writes; an offset whose request gave a retention time is written as version 1, which alone can carry it. */
+/**
+ * The versions that GroupCoordinatorRecordHelpers writes in Kafka 4.3. An offset with an expiry time uses version 1, the only one with that
+ * field.
+ */
 function valueVersion(record: GroupRecord): number {
   if (record.type === 'offsetCommit') return record.value === null || record.value.expireTimestamp === -1 ? 4 : 1
   return record.type === 'groupMetadata' ? 3 : 0
@@ -28,7 +31,7 @@ export interface RecordBytes {
   readonly value: Buffer | null
 }
 
-/** @throws UnsayableError when it says something that its version cannot. */
+/** @throws If the record has a value that its version cannot encode. */
 export function encodeGroupRecord(record: GroupRecord): RecordBytes {
   const { key, value }: { readonly key: Schema; readonly value: Schema } = groupRecordTypes[record.type]
   return {
@@ -48,15 +51,15 @@ function prefixed(prefix: number, schema: Schema, version: number, message: Reco
   return writer.toBuffer()
 }
 
-/** A record of a kind that this release knows nothing of (share and streams groups, or a newer Kafka's). */
+/** A record type that this release does not support: share groups, streams groups, or a type from a newer Kafka. */
 export interface UnknownRecord {
   readonly type: 'unknown'
   readonly keyType: number
 }
 
-/** @throws MalformedError for bytes that are no such record, or for a value in a version that is not known. */
+/** @throws MalformedError if the bytes are not a valid record or the value version is unknown. */
 export function decodeGroupRecord(key: Buffer | null, value: Buffer | null): GroupRecord | UnknownRecord {
-  if (key === null || key.length < int16Bytes) throw new MalformedError('a record of a coordinator without a key')
+  if (key === null || key.length < int16Bytes) throw new MalformedError('group coordinator record has no key')
   const reader = new Reader(key)
   const keyType = reader.int16()
   const type = typeByKey.get(keyType)
@@ -70,7 +73,7 @@ export function decodeGroupRecord(key: Buffer | null, value: Buffer | null): Gro
 function decodeValue(schema: Schema, value: Buffer): object {
   const reader = new Reader(value)
   const version = reader.int16()
-  if (!within(schema.validVersions, version)) throw new MalformedError(`${schema.name} version ${version} is not known to this release`)
+  if (!within(schema.validVersions, version)) throw new MalformedError(`${schema.name} version ${version} is not supported by this release`)
   const message = codec(schema, version).read(reader)
   reader.expectEnd(schema.name)
   return message

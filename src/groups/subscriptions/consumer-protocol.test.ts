@@ -21,7 +21,7 @@ const full = {
   rackId: 'rack-1',
 }
 
-test('a subscription is read as it was written, in each version what that version has', () => {
+test('a subscription round-trips with the fields of each version', () => {
   const { topics, userData } = full
   assert.deepEqual(readSubscription(writeSubscription(3, full)), { version: 3, message: full })
   assert.deepEqual(readSubscription(writeSubscription(2, full)).message, { ...full, rackId: null })
@@ -35,7 +35,7 @@ test('a subscription is read as it was written, in each version what that versio
   })
 })
 
-test('the bytes are laid out as in the definition', () => {
+test("the byte layout matches Kafka's definition", () => {
   // version, topics, user data, owned partitions, generation, rack
   const bytes = Buffer.from('0003000000010003666f6fffffffff00000000ffffffffffff', 'hex')
   assert.deepEqual(readSubscription(bytes).message, {
@@ -48,19 +48,19 @@ test('the bytes are laid out as in the definition', () => {
   assert.equal(writeSubscription(3, { topics: ['foo'] }).toString('hex'), bytes.toString('hex'))
 })
 
-test('an assignment is read as it was written', () => {
+test('an assignment round-trips', () => {
   const assigned = { assignedPartitions: [{ topic: 't', partitions: [1, 3] }], userData: null }
   for (const version of [0, 1, 2, 3]) assert.deepEqual(readAssignment(writeAssignment(version, assigned)), { version, message: assigned })
 })
 
-test('a version that is newer than known is read as the newest known, and what follows is passed over', () => {
+test('an unknown newer version is read as the latest known one, and trailing bytes are ignored', () => {
   const bytes = Buffer.concat([writeSubscription(3, full), Buffer.from('more')])
   bytes.writeInt16BE(9, 0)
   assert.deepEqual(readSubscription(bytes), { version: 3, message: full })
   assert.deepEqual(subscribedTopics(bytes), ['a', 'b'])
 })
 
-test('what is no subscription is told apart', () => {
+test('malformed subscriptions are detected', () => {
   const good = writeSubscription(3, full)
   for (const bad of [Buffer.alloc(0), Buffer.from([0]), Buffer.from('ffff00000000', 'hex'), good.subarray(0, good.length - 1)]) {
     assert.throws(() => readSubscription(bad), MalformedError)
@@ -74,7 +74,7 @@ test('what is no subscription is told apart', () => {
   assert.equal(subscribedTopics(hugeCount), null)
 })
 
-test('random bytes and damaged subscriptions never do more than be refused', () => {
+test('parsing corrupt subscriptions never throws', () => {
   const prng = new Prng(4)
   const good = writeSubscription(3, full)
   for (let round = 0; round < 2000; round++) {

@@ -4,9 +4,9 @@ import { array, bytes, type Draft, int32, message, type Message, type Schema, st
 import { Writer } from '../../protocol/writer.ts'
 
 /**
- * What consumers of the classic protocol tell each other through the broker (org.apache.kafka.clients.consumer.internals.ConsumerProtocol), protocol
- * type 'consumer'. The bytes begin with an int16, the version. A version that is newer than what is known here is read as the newest known, as clients
- * do: later versions only add fields at the end, so bytes that are left over are no error.
+ * The embedded protocol of classic consumers, protocol type 'consumer' (org.apache.kafka.clients.consumer.internals.ConsumerProtocol). Each
+ * message starts with an int16 version. Like the clients, this code reads an unknown newer version as the latest known one. Later versions
+ * only append fields, so trailing bytes are not an error.
  */
 const versionMax = 3
 const versionBytes = 2
@@ -43,7 +43,7 @@ export const consumerProtocolAssignment = message(
 export type ConsumerProtocolAssignment = Message<typeof consumerProtocolAssignment>
 export type ConsumerProtocolAssignmentDraft = Draft<typeof consumerProtocolAssignment>
 
-/** A message and the version in front of it: as the newest known when it is newer. */
+/** A message and its version, capped at the latest known version. */
 export interface Versioned<T> {
   readonly version: number
   readonly message: T
@@ -59,27 +59,27 @@ export function readAssignment(assignment: Buffer): Versioned<ConsumerProtocolAs
   return read(consumerProtocolAssignment, assignment)
 }
 
-/** @throws UnsayableError for a name of more than 32767 bytes. */
+/** @throws If a name is longer than 32767 bytes. */
 export function writeSubscription(version: number, subscription: ConsumerProtocolSubscriptionDraft): Buffer {
   return write(consumerProtocolSubscription, version, subscription)
 }
 
-/** @throws UnsayableError for a name of more than 32767 bytes. */
+/** @throws If a name is longer than 32767 bytes. */
 export function writeAssignment(version: number, assignment: ConsumerProtocolAssignmentDraft): Buffer {
   return write(consumerProtocolAssignment, version, assignment)
 }
 
-/** The subscription, or null for bytes that are none: what members of other protocol types exchange may be anything. */
+/** Returns null if the bytes are not a subscription. Members of other protocol types may send arbitrary bytes. */
 export function parseSubscription(metadata: Buffer): ConsumerProtocolSubscription | null {
   return orNull(readSubscription, metadata)?.message ?? null
 }
 
-/** Null for bytes that are no assignment. */
+/** Returns null if the bytes are not an assignment. */
 export function parseAssignment(assignment: Buffer): ConsumerProtocolAssignment | null {
   return orNull(readAssignment, assignment)?.message ?? null
 }
 
-/** In which version an answer to this subscription is to be written: its own; the oldest, if it is none. */
+/** The version in which to encode this member's assignment: that of its subscription, or 0 if the subscription is malformed. */
 export function versionOfSubscription(metadata: Buffer): number {
   return orNull(readSubscription, metadata)?.version ?? 0
 }
@@ -93,16 +93,16 @@ function orNull<T>(read: (from: Buffer) => T, from: Buffer): T | null {
   }
 }
 
-/** The topics that a classic consumer is subscribed to; null: unparsable. */
+/** The topics that a classic consumer subscribes to; null if the metadata is malformed. */
 export function subscribedTopics(metadata: Buffer): readonly string[] | null {
   return parseSubscription(metadata)?.topics ?? null
 }
 
 function read<S extends Schema>(schema: S, from: Buffer): Versioned<Message<S>> {
-  if (from.length < versionBytes) throw new MalformedError(`${schema.name} of ${from.length} bytes`)
+  if (from.length < versionBytes) throw new MalformedError(`${schema.name} is too short: ${from.length} bytes`)
   const reader = new Reader(from)
   const claimed = reader.int16()
-  if (claimed < 0) throw new MalformedError(`${schema.name} version ${claimed}`)
+  if (claimed < 0) throw new MalformedError(`${schema.name} has invalid version ${claimed}`)
   const version = Math.min(claimed, versionMax)
   return { version, message: codec(schema, version).read(reader) }
 }

@@ -1,6 +1,6 @@
 /**
- * How many steps an expression of RE2 becomes at most when its counted repetitions are written out, which is what compiling does: `(ab){50}` is a hundred.
- * Known before anything is compiled, in one pass. What is not an expression at all has some number, too.
+ * An upper bound on the size of an RE2 program, in steps, after counted repetitions are expanded: `a{50}` has 50 steps. Computed in one
+ * pass, before compiling. Also returns a number for an invalid expression.
  */
 export function stepsOf(expression: string): number {
   const open: Level[] = []
@@ -26,7 +26,7 @@ export function stepsOf(expression: string): number {
   return open.reduce((sum, { steps }) => sum + steps, level.steps)
 }
 
-/** Of a group that is being read: its steps so far, and those of what a repetition would repeat. */
+/** The group being scanned: its steps so far, and the steps of its last element, which a repetition would multiply. */
 interface Level {
   steps: number
   last: number
@@ -39,7 +39,7 @@ function append(level: Level, steps: number): void {
 
 const repetition = /\{(\d{1,9})(?:,(\d{0,9}))?\}/y
 
-/** Returns the length of what was read: a repetition, or a brace that is just a brace. */
+/** Scans a repetition or a literal brace, and returns its length. */
 function repeat(level: Level, expression: string, at: number): number {
   repetition.lastIndex = at
   const match = repetition.exec(expression)
@@ -61,7 +61,7 @@ function atomEnd(expression: string, at: number): number {
 function classEnd(expression: string, start: number): number {
   let at = start + 1
   if (expression[at] === '^') at += 1
-  // A bracket that comes first is a member of the class
+  // A leading `]` is a literal member of the class
   if (expression[at] === ']') at += 1
   while (at < expression.length && expression[at] !== ']') at += expression[at] === '\\' ? 2 : 1
   return at + 1

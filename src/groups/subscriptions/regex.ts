@@ -1,10 +1,10 @@
 import { RE2JS, RE2JSException, RE2JSSyntaxException } from 're2js'
 import { stepsOf } from './regex-steps.ts'
 
-/** An expression that can be matched against names in time linear in their length. */
+/** A compiled regex that matches in time linear in the length of the name. */
 export interface TopicRegex {
   readonly expression: string
-  /** Whether it matches the whole name, as RE2J's `matches()`. */
+  /** Whether the regex matches the whole name, like RE2J's `matches()`. */
   matches(name: string): boolean
 }
 
@@ -14,17 +14,19 @@ export interface InvalidRegex {
 }
 
 /**
- * What an expression may be: longer ones, or ones that become more than this many steps when repetitions are written out, are refused as invalid. Kafka
- * has no such limits; it compiles and matches on a thread of its own.
+ * A regex above these limits, in characters or in steps after expanding repetitions, is rejected as invalid. Kafka has no such limits,
+ * because it compiles and matches on a separate thread.
  */
 export const regexCharactersMax = 16_384
 export const regexStepsMax = 10_000
 
-/** Compiled expressions that are kept, least recently used first: what all groups of a broker subscribe to is seldom more. */
+/** Size of the LRU cache of compiled regexes. A broker's groups rarely use more. */
 const cachedMax = 256
 const cache = new Map<string, TopicRegex | InvalidRegex>()
 
-/** Compiles an expression in the syntax of RE2 (https://github.com/google/re2/wiki/Syntax), or says why it is none. Results are kept and shared. */
+/**
+ * Compiles a regex in RE2 syntax (https://github.com/google/re2/wiki/Syntax), or returns the error message. Results are cached and shared.
+ */
 export function compileRegex(expression: string): TopicRegex | InvalidRegex {
   if (expression.length > regexCharactersMax) return invalid(`${expression.slice(0, 64)}…`, `longer than ${regexCharactersMax} characters`)
   const found = cache.get(expression) ?? compile(expression)
@@ -43,7 +45,7 @@ export function isInvalid(regex: TopicRegex | InvalidRegex): regex is InvalidReg
   return 'errorMessage' in regex
 }
 
-/** Of these names, the ones that match as a whole, in their order; none when the expression is invalid. Internal topics match like others (TopicRegexResolver). */
+/** The names that match in full, in input order; none for an invalid regex. Internal topics match too (TopicRegexResolver). */
 export function matchingTopics(regex: TopicRegex | InvalidRegex, names: Iterable<string>): string[] {
   if (isInvalid(regex)) return []
   const matching: string[] = []

@@ -9,7 +9,7 @@ function topic(over: Partial<GroupTopic> = {}): GroupTopic {
   return { name: 'orders', id: 'AAAAAAAAAAAAAAAAAAAAAQ', partitionCount: 3, racks: (partition) => racks[partition] ?? [], ...over }
 }
 
-test('nothing has the hash 0, and all hashes can be written as int64 and read back', () => {
+test('no topics hash to 0, and every hash is a non-negative safe integer', () => {
   assert.equal(topicsHash([]), 0)
   for (let at = 0; at < 1000; at++) {
     const hash = topicsHash([topic({ name: `t${at}` })])
@@ -17,12 +17,12 @@ test('nothing has the hash 0, and all hashes can be written as int64 and read ba
   }
 })
 
-test('the same topics have the same hash, in whatever order', () => {
+test('the order of the topics does not affect the hash', () => {
   const other = topic({ name: 'other' })
   assert.equal(topicsHash([topic(), other]), topicsHash([other, topic()]))
 })
 
-test('a change of name, id, partitions or racks changes it, and so does a topic more or less', () => {
+test("the hash changes with a topic's name, id, partitions or racks, and when a topic is added or removed", () => {
   const before = topicsHash([topic()])
   for (const after of [
     [topic({ name: 'orderz' })],
@@ -37,7 +37,7 @@ test('a change of name, id, partitions or racks changes it, and so does a topic 
   }
 })
 
-test('a hundred thousand topics have as many hashes', () => {
+test('100,000 topics have distinct hashes', () => {
   const hashes = new Set<number>()
   for (let at = 0; at < 100_000; at++) hashes.add(topicsHash([topic({ partitionCount: 0, name: `t${at}` })]))
   assert.equal(hashes.size, 100_000)

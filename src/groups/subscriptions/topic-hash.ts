@@ -1,6 +1,6 @@
 import type { GroupTopic } from '../state.ts'
 
-/** MurmurHash3's finishing constants, and two odd seeds: two lanes of 32 bits, of which 53 bits are kept. */
+/** Two odd seeds and MurmurHash3's finalizer constants. The hash has two 32-bit lanes, of which 53 bits are kept. */
 const laneASeed = 0xdeadbeef
 const laneBSeed = 0x41c6ce57
 const laneAFactor = 0x9e3779b1
@@ -10,7 +10,7 @@ const finishB = 0xc2b2ae35
 const lowBits = 0x1f_ffff
 const TWO_32 = 2 ** 32
 
-/** A running hash of 53 bits of numbers and texts; not for adversaries. */
+/** An incremental 53-bit hash of numbers and strings. Not cryptographic. */
 class Hash {
   private a = laneASeed
   private b = laneBSeed
@@ -22,7 +22,7 @@ class Hash {
     this.b ^= this.b >>> 13
   }
 
-  /** With its length in front, so that 'ab','c' is not 'a','bc'. */
+  /** Prefixes the length, so that 'ab','c' differs from 'a','bc'. */
   text(text: string): void {
     this.int(text.length)
     for (let at = 0; at < text.length; at++) this.int(text.charCodeAt(at))
@@ -36,11 +36,11 @@ class Hash {
 }
 
 /**
- * One number that changes when one of these topics is made anew, gets partitions, or its replicas move to other racks, and when a topic joins or leaves
- * them (KIP-1101; Utils.computeGroupHash). Non-negative and below 2^53; 0 when there are no topics; the order of the topics does not matter.
+ * The metadata hash of a group's topics (KIP-1101; Utils.computeGroupHash). It changes when a topic is added, removed, recreated or
+ * expanded, or when its replicas move to other racks. It is non-negative, below 2^53, 0 for no topics, and independent of the topics'
+ * order.
  *
- * It is not the number that Kafka computes, nor need it be: a group whose log another coordinator software has written has another hash there, and its
- * group epoch is bumped once when that is noticed.
+ * The value differs from Kafka's. That is harmless: a group loaded from a log that Kafka wrote has its epoch bumped once.
  */
 export function topicsHash(topics: Iterable<GroupTopic>): number {
   const sorted = [...topics].sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0))

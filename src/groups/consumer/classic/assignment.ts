@@ -5,19 +5,19 @@ import type { GroupTopics } from '../../state.ts'
 import { type ConsumerProtocolAssignment, versionOfSubscription, writeAssignment } from '../../subscriptions/consumer-protocol.ts'
 import type { ClassicMemberMetadata, ConsumerMember, OwnedPartitions } from '../consumer-member.ts'
 
-/** The protocol that a member is told was chosen: the one it likes best, for it is chosen for this member alone. */
+/** The protocol reported to a classic member: its first preference, because the choice affects no other member. */
 export function protocolOf(classic: ClassicMemberMetadata): ClassicMemberMetadata['supportedProtocols'][number] {
   const [first] = classic.supportedProtocols
-  assert(first !== undefined, 'a classic member without a protocol')
+  assert(first !== undefined, 'classic member has no protocol')
   return first
 }
 
 export function classicOf({ memberId, classicMemberMetadata }: ConsumerMember): ClassicMemberMetadata {
-  assert(classicMemberMetadata !== null, `member ${memberId} does not speak the classic protocol`)
+  assert(classicMemberMetadata !== null, `member ${memberId} does not use the classic protocol`)
   return classicMemberMetadata
 }
 
-/** In the version in which the member wrote its subscription. Topics that are gone are left out. */
+/** Encodes the assignment in the version of the member's subscription. Deleted topics are omitted. */
 export function assignmentBytes(topics: GroupTopics, assigned: MemberAssignment, subscription: Buffer): Buffer {
   const assignedPartitions: { topic: string; partitions: readonly number[] }[] = []
   for (const [topicId, partitions] of assigned) {
@@ -27,7 +27,10 @@ export function assignmentBytes(topics: GroupTopics, assigned: MemberAssignment,
   return writeAssignment(versionOfSubscription(subscription), { assignedPartitions })
 }
 
-/** The partitions of topics that are there, assigned or owned, by topic id; ascending, each once. */
+/**
+ * Converts assigned or owned partitions to a map by topic id, ascending and without duplicates. Drops topics and partitions that do not
+ * exist.
+ */
 export function partitionsById(topics: GroupTopics, assigned: ConsumerProtocolAssignment['assignedPartitions']): MemberAssignment {
   const byId = new Map<Uuid, readonly number[]>()
   for (const { topic: name, partitions } of assigned) {
@@ -43,7 +46,7 @@ export function partitionsById(topics: GroupTopics, assigned: ConsumerProtocolAs
   return byId
 }
 
-/** All of it assigned at this epoch. */
+/** Marks every partition as assigned at `epoch`. */
 export function ownedAt(assigned: MemberAssignment, epoch: number): OwnedPartitions {
   return new Map([...assigned].map(([topicId, partitions]) => [topicId, new Map(partitions.map((partition) => [partition, epoch]))]))
 }

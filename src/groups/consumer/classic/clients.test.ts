@@ -18,13 +18,13 @@ interface ClientOptions {
   readonly memberId?: string
 }
 
-/** Names of topics and partitions, sorted: 'orders-0'. */
+/** Sorted partition names, such as 'orders-0'. */
 export type Owned = readonly string[]
 
 const sessionTimeoutMs = 10_000
 const rebalanceTimeoutMs = 30_000
 
-/** A consumer of the classic protocol, as clients are: it does what it is told. */
+/** A well-behaved consumer that uses the classic protocol. */
 export class ClassicConsumer {
   coordinator: Coordinator
   readonly instanceId: string | null
@@ -70,7 +70,7 @@ export class ClassicConsumer {
     })
   }
 
-  /** Sends its join, with an id of its own if it has to have one; the answer may come later. Returns the error if there is one already. */
+  /** Sends JoinGroup, and repeats it after MEMBER_ID_REQUIRED. Returns the error code, or null while the response is pending. */
   startJoin(): ErrorCode | null {
     this.joining = this.sendJoin()
     let response = this.coordinator.answer('joinGroup', this.joining)
@@ -82,7 +82,7 @@ export class ClassicConsumer {
     return (response?.errorCode ?? null) as ErrorCode | null
   }
 
-  /** Null: it waits. */
+  /** Null while the response is pending. */
   joinResponse(): GroupResponse<'joinGroup'> | null {
     assert.ok(this.joining !== null)
     return this.coordinator.answer('joinGroup', this.joining)
@@ -90,7 +90,7 @@ export class ClassicConsumer {
 
   endJoin(): GroupResponse<'joinGroup'> {
     const response = this.joinResponse()
-    assert.ok(response !== null, 'the join waits')
+    assert.ok(response !== null, 'the JoinGroup response is still pending')
     if (response.errorCode === ErrorCode.NONE) {
       this.memberId = response.memberId
       this.generationId = response.generationId ?? -1
@@ -111,22 +111,22 @@ export class ClassicConsumer {
     })
   }
 
-  /** Null: it waits. */
+  /** Null while the response is pending. */
   syncError(ticket: Ticket): ErrorCode | null {
     return (this.coordinator.answer('syncGroup', ticket)?.errorCode ?? null) as ErrorCode | null
   }
 
   takeSync(ticket: Ticket): ErrorCode {
     const response = this.coordinator.answer('syncGroup', ticket)
-    assert.ok(response !== null, 'the sync waits')
+    assert.ok(response !== null, 'the SyncGroup response is still pending')
     if (response.errorCode === ErrorCode.NONE) this.owned = ownedOf(response.assignment)
     return response.errorCode as ErrorCode
   }
 
-  /** A join and a sync in a consumer group, neither of which waits. Errors end it. */
+  /** Joins and syncs in a consumer group, where neither response is deferred. Stops at the first error. */
   rejoin(): ErrorCode {
     const error = this.startJoin()
-    assert.ok(error !== null, 'the join waits')
+    assert.ok(error !== null, 'the JoinGroup response is still pending')
     if (error !== ErrorCode.NONE) return error
     this.endJoin()
     return this.takeSync(this.sendSync())
@@ -137,7 +137,7 @@ export class ClassicConsumer {
     return this.coordinator.asked('heartbeat', 4, { groupId: 'g', memberId, generationId, groupInstanceId }).errorCode as ErrorCode
   }
 
-  /** A heartbeat, and what it asks for. */
+  /** Sends a heartbeat, and rejoins on REBALANCE_IN_PROGRESS. */
   poll(): ErrorCode {
     const error = this.heartbeat()
     return error === ErrorCode.REBALANCE_IN_PROGRESS ? this.rejoin() : error
@@ -156,7 +156,7 @@ export function ownedOf(assignment: Buffer): Owned {
   return assignedPartitions.flatMap(({ topic: name, partitions }) => partitions.map((partition) => `${name}-${partition}`)).sort()
 }
 
-/** A consumer of the consumer protocol. */
+/** A consumer that uses the consumer protocol. */
 export class NewConsumer {
   coordinator: Coordinator
   readonly instanceId: string | null
@@ -199,7 +199,7 @@ export class NewConsumer {
       .filter(({ partitions }) => partitions.length > 0)
   }
 
-  /** A heartbeat; what it is told to have it has. */
+  /** Sends a heartbeat and applies the returned assignment at once. */
   poll(): ErrorCode {
     const response = this.send()
     if (response.errorCode !== ErrorCode.NONE) return response.errorCode as ErrorCode
@@ -219,7 +219,7 @@ export class NewConsumer {
   }
 }
 
-/** A classic group in which all have what its leader, the first, has given them: the partitions of 'orders' in turn. */
+/** Builds a stable classic group. The first consumer leads and assigns the partitions of 'orders' round-robin. */
 export function classicGroup(coordinator: Coordinator, consumers: readonly ClassicConsumer[]): void {
   for (const consumer of consumers) assert.equal(consumer.startJoin(), null)
   coordinator.pass(settings.groupInitialRebalanceDelayMs * 2)
@@ -240,14 +240,14 @@ export function classicGroup(coordinator: Coordinator, consumers: readonly Class
 
 export const allOrders = ['orders-0', 'orders-1', 'orders-2', 'orders-3']
 
-/** What takes the longest: one gives up, says so, another is told to join again. */
+/** Covers the longest step: one member revokes a partition and reports it, and another is then asked to rejoin. */
 const quietRounds = 4
 
-/** Everybody does what it is told until nothing changes any more. */
+/** Polls all members until their partitions stop changing. */
 export function settle(members: readonly (ClassicConsumer | NewConsumer)[]): void {
   let before = ''
   for (let quiet = 0, round = 0; quiet < quietRounds; round++) {
-    assert.ok(round < 50, 'the group does not settle')
+    assert.ok(round < 50, 'the group does not stabilize')
     for (const member of members) assert.equal(member.poll(), ErrorCode.NONE)
     const after = JSON.stringify(members.map(({ owned }) => owned))
     quiet = after === before ? quiet + 1 : 0

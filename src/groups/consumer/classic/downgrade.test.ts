@@ -22,13 +22,13 @@ function mixedGroup(options: ConstructorParameters<typeof Coordinator>[0] = {}, 
   return { coordinator, first, second, fresh }
 }
 
-/** They are told to join again, the first of them assigns, all go on. */
+/** Runs a classic rebalance: all members rejoin, the leader assigns, and all members sync. */
 function rebalance(members: readonly ClassicConsumer[]): void {
   for (const member of members) assert.equal(member.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   for (const member of members) member.startJoin()
   const joined = members.map((member) => member.endJoin())
   const at = joined.findIndex(({ leader, memberId }) => leader === memberId)
-  assert.ok(at >= 0, 'nobody leads')
+  assert.ok(at >= 0, 'the group has no leader')
   const followers = members.filter((_, index) => index !== at)
   const tickets = followers.map((member) => member.sendSync())
   const assignments = members.map(({ memberId }, index) => ({
@@ -43,8 +43,8 @@ function rebalance(members: readonly ClassicConsumer[]): void {
   for (const [index, member] of followers.entries()) assert.equal(member.takeSync(tickets[index] ?? -1), ErrorCode.NONE)
 }
 
-describe('a consumer group becomes a classic group', () => {
-  test('when its last member of the consumer protocol leaves, and those that stay rebalance', () => {
+describe('a consumer group is downgraded to a classic group', () => {
+  test('when its last consumer-protocol member leaves, and the remaining members rebalance', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     const generation = first.generationId
     assert.equal(fresh.leave(), ErrorCode.NONE)
@@ -56,7 +56,7 @@ describe('a consumer group becomes a classic group', () => {
     assert.ok(first.generationId > generation)
   })
 
-  test('and a member that joins before it could be told begins the rebalance, which waits for the others', () => {
+  test('and a join before the scheduled rebalance starts one that waits for the other members', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     assert.equal(fresh.leave(), ErrorCode.NONE)
     assert.equal(first.startJoin(), null)
@@ -66,7 +66,7 @@ describe('a consumer group becomes a classic group', () => {
     assert.equal(first.endJoin().generationId, second.endJoin().generationId)
   })
 
-  test('when the last one is put out because it is silent', () => {
+  test('when the session of its last consumer-protocol member expires', () => {
     const { coordinator, first, second } = mixedGroup()
     for (let ms = 0; ms < 45_000; ms += 5_000) {
       assert.equal(first.heartbeat(), ErrorCode.NONE)
@@ -78,18 +78,18 @@ describe('a consumer group becomes a classic group', () => {
     assert.deepEqual(ownedBy([first, second]), allOrders)
   })
 
-  test('when an administrator removes the last one', () => {
+  test('when an admin client removes its last consumer-protocol member', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     const members = [{ memberId: fresh.memberId, groupInstanceId: null, reason: null }]
     assert.equal(coordinator.asked('leaveGroup', 5, { groupId: 'g', memberId: '', members }).members?.[0]?.errorCode, ErrorCode.NONE)
     coordinator.pass(1)
     rebalance([first, second])
     const { errorCode } = fresh.send()
-    // Its epoch is nothing to a classic group
+    // A classic group does not accept a member epoch
     assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
   })
 
-  test('with sessions that go on', () => {
+  test("and its members' sessions keep running", () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     assert.equal(fresh.leave(), ErrorCode.NONE)
     coordinator.pass(1)
@@ -101,7 +101,7 @@ describe('a consumer group becomes a classic group', () => {
     assert.equal(first.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   })
 
-  test('also when the coordinator dies before it has told anybody: the next one lets them rebalance', () => {
+  test('and if the coordinator fails right afterwards, the next one starts the rebalance', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     assert.equal(fresh.leave(), ErrorCode.NONE)
     const next = coordinator.successor()
@@ -111,7 +111,7 @@ describe('a consumer group becomes a classic group', () => {
     assert.deepEqual(next.group(), { type: 'classic', stateName: 'Stable' })
   })
 
-  test('and a consumer group again, as often as one likes, without going back in generations', () => {
+  test('and can be upgraded again repeatedly without its epoch going back', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     let epoch = fresh.memberEpoch
     for (let round = 0; round < 3; round++) {
@@ -126,7 +126,7 @@ describe('a consumer group becomes a classic group', () => {
     }
   })
 
-  test('when its last member of the consumer protocol, a static one, comes back with the classic protocol: nobody has to rebalance', () => {
+  test('without a rebalance when its last consumer-protocol member is static and returns with the classic protocol', () => {
     const { coordinator, first, second, fresh } = mixedGroup({}, 'i')
     const back = new ClassicConsumer(coordinator, { instanceId: 'i' })
     assert.equal(back.rejoin(), ErrorCode.NONE)
@@ -137,7 +137,7 @@ describe('a consumer group becomes a classic group', () => {
     assert.deepEqual(ownedBy([first, second, back]), allOrders)
   })
 
-  test('and rebalances then if the one that came back is subscribed to something else', () => {
+  test('with a rebalance if the returning static member has a different subscription', () => {
     const { coordinator, first, second } = mixedGroup({ topics: [topic('orders', 4), topic('more', 1)] }, 'i')
     const back = new ClassicConsumer(coordinator, { instanceId: 'i', topics: ['orders', 'more'] })
     assert.equal(back.startJoin(), ErrorCode.NONE)
@@ -149,8 +149,8 @@ describe('a consumer group becomes a classic group', () => {
   })
 })
 
-describe('a consumer group stays what it is', () => {
-  test('when the policy does not let it go, and what was left is assigned by the coordinator all the same', () => {
+describe('a consumer group is not downgraded', () => {
+  test('when the migration policy forbids it, and the coordinator keeps assigning partitions', () => {
     const coordinator = new Coordinator({ settings: { groupConsumerMigrationPolicy: 'upgrade' satisfies MigrationPolicy } })
     const [first, second] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
     classicGroup(coordinator, [first, second])
@@ -165,7 +165,7 @@ describe('a consumer group stays what it is', () => {
     assert.equal(ownedBy([first, second]).length, 6)
   })
 
-  test('when another member of the consumer protocol stays', () => {
+  test('while another consumer-protocol member remains', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     const other = new NewConsumer(coordinator, { memberId: 'new-2' })
     settle([first, second, fresh, other])
@@ -175,7 +175,7 @@ describe('a consumer group stays what it is', () => {
     assert.deepEqual(ownedBy([first, second, other]), allOrders)
   })
 
-  test('when it is too large for a classic one', () => {
+  test('when it exceeds group.max.size', () => {
     const { coordinator, fresh } = mixedGroup({ settings: { groupMaxSize: 2 } })
     const third = new ClassicConsumer(coordinator)
     assert.equal(third.rejoin(), ErrorCode.NONE)
@@ -183,7 +183,7 @@ describe('a consumer group stays what it is', () => {
     assert.equal(coordinator.group()?.type, 'consumer')
   })
 
-  test('when a static member only goes away for a while', () => {
+  test('when a static member leaves temporarily', () => {
     const { coordinator, first, second, fresh } = mixedGroup({}, 'i')
     assert.equal(fresh.leave(), ErrorCode.NONE)
     assert.equal(coordinator.group()?.type, 'consumer')
@@ -193,7 +193,7 @@ describe('a consumer group stays what it is', () => {
     assert.deepEqual(back.owned, fresh.owned)
   })
 
-  test('when all leave', () => {
+  test('when all members leave', () => {
     const { coordinator, first, second, fresh } = mixedGroup()
     for (const member of [first, second, fresh]) assert.equal(member.leave(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Empty' })

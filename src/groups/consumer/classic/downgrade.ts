@@ -12,16 +12,16 @@ import { type ConsumerMember, isReconciledTo, speaksClassic } from '../consumer-
 import { endDeadlines } from '../sessions.ts'
 import { assignmentBytes, classicOf } from './assignment.ts'
 
-/** A member of the classic group that a consumer group becomes, and what it is assigned there: its target. */
+/** A member that remains after the downgrade. Its target assignment becomes its classic assignment. */
 interface Heir {
   readonly member: ConsumerMember
   readonly target: MemberAssignment
 }
 
 /**
- * If all members that stay when these are gone speak the classic protocol, the group becomes a classic one, and they rebalance as such. True when it does: then
- * all records of it are in the turn, and nothing else is to be written (GroupMetadataManager.consumerGroupFenceMembers). Of `group` nothing may have been
- * changed in this turn.
+ * Downgrades the group and schedules a rebalance if all members other than `gone` use the classic protocol
+ * (GroupMetadataManager.consumerGroupFenceMembers). Returns true if it did; `result` then holds all records, and the caller must write no
+ * more. `result` must not already contain changes to `group`.
  */
 export function maybeDowngradeWithout(state: GroupsState, turn: Turn, group: ConsumerGroup, gone: ReadonlySet<string>): boolean {
   const heirs = [...group.members.values()]
@@ -31,9 +31,10 @@ export function maybeDowngradeWithout(state: GroupsState, turn: Turn, group: Con
 }
 
 /**
- * A static member of the consumer protocol has come back with the classic one, under another id. If it was the last of its kind the group becomes a classic
- * one, with the joined member in its place. The others rebalance only if they have to: when some of them are not at their target, or there is to be a new
- * one. Null: the group stays what it is, and nothing is written. (GroupMetadataManager.validateOnlineDowngradeWithReplacedMember)
+ * Handles a static consumer-protocol member that returned with the classic protocol under a new id. If it was the last consumer-protocol
+ * member, the group is downgraded with the new member in its place. The group rebalances only if a member is not reconciled or a new target
+ * is needed. Returns null, and writes nothing, if the group is not downgraded
+ * (GroupMetadataManager.validateOnlineDowngradeWithReplacedMember).
  */
 export function maybeDowngradeReplacing(
   state: GroupsState,
@@ -50,14 +51,14 @@ export function maybeDowngradeReplacing(
   return becomeClassic(state, turn, group, heirs, isStale || !isSettled)
 }
 
-/** GroupMetadataManager.validateOnlineDowngradeWithFencedMembers: a group of nobody stays as it is. */
+/** An empty group is not downgraded (GroupMetadataManager.validateOnlineDowngradeWithFencedMembers). */
 function mayDowngrade({ world }: GroupsState, heirs: readonly Heir[]): boolean {
   const { groupConsumerMigrationPolicy: policy, groupMaxSize } = world.settings
   if (policy !== 'downgrade' && policy !== 'bidirectional') return false
   return heirs.length > 0 && heirs.length <= groupMaxSize && heirs.every(({ member }) => speaksClassic(member))
 }
 
-/** Null: it cannot be written as one batch, or its members have no protocol in common. */
+/** Returns null if the records do not fit in one batch or the members have no protocol in common. */
 function becomeClassic(
   state: GroupsState,
   turn: Turn,
@@ -68,7 +69,7 @@ function becomeClassic(
   const { groupId } = group
   const metadata = classicMetadata(state, group, heirs)
   if (metadata === null) return null
-  // Without a leader the record says that the generation has no assignments of its own: the next coordinator lets them rebalance, should this one not come to it
+  // A record without a leader marks the generation as unassigned, so the next coordinator rebalances if this one fails first
   const written = needsRebalance ? { ...metadata, leader: null } : metadata
   const records = [...group.tombstones(), groupMetadataRecord(groupId, written)]
   if (!fitInOneBatch(records, state.world.settings.recordBatchBytesMax)) return null
@@ -79,7 +80,7 @@ function becomeClassic(
   return metadata
 }
 
-/** The group epoch goes on as generation (ClassicGroup.fromConsumerGroup). */
+/** The group epoch becomes the generation (ClassicGroup.fromConsumerGroup). */
 function classicMetadata({ world }: GroupsState, group: ConsumerGroup, heirs: readonly Heir[]): GroupMetadata | null {
   const protocol = protocolOfAll(heirs)
   if (protocol === null) return null
@@ -106,7 +107,7 @@ function classicMetadata({ world }: GroupsState, group: ConsumerGroup, heirs: re
   }
 }
 
-/** Who joins has to support what all others do, so there is one; a log from elsewhere may say otherwise. */
+/** JoinGroup ensures a common protocol, but a log written by another implementation may not have one. */
 function protocolOfAll(heirs: readonly Heir[]): string | null {
   const votes = new ProtocolVotes()
   const voters = heirs.map(({ member }) => ({ protocols: classicOf(member).supportedProtocols }))

@@ -38,7 +38,7 @@ interface Options {
   readonly log?: readonly GroupRecord[]
 }
 
-/** The whole ledger as its host runs it: decides, replays what can be read back, and keeps the time. */
+/** Runs the full `GroupStateMachine` as its host does: it decides, replays the encoded records, and keeps a fake clock. */
 export class Coordinator {
   readonly log: GroupRecord[] = []
   readonly ledger: GroupStateMachine
@@ -87,7 +87,7 @@ export class Coordinator {
   private carryOut({ records, answers }: ReturnType<GroupStateMachine['wake']>): void {
     for (const record of records) this.replay(readBack(record as GroupRecord))
     for (const { to, reply } of answers) {
-      assert.ok(!this.answers.has(to), `ticket ${to} is answered twice`)
+      assert.ok(!this.answers.has(to), `ticket ${to} got two responses`)
       this.answers.set(to, reply)
     }
   }
@@ -99,18 +99,18 @@ export class Coordinator {
     return ticket
   }
 
-  /** Null: it waits. */
+  /** Null while the response is pending. */
   answer<K extends GroupApi>(_api: K, ticket: Ticket): GroupResponse<K> | null {
     return (this.answers.get(ticket)?.response ?? null) as GroupResponse<K> | null
   }
 
   asked<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>): GroupResponse<K> {
     const response = this.answer(api, this.ask(api, version, request))
-    assert.ok(response !== null, `${api} waits`)
+    assert.ok(response !== null, `the ${api} response is still pending`)
     return response
   }
 
-  /** Lets time pass, and does what is due at the time at which it is. */
+  /** Advances the clock and runs each deadline at its time. */
   pass(ms: Millis): void {
     const until = this.now + ms
     for (let count = 0; count < 10_000; count += 1) {
@@ -124,7 +124,7 @@ export class Coordinator {
       this.now = Math.max(at, this.now)
       this.carryOut(this.ledger.wake(this.now))
     }
-    assert.fail('something is due all the time')
+    assert.fail('deadlines keep firing without end')
   }
 
   setTopics(...topics: readonly GroupTopic[]): void {
@@ -132,14 +132,14 @@ export class Coordinator {
     this.carryOut(this.ledger.decide(this.now, this.ticket(), { api: 'topicsChanged', names: new Set(topics.map(({ name }) => name)) }))
   }
 
-  /** The next coordinator of the same log. */
+  /** A new coordinator that loads the same log. */
   successor(): Coordinator {
     const next = new Coordinator({ ...this.options, log: this.log, topics: this.topics })
     next.now = this.now
     return next
   }
 
-  /** As ListGroups tells it. */
+  /** The group as ListGroups reports it. */
   group(groupId = 'g'): Pick<AnyGroup, 'type' | 'stateName'> | null {
     const response = this.asked('listGroups', 5, { statesFilter: [], typesFilter: [] })
     const found = response.groups.find((it) => it.groupId === groupId)

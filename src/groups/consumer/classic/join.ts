@@ -20,17 +20,18 @@ import { awaitSync, hasJoined } from './timeouts.ts'
 
 type Join = Asked<'joinGroup'>
 
-/** Who joins, and what of it there is already. */
+/** The joining member. */
 interface Joiner {
   readonly memberId: string
-  /** The static member whose place it takes, under a new id; null: nobody's. */
+  /** The static member that it replaces under a new id, if any. */
   readonly replaces: ConsumerMember | null
   readonly subscription: ConsumerProtocolSubscription
 }
 
 /**
- * A consumer of the classic protocol joins, or joins again: with what it owns it says what it has given up, and is led on towards its target. It is answered at
- * once, as a follower in the generation that is its member epoch, and asks for its assignment with a sync (GroupMetadataManager.classicGroupJoinToConsumerGroup).
+ * JoinGroup from a classic member of a consumer group (GroupMetadataManager.classicGroupJoinToConsumerGroup). The owned partitions in its
+ * subscription show what it has revoked, and it is reconciled towards its target. It gets an immediate response as a follower, with its
+ * member epoch as the generation, and then fetches its assignment with SyncGroup.
  */
 export function join(state: GroupsState, turn: Turn, group: ConsumerGroup, asked: Join): void {
   const { request, context } = asked
@@ -58,7 +59,7 @@ function errorOf(
   return protocolType === consumerProtocolType && isCommon ? ErrorCode.NONE : ErrorCode.INCONSISTENT_GROUP_PROTOCOL
 }
 
-/** A dynamic member may have any id: it may have been given it by a classic group, or by another coordinator. */
+/** A dynamic member may use any id, because a classic group or another coordinator may have issued it. */
 function joinerOf(group: ConsumerGroup, request: GroupRequest<'joinGroup'>, memberId: string): Joiner | ErrorCode {
   const { groupInstanceId, protocols } = request
   const ownerId = groupInstanceId === null ? undefined : group.staticMemberId(groupInstanceId)
@@ -67,7 +68,7 @@ function joinerOf(group: ConsumerGroup, request: GroupRequest<'joinGroup'>, memb
     if (ownerId !== memberId) return ErrorCode.FENCED_INSTANCE_ID
   }
   const subscription = parseSubscription(protocols[0]?.metadata ?? Buffer.alloc(0))
-  // As in Kafka, which has no better word for it
+  // Kafka returns the same error
   if (subscription === null) return ErrorCode.UNKNOWN_SERVER_ERROR
   const owner = ownerId === undefined || ownerId === memberId ? undefined : group.members.get(ownerId)
   return { memberId, replaces: owner ?? null, subscription }
@@ -96,7 +97,7 @@ function joinWith(state: GroupsState, turn: Turn, group: ConsumerGroup, asked: J
   }))
   const member = maybeReconcile(draft, updated, { owned, subscriptionChanged: subscription })
   hasJoined(state, group.groupId, memberId)
-  // It may have spoken the consumer protocol until now
+  // The member may have used the consumer protocol until now, so cancel its revocation deadline
   hasRevoked(state, group.groupId, memberId)
   keepMember(state, turn, group.groupId, member)
   awaitSync(state, turn, group.groupId, member)

@@ -8,8 +8,8 @@ import { fenceMembers } from '../leaving.ts'
 import { memberOf } from './members.ts'
 
 /**
- * Members leave, of whatever protocol: an administrator removes members of both by this request. Those that are named by an instance id alone are static
- * members (GroupMetadataManager.classicGroupLeaveToConsumerGroup).
+ * LeaveGroup for a consumer group (GroupMetadataManager.classicGroupLeaveToConsumerGroup). It applies to members of both protocols, because
+ * admin clients remove members with this request. A static member may be named by its instance id alone.
  */
 export function leave(state: GroupsState, turn: Turn, group: ConsumerGroup, asked: Asked<'leaveGroup'>): void {
   const gone = new Set<string>()

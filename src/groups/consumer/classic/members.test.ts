@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { allOrders, ClassicConsumer, classicGroup, NewConsumer, ownedBy, settle } from './clients.test.ts'
 import { Coordinator, topic } from './fixture.test.ts'
 
-/** Two of the classic and one of the consumer protocol, all at their targets. */
+/** Two classic members and one consumer-protocol member, all reconciled. */
 function mixedGroup(coordinator = new Coordinator()): { classics: [ClassicConsumer, ClassicConsumer]; fresh: NewConsumer } {
   const classics: [ClassicConsumer, ClassicConsumer] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
   classicGroup(coordinator, classics)
@@ -13,14 +13,14 @@ function mixedGroup(coordinator = new Coordinator()): { classics: [ClassicConsum
   return { classics, fresh }
 }
 
-describe('a member of the classic protocol in a consumer group', () => {
-  test('has its share of the partitions, and so have all others', () => {
+describe('a classic member of a consumer group', () => {
+  test('gets a share of the partitions, like every other member', () => {
     const { classics, fresh } = mixedGroup()
     assert.deepEqual(ownedBy([...classics, fresh]), allOrders)
     assert.ok([...classics, fresh].every(({ owned }) => owned.length >= 1))
   })
 
-  test('that is static raises its epoch when it returns with other topics, and only then', () => {
+  test('gets a new epoch when it returns as a static member only if its topics changed', () => {
     const coordinator = new Coordinator({ topics: [topic('orders', 4), topic('clicks', 2), topic('views', 1)] })
     const { classics, fresh } = mixedGroup(coordinator)
     const restart = (topics: readonly string[]): ClassicConsumer => {
@@ -36,7 +36,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.deepEqual(changed.owned, ['views-0'])
   })
 
-  test('that is new has to join with the id that it is given', () => {
+  test('must rejoin with the assigned id when it is new', () => {
     const coordinator = new Coordinator()
     mixedGroup(coordinator)
     const joiner = new ClassicConsumer(coordinator)
@@ -47,7 +47,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(coordinator.answer('joinGroup', joiner.sendJoin())?.errorCode, ErrorCode.NONE)
   })
 
-  test('is answered at once, as a follower in the generation that is its epoch', () => {
+  test('gets an immediate JoinGroup response as a follower, with its epoch as the generation', () => {
     const coordinator = new Coordinator()
     mixedGroup(coordinator)
     const joiner = new ClassicConsumer(coordinator, { protocols: ['range', 'roundrobin'] })
@@ -60,7 +60,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.ok((generationId ?? 0) > 1)
   })
 
-  test('gives partitions up before another member is given them', () => {
+  test('revokes partitions before another member gets them', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [first, second] = classics
@@ -78,7 +78,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.ok(everybody.every(({ owned }) => owned.length === 1))
   })
 
-  test('hears of a new assignment with its heartbeat, and syncs for it only after it has joined again', () => {
+  test('learns of a new assignment from its heartbeat, and must rejoin before it syncs', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [first] = classics
@@ -90,7 +90,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(ownedBy([...classics, fresh]).length, 8)
   })
 
-  test('is not called to join again for partitions that another member still has', () => {
+  test('is not asked to rejoin for partitions that another member still owns', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const joiner = new ClassicConsumer(coordinator)
@@ -101,7 +101,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(joiner.owned.length, 1)
   })
 
-  test('that does not join again within its rebalance timeout is put out', () => {
+  test('is removed if it does not rejoin within its rebalance timeout', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [lazy, other] = classics
@@ -117,7 +117,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(ownedBy([other, fresh]).length, 8)
   })
 
-  test('that joins and does not sync is put out', () => {
+  test('is removed if it joins and does not sync', () => {
     const coordinator = new Coordinator()
     const { fresh, classics } = mixedGroup(coordinator)
     const joiner = new ClassicConsumer(coordinator)
@@ -131,7 +131,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(joiner.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('that is silent for its own session timeout is put out', () => {
+  test('is removed when its own session timeout expires', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [silent, other] = classics
@@ -143,7 +143,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(silent.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('may leave, and an administrator may have members of both protocols leave', () => {
+  test('can leave, and an admin client can remove members of both protocols', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [first, second] = classics
@@ -162,7 +162,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Empty' })
   })
 
-  test('is refused what does not become it', () => {
+  test('gets errors for a wrong member id, generation or protocol', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [first] = classics
@@ -191,7 +191,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(sync({ generationId: generationId + 1 }), ErrorCode.ILLEGAL_GENERATION)
   })
 
-  test('cannot join with a protocol that the others do not have, nor with metadata that is none', () => {
+  test('cannot join with a protocol that the others lack, or with unparsable metadata', () => {
     const coordinator = new Coordinator()
     mixedGroup(coordinator)
     assert.equal(new ClassicConsumer(coordinator, { protocols: ['roundrobin'] }).startJoin(), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
@@ -200,7 +200,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(coordinator.answer('joinGroup', odd.sendJoin(Buffer.from('x')))?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
   })
 
-  test('cannot join a full group, nor one for which migration is disabled', () => {
+  test('cannot join a full group, or when migration is disabled', () => {
     const full = new Coordinator({ settings: { groupConsumerMaxSize: 3 } })
     const { classics } = mixedGroup(full)
     assert.equal(new ClassicConsumer(full).startJoin(), ErrorCode.GROUP_MAX_SIZE_REACHED)
@@ -211,7 +211,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(new ClassicConsumer(disabled).startJoin(), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   })
 
-  test('goes on as it was with the next coordinator', () => {
+  test('keeps its state after a coordinator failover', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const owned = [...classics, fresh].map((member) => member.owned)
@@ -227,7 +227,7 @@ describe('a member of the classic protocol in a consumer group', () => {
     assert.equal(classics[0].heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('may go over to the consumer protocol under the same id', () => {
+  test('can switch to the consumer protocol with the same member id', () => {
     const coordinator = new Coordinator()
     const { classics, fresh } = mixedGroup(coordinator)
     const [first, second] = classics
@@ -242,7 +242,7 @@ describe('a member of the classic protocol in a consumer group', () => {
   })
 })
 
-describe('a static member of the classic protocol in a consumer group', () => {
+describe('a static classic member of a consumer group', () => {
   function withStatic(coordinator: Coordinator): { still: ClassicConsumer; fresh: NewConsumer } {
     const fresh = new NewConsumer(coordinator)
     assert.equal(fresh.poll(), ErrorCode.NONE)
@@ -252,7 +252,7 @@ describe('a static member of the classic protocol in a consumer group', () => {
     return { still, fresh }
   }
 
-  test('that comes back without its id has what it had, and the old id is fenced', () => {
+  test('keeps its partitions after a restart, and its old id is fenced', () => {
     const coordinator = new Coordinator()
     const { still, fresh } = withStatic(coordinator)
     const again = new ClassicConsumer(coordinator, { instanceId: 'i' })
@@ -265,7 +265,7 @@ describe('a static member of the classic protocol in a consumer group', () => {
     assert.deepEqual(ownedBy([again, fresh]), allOrders)
   })
 
-  test('may come back with the consumer protocol, and again with the classic one', () => {
+  test('can return with the consumer protocol, and then with the classic protocol again', () => {
     const coordinator = new Coordinator()
     const { still, fresh } = withStatic(coordinator)
     const upgraded = new NewConsumer(coordinator, { instanceId: 'i', memberId: 'upgraded' })
@@ -277,13 +277,13 @@ describe('a static member of the classic protocol in a consumer group', () => {
     assert.deepEqual(again.owned, still.owned)
   })
 
-  test('with an id that nobody has is unknown', () => {
+  test('gets UNKNOWN_MEMBER_ID for a member id with an unknown instance id', () => {
     const coordinator = new Coordinator()
     withStatic(coordinator)
     assert.equal(new ClassicConsumer(coordinator, { instanceId: 'other', memberId: 'x' }).startJoin(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('may be made to leave by its instance id alone', () => {
+  test('can be removed by its instance id alone', () => {
     const coordinator = new Coordinator()
     const { still, fresh } = withStatic(coordinator)
     const leave = (memberId: string, groupInstanceId: string): number | undefined =>

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
 import { type ConsumerMember, speaksClassic } from '../consumer-member.ts'
 
-/** Who sends a request that only members of the classic protocol send. */
+/** The sender of a classic-protocol request. */
 export interface ClassicCaller {
   readonly memberId: string
   readonly groupInstanceId: string | null
@@ -11,7 +11,7 @@ export interface ClassicCaller {
 }
 
 /**
- * The member that is meant, by instance id if there is one: UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member has the instance id
+ * Finds the member, by instance id if one is given. Returns UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member owns the instance id
  * (GroupMetadataManager.validateConsumerGroupMember).
  */
 export function memberOf(
@@ -25,7 +25,7 @@ export function memberOf(
   return group.members.get(owner) ?? ErrorCode.UNKNOWN_MEMBER_ID
 }
 
-/** The member, if it speaks the classic protocol and is in this generation: its member epoch. */
+/** Finds the member, and checks that it uses the classic protocol and that the generation equals its member epoch. */
 export function memberInGeneration(group: ConsumerGroup, caller: ClassicCaller): ConsumerMember | ErrorCode {
   const member = memberOf(group, caller)
   if (typeof member === 'number') return member
@@ -33,7 +33,10 @@ export function memberInGeneration(group: ConsumerGroup, caller: ClassicCaller):
   return caller.generationId === member.memberEpoch ? member : ErrorCode.ILLEGAL_GENERATION
 }
 
-/** Whether some of its target is still with another member, so that joining again would bring it nothing (ConsumerGroup.waitingOnUnreleasedPartition). */
+/**
+ * Whether another member still owns part of this member's target, so that rejoining would not help
+ * (ConsumerGroup.waitingOnUnreleasedPartition).
+ */
 function waitsForOthers(group: ConsumerGroup, member: ConsumerMember): boolean {
   const isFree = (topicId: Uuid, partition: number): boolean =>
     member.assigned.get(topicId)?.has(partition) === true || group.owners.owner(topicId, partition) === null
@@ -44,8 +47,8 @@ function waitsForOthers(group: ConsumerGroup, member: ConsumerMember): boolean {
 }
 
 /**
- * Whether the member has to join again: there is a newer assignment, it has to say that it has given up partitions, or partitions that it waits for are
- * free now.
+ * Whether the member must rejoin: the target assignment is newer, it must confirm a revocation, or the partitions it waits for are now
+ * free.
  */
 export function hasToRejoin(group: ConsumerGroup, member: ConsumerMember): boolean {
   if (member.memberEpoch < group.assignmentEpoch || member.state === 'unrevoked' || member.state === 'unknown') return true

@@ -11,7 +11,7 @@ import { Coordinator, topic } from './fixture.test.ts'
 const partitionCount = 6
 const stepMs = 1_000
 
-/** A classic consumer with an eager assignor: it gives everything up before it joins. It knows nothing of the type of its group. */
+/** A classic consumer with an eager assignor: it revokes all partitions before it joins. It does not know the group's type. */
 class EagerConsumer {
   readonly client: ClassicConsumer
   private phase: 'out' | 'joining' | 'syncing' | 'in' = 'out'
@@ -25,7 +25,7 @@ class EagerConsumer {
     return this.client.owned
   }
 
-  /** What it would do next; never more than one request that could wait. */
+  /** Takes the next step, with at most one pending request at a time. */
   step(): void {
     if (this.phase === 'in') this.beat()
     else if (this.phase === 'out') this.join()
@@ -75,7 +75,7 @@ class EagerConsumer {
     this.phase = 'in'
   }
 
-  /** It was in the group, and goes on as if nothing had happened. */
+  /** Continues as a stable member without rejoining. */
   resume(): void {
     this.phase = 'in'
   }
@@ -90,7 +90,7 @@ function share(at: number, members: number): number[] {
   return Array.from({ length: partitionCount }, (_, partition) => partition).filter((partition) => partition % members === at)
 }
 
-/** A consumer of the consumer protocol that starts anew when it is put out. */
+/** A consumer-protocol consumer that rejoins after any error. */
 class FreshConsumer {
   readonly client: NewConsumer
 
@@ -147,7 +147,7 @@ class Run {
   private changeMembers(): void {
     if (this.consumers.length < 5 && this.prng.chance(0.6)) return this.add()
     const gone = this.consumers.splice(this.prng.below(this.consumers.length), 1)
-    // Or it just ends, and its session with it
+    // Otherwise the consumer crashes and its session expires
     if (this.prng.chance(0.6)) for (const consumer of gone) consumer.leave()
   }
 
@@ -161,13 +161,13 @@ class Run {
     )
   }
 
-  /** Of somebody who was there before, perhaps with the other protocol, or of nobody yet. */
+  /** An instance id that no running consumer has, or null. An earlier consumer of either protocol may have used it. */
   private freeInstance(): string | null {
     const instanceId = this.prng.pick([null, null, 'i0', 'i1', 'i2'])
     return this.consumers.some(({ client }) => client.instanceId === instanceId) ? null : instanceId
   }
 
-  /** Requests that wait are lost with the connection. */
+  /** Pending requests are lost with the connection. */
   private moveCoordinator(): void {
     this.coordinator = this.coordinator.successor()
     for (const consumer of this.consumers) consumer.client.coordinator = this.coordinator
@@ -188,12 +188,12 @@ class Run {
 
   check(): void {
     const owned = this.consumers.flatMap((consumer) => consumer.owned)
-    assert.equal(new Set(owned).size, owned.length, `two own the same: ${owned.join()}`)
+    assert.equal(new Set(owned).size, owned.length, `a partition has two owners: ${owned.join()}`)
     const group = this.coordinator.group()
     if (group !== null) this.types.add(group.type)
   }
 
-  /** Nobody comes or goes any more: everything is owned in the end. */
+  /** Runs without membership changes, and checks that every partition ends up with an owner. */
   settle(): void {
     if (this.consumers.length === 0) this.add()
     for (let round = 0; round < 120; round++) {
@@ -207,7 +207,7 @@ class Run {
   }
 }
 
-test('members of both protocols come, go, crash and change coordinators: no partition has two owners, and in the end each has one', () => {
+test('under member churn, crashes and failovers with both protocols, no partition has two owners and each ends up with one', () => {
   const types = new Set<string>()
   for (let seed = 0; seed < 80; seed++) {
     const run = new Run(seed)

@@ -18,24 +18,24 @@ import { leave } from './leave.ts'
 import { hasToRejoin, memberInGeneration } from './members.ts'
 import { awaitJoin, hasSynced } from './timeouts.ts'
 
-/** The ledger asks here only while there is a consumer group with members. */
+/** The state machine calls the handlers in this file only for a consumer group with members. */
 function groupOf(state: GroupsState, groupId: string): ConsumerGroup {
   const group = state.groups.get(groupId)
   assert(group?.type === 'consumer', `${groupId} is not a consumer group`)
   return group
 }
 
-/** JoinGroup 0 to 9. It never waits: this member's assignment depends on nobody's join. */
+/** JoinGroup 0 to 9. The response is never deferred, because the assignment does not depend on other members rejoining. */
 export function joinAsClassicMember(state: GroupsState, turn: Turn, asked: Asked<'joinGroup'>): void {
   join(state, turn, groupOf(state, asked.request.groupId), asked)
 }
 
-/** LeaveGroup 0 to 5. Each member has its own error. */
+/** LeaveGroup 0 to 5. Each member gets its own error code. */
 export function leaveAsClassicMember(state: GroupsState, turn: Turn, asked: Asked<'leaveGroup'>): void {
   leave(state, turn, groupOf(state, asked.request.groupId), asked)
 }
 
-/** Heartbeat 0 to 4. A member that is told to join again (REBALANCE_IN_PROGRESS) is alive all the same. */
+/** Heartbeat 0 to 4. A heartbeat that returns REBALANCE_IN_PROGRESS still renews the session. */
 export function heartbeatOfClassicMember(state: GroupsState, turn: Turn, { ticket, request }: Asked<'heartbeat'>): void {
   const errorCode = beat(state, turn, groupOf(state, request.groupId), request)
   turn.answer(ticket, { api: 'heartbeat', response: { errorCode } })
@@ -51,8 +51,9 @@ function beat(state: GroupsState, turn: Turn, group: ConsumerGroup, request: Gro
 }
 
 /**
- * Brings the target of a group up to date that has no members of the consumer protocol, whose heartbeats do so otherwise: without it partitions that somebody
- * left, or that a topic has got, would be nobody's until some member joins for another reason (so it is in Kafka 4.3). Returns the assignment epoch.
+ * Updates the target assignment of a group that has only classic members, and returns the assignment epoch. Normally consumer-protocol
+ * heartbeats do this. Without it, new partitions and those of departed members would stay unassigned until a member rejoined for another
+ * reason, as they do in Kafka 4.3.
  */
 function upToDate(state: GroupsState, turn: Turn, group: ConsumerGroup): number {
   if (group.classicMemberCount < group.members.size) return group.assignmentEpoch
@@ -63,8 +64,8 @@ function upToDate(state: GroupsState, turn: Turn, group: ConsumerGroup): number 
 }
 
 /**
- * SyncGroup 0 to 5: what the member is assigned, in the form that it knows. It was told of no leader, so it brings no assignments; if it does they are
- * passed over.
+ * SyncGroup 0 to 5. Returns the member's assignment as a ConsumerProtocolAssignment. No member is the leader, so assignments in the request
+ * are ignored.
  */
 export function syncAsClassicMember(state: GroupsState, turn: Turn, asked: Asked<'syncGroup'>): void {
   const { request, ticket } = asked
@@ -89,7 +90,7 @@ function memberToSync(
   const { protocolType, protocolName } = request
   if (protocolType !== null && protocolType !== consumerProtocolType) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   if (protocolName !== null && protocolName !== protocolOf(classicOf(member)).name) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
-  // Who has to give partitions up syncs first, so that it learns what is left to it
+  // A member that must revoke partitions syncs first, to learn which ones it keeps
   if (member.memberEpoch >= group.assignmentEpoch || member.state === 'unrevoked') return member
   awaitJoin(state, turn, group.groupId, member)
   return ErrorCode.REBALANCE_IN_PROGRESS

@@ -12,8 +12,8 @@ function classics(coordinator: Coordinator, count = 2): ClassicConsumer[] {
   return consumers
 }
 
-describe('a classic group becomes a consumer group', () => {
-  test('when a member of the consumer protocol joins it, and everybody keeps what it has until it is asked for it', () => {
+describe('a classic group is upgraded to a consumer group', () => {
+  test('when a consumer-protocol member joins, and members keep their partitions until asked to revoke them', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
     const owned = members.map((member) => member.owned)
@@ -33,7 +33,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.equal(coordinator.group()?.stateName, 'Stable')
   })
 
-  test('in one turn whose records say it all to the next coordinator', () => {
+  test('in one batch, from which the next coordinator can continue', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
     const fresh = new NewConsumer(coordinator)
@@ -45,7 +45,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([...members, fresh]), allOrders)
   })
 
-  test('with its static members, who are known by their instance ids', () => {
+  test('with its static members and their instance ids', () => {
     const coordinator = new Coordinator()
     const still = new ClassicConsumer(coordinator, { instanceId: 'i' })
     classicGroup(coordinator, [still])
@@ -57,7 +57,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.equal(still.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
   })
 
-  test('by the very member that joins with the other protocol under the same instance id', () => {
+  test('when a static member returns with the consumer protocol', () => {
     const coordinator = new Coordinator()
     const still = new ClassicConsumer(coordinator, { instanceId: 'i' })
     const other = new ClassicConsumer(coordinator)
@@ -70,7 +70,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([other, upgraded]), allOrders)
   })
 
-  test('while a rebalance is prepared: who waits is told to join again, and does', () => {
+  test('in PreparingRebalance, and pending joins get REBALANCE_IN_PROGRESS', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
     const [first, second] = members
@@ -86,7 +86,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([first, second, joiner, fresh]), allOrders)
   })
 
-  test('before its first generation, too', () => {
+  test('before its first generation', () => {
     const coordinator = new Coordinator()
     const joiner = new ClassicConsumer(coordinator)
     assert.equal(joiner.startJoin(), null)
@@ -98,7 +98,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([joiner, fresh]), allOrders)
   })
 
-  test('when all have left it again while its first rebalance waits for more', () => {
+  test('when all members left during the initial rebalance delay', () => {
     const coordinator = new Coordinator()
     const joiner = new ClassicConsumer(coordinator)
     assert.equal(joiner.startJoin(), null)
@@ -110,7 +110,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.equal(fresh.poll(), ErrorCode.NONE)
   })
 
-  test('while a sync is awaited', () => {
+  test('in CompletingRebalance', () => {
     const coordinator = new Coordinator()
     const [leader, follower] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
     for (const consumer of [leader, follower]) assert.equal(consumer.startJoin(), null)
@@ -125,7 +125,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([leader, follower, fresh]), allOrders)
   })
 
-  test('after a generation that came to nothing: what its members still have goes to nobody else yet', () => {
+  test('after an abandoned generation, without reassigning partitions that its members still own', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
     const joiner = new ClassicConsumer(coordinator)
@@ -142,7 +142,7 @@ describe('a classic group becomes a consumer group', () => {
     assert.deepEqual(ownedBy([...members, fresh]), allOrders)
   })
 
-  test('and members that were silent then are put out by the sessions that they asked for', () => {
+  test('and silent members expire after their own session timeouts', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
     const fresh = new NewConsumer(coordinator)
@@ -153,7 +153,7 @@ describe('a classic group becomes a consumer group', () => {
     for (const member of members) assert.equal(member.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
-  test('without topics that are gone, and without partitions that never were', () => {
+  test('without deleted topics and nonexistent partitions', () => {
     const coordinator = new Coordinator({ topics: [topic('orders', 4), topic('gone', 1)] })
     const consumer = new ClassicConsumer(coordinator, { topics: ['orders', 'gone'] })
     assert.equal(consumer.startJoin(), null)
@@ -171,7 +171,7 @@ describe('a classic group becomes a consumer group', () => {
   })
 })
 
-describe('a classic group stays what it is', () => {
+describe('a classic group is not upgraded', () => {
   function refused(coordinator: Coordinator): string {
     const { errorCode, errorMessage } = new NewConsumer(coordinator).send()
     assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
@@ -179,7 +179,7 @@ describe('a classic group stays what it is', () => {
     return errorMessage ?? ''
   }
 
-  test('when the policy does not let it go', () => {
+  test('when the migration policy forbids it', () => {
     for (const policy of ['disabled', 'downgrade'] satisfies MigrationPolicy[]) {
       const coordinator = new Coordinator({ settings: { groupConsumerMigrationPolicy: policy } })
       const members = classics(coordinator)
@@ -209,7 +209,7 @@ describe('a classic group stays what it is', () => {
     assert.match(refused(coordinator), /the group does not use the consumer embedded protocol\.$/)
   })
 
-  test('when what its members say of themselves cannot be read', () => {
+  test("when a member's metadata cannot be parsed", () => {
     const coordinator = new Coordinator()
     const odd = new ClassicConsumer(coordinator, { memberId: '' })
     const id = coordinator.answer('joinGroup', odd.sendJoin(Buffer.from('x')))?.memberId ?? ''
@@ -218,7 +218,7 @@ describe('a classic group stays what it is', () => {
     assert.match(refused(coordinator), /the embedded consumer protocol is malformed\.$/)
   })
 
-  test('when an assignor of its own has something to tell its members', () => {
+  test('when a custom assignor puts user data in the assignment', () => {
     const coordinator = new Coordinator()
     const consumer = new ClassicConsumer(coordinator)
     assert.equal(consumer.startJoin(), null)
@@ -230,8 +230,8 @@ describe('a classic group stays what it is', () => {
   })
 })
 
-describe('a group without members', () => {
-  test('is taken over by a member of the consumer protocol', () => {
+describe('an empty group', () => {
+  test('becomes a consumer group when a consumer-protocol member joins', () => {
     const coordinator = new Coordinator()
     const [only] = classics(coordinator, 1)
     assert.equal(only?.leave(), ErrorCode.NONE)
@@ -242,7 +242,7 @@ describe('a group without members', () => {
     assert.deepEqual(coordinator.successor().group(), { type: 'consumer', stateName: 'Stable' })
   })
 
-  test('is taken over by a member of the classic protocol, whatever the policy', () => {
+  test('becomes a classic group when a classic member joins, under any migration policy', () => {
     const coordinator = new Coordinator({ settings: { groupConsumerMigrationPolicy: 'disabled' } })
     const fresh = new NewConsumer(coordinator)
     settle([fresh])

@@ -25,8 +25,8 @@ interface Embedded {
 }
 
 /**
- * Why a classic group that has members does not become a consumer group; null: it can (GroupMetadataManager.validateOnlineUpgrade and what
- * convertToConsumerGroup throws). Asks only.
+ * Returns the reason why a non-empty classic group cannot be upgraded, or null if it can (GroupMetadataManager.validateOnlineUpgrade and
+ * the exceptions of convertToConsumerGroup). Has no side effects.
  */
 export function upgradeRefused(state: GroupsState, group: ClassicGroup): UpgradeRefused | null {
   const { groupConsumerMigrationPolicy: policy, groupConsumerMaxSize } = state.world.settings
@@ -49,9 +49,10 @@ export function upgradeRefused(state: GroupsState, group: ClassicGroup): Upgrade
 }
 
 /**
- * The classic group as a consumer group, with this turn's records: members keep their ids, what they were assigned is both their target and what they
- * have, and the generation goes on as group epoch, assignment epoch and member epoch. Who waits for a join or a sync is told to join again, and is then a
- * member of the new kind (GroupMetadataManager.convertToConsumerGroup). Only for a group that `upgradeRefused` has nothing against.
+ * Writes the records that convert a classic group to a consumer group (GroupMetadataManager.convertToConsumerGroup). Members keep their
+ * ids, and their assignments become both target and current assignment. The generation becomes the group, assignment and member epoch.
+ * Pending joins and syncs get REBALANCE_IN_PROGRESS, so those members rejoin the consumer group. The caller must check `validateUpgrade`
+ * first.
  */
 export function upgradeToConsumerGroup(state: GroupsState, turn: Turn, group: ClassicGroup): GroupDraft {
   const { groupId, generationId } = group
@@ -73,8 +74,8 @@ export function upgradeToConsumerGroup(state: GroupsState, turn: Turn, group: Cl
 }
 
 /**
- * Of the generation, if its members are still those that have it; else the one that the next generation would have. All may have left while their first
- * rebalance waits for more.
+ * The generation's protocol if all current members support it, and otherwise the one that the next generation would select. The group may
+ * have no members, if all left during the initial rebalance delay.
  */
 function protocolOfMembers(group: ClassicGroup): string {
   const { protocolName } = group
@@ -90,7 +91,7 @@ function embeddedOf(topics: GroupTopics, member: ClassicMember, protocol: string
   if (member.assignment.length === 0) return { subscription, assigned: new Map() }
   const assignment = parseAssignment(member.assignment)
   if (assignment === null) return 'malformed'
-  // What a custom assignor wants to tell its member would be lost
+  // The upgrade would lose a custom assignor's user data
   if (assignment.userData !== null && assignment.userData.length > 0) return 'custom'
   return { subscription, assigned: partitionsById(topics, assignment.assignedPartitions) }
 }
