@@ -18,14 +18,14 @@ interface KnownLeader {
   readonly leader: NodeId
 }
 
-/** A broker: its clocks, what it knows of topics and leaders, and a coordinator for each partition of the offsets topic. */
+/** A simulated broker: its clocks, its view of topics and leaders, and one coordinator per partition of the offsets topic. */
 export class SimulatedBroker implements CoordinatorBroker {
   readonly id: NodeId
   readonly actor: Actor
   readonly topics = new TopicsView()
   readonly coordinators: readonly SimulatedCoordinator[]
   readonly groupsWorld: GroupsWorld
-  /** Requests that have reached it while it stood still. */
+  /** Requests that arrived while the broker was paused. */
   readonly unread = new Set<ApiCommand>()
   private readonly leaders = new Map<number, KnownLeader>()
   private readonly scheduler: Scheduler
@@ -57,12 +57,12 @@ export class SimulatedBroker implements CoordinatorBroker {
     return wallStart + Math.floor(this.scheduler.now) + this.wallSkew
   }
 
-  /** Who leads the partition, as far as this broker knows. */
+  /** The partition's leader in this broker's view. */
   leaderOf(partition: number): NodeId | null {
     return this.leaders.get(partition)?.leader ?? null
   }
 
-  /** `copy` is what this broker leads with, if it is the leader. Old news are passed over. */
+  /** Applies a leader change, and ignores stale ones. If this broker is the leader, it loads `copy`. */
   learnLeader(partition: number, epoch: Epoch, leader: NodeId, copy: LogCopy): void {
     if (epoch <= (this.leaders.get(partition)?.epoch ?? -1)) return
     this.leaders.set(partition, { epoch, leader })
@@ -71,7 +71,7 @@ export class SimulatedBroker implements CoordinatorBroker {
     else coordinator?.resign()
   }
 
-  /** As the handlers of requests do: topics are asked for by id, and refused when this broker does not know them. */
+  /** Like the real request handlers, resolves topic ids to names and rejects unknown ids. */
   submit(partition: number, command: ApiCommand, answer: (served: ServedReply) => void): void {
     const coordinator = this.coordinators[partition]
     assert(coordinator !== undefined, `no partition ${partition}`)
@@ -93,20 +93,20 @@ export class SimulatedBroker implements CoordinatorBroker {
     return isKnown ? { ...command, request: { ...request, groups } } : null
   }
 
-  /** Null when one of them is not known. */
+  /** Returns null if any topic id is unknown. */
   private named<T extends { readonly topicId: Uuid }>(topics: readonly T[]): (T & { readonly name: string })[] | null {
     const named = topics.map((topic) => ({ ...topic, name: this.topics.byId(topic.topicId)?.name ?? '' }))
     return named.every(({ name }) => name !== '') ? named : null
   }
 
-  /** News of topics; old ones are passed over. */
+  /** Applies a topic metadata update, and ignores stale ones. */
   learnTopics(version: number, topics: ReadonlyMap<string, SimulatedTopic>): void {
     const names = this.topics.learn(version, topics)
     if (names.size === 0) return
     for (const coordinator of this.coordinators) if (coordinator.isActive) coordinator.submit({ api: 'topicsChanged', names }, () => {})
   }
 
-  /** The next life learns everything anew. */
+  /** Crashes the broker. After a restart it must learn the leaders again. */
   die(): void {
     this.actor.die()
     for (const coordinator of this.coordinators) coordinator.die()

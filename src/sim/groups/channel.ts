@@ -5,7 +5,7 @@ import type { ServedReply } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
 
-/** What comes of a request, as its sender sees it. `copy` says which of its copies was answered. */
+/** The outcome of a request, as its sender sees it. `copy` identifies the duplicate that got the response. */
 export type Outcome = { readonly kind: 'answer'; readonly served: ServedReply; readonly copy: number } | { readonly kind: 'lost' }
 
 export interface Call {
@@ -14,22 +14,22 @@ export interface Call {
   readonly partition: number
   readonly command: ApiCommand
   readonly timeoutMs: Millis
-  /** For every copy of the request that may arrive. */
+  /** Called for every copy of the request that is sent. */
   onCopy(copy: number): void
-  /** Exactly once, unless the sender dies first. */
+  /** Called exactly once, unless the sender crashes first. */
   onOutcome(outcome: Outcome): void
 }
 
 const stragglerMinMs: Millis = 200
 const stragglerMaxMs: Millis = 6_000
 
-/** Carries requests and answers; may delay, lose, double and reorder them as long as there are faults. */
+/** The simulated network. While faults are enabled, it delays, drops, duplicates and reorders messages. */
 export class Channel {
   isFaulty = true
   private readonly scheduler: Scheduler
   private readonly options: GroupsOptions
   private copies = 0
-  /** The last heartbeat of the consumer protocol that has arrived, by sender. */
+  /** The number of the latest ConsumerGroupHeartbeat that arrived, by sender. */
   private readonly heartbeats = new WeakMap<Actor, number>()
 
   constructor(scheduler: Scheduler, options: GroupsOptions) {
@@ -61,8 +61,8 @@ export class Channel {
   }
 
   /**
-   * A heartbeat of the consumer protocol is not: its answer says what has changed since the last, so one that is dropped unseen must not be. Such
-   * requests come twice only when their sender has given up the first, and then it says all of itself again.
+   * ConsumerGroupHeartbeat is never duplicated: its response carries only changes, so the sender must not miss one unknowingly. A real
+   * client repeats it only after giving up on the first, and then sends a full request.
    */
   private isDoubled({ api }: ApiCommand): boolean {
     return this.isFaulty && api !== 'consumerGroupHeartbeat' && this.scheduler.random.chance(this.options.duplicateChance)
@@ -87,14 +87,14 @@ export class Channel {
     })
   }
 
-  /** A connection that breaks is noticed, mostly. */
+  /** The sender usually notices a broken connection before its request times out. */
   private maybeNotice({ from }: Call, over: (outcome: Outcome) => void): void {
     if (this.scheduler.random.chance(0.6)) this.scheduler.afterFor(from, this.delay(), () => over({ kind: 'lost' }))
   }
 
   /**
-   * A sender that has given up a request closes its connection before it asks again on another, and what is left of the old one is not read. The
-   * consumer protocol relies on it: a heartbeat that comes after a later one of its member would speak for a member that is somewhere else by now.
+   * A client that gives up on a request closes the connection before it retries, and the broker does not read the rest of the old
+   * connection. The consumer protocol relies on this, because an overtaken heartbeat would report outdated member state.
    */
   private isOvertaken(call: Call, number: number): boolean {
     if (call.command.api !== 'consumerGroupHeartbeat') return false
@@ -106,10 +106,10 @@ export class Channel {
   private arrive(call: Call, copy: number, over: (outcome: Outcome) => void): void {
     const { from, to, partition, command } = call
     if (this.isOvertaken(call, copy)) return
-    // Whoever is answered must still be the one who asked
+    // Deliver the response only if the sender has not restarted
     const { life } = from
     to.submit(partition, command, (served) => {
-      this.scheduler.note(`${to.id} answers ${command.api} ${copy}`)
+      this.scheduler.note(`${to.id} responds to ${command.api} ${copy}`)
       if (this.isLost()) return this.maybeNotice(call, over)
       this.scheduler.after(this.delay(), () => {
         if (from.isUp && from.life === life) this.scheduler.afterFor(from, 0, () => over({ kind: 'answer', served, copy }))

@@ -8,14 +8,14 @@ import { factsOf, type LogCopy, type StoredBatch } from './replicated-log.ts'
 import type { Sabotage } from './sabotage.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
 
-/** What a coordinator needs of its surroundings. */
+/** The dependencies of a `SimulatedCoordinator`. */
 export interface CoordinatorWorld {
   readonly scheduler: Scheduler
   readonly sabotage: Sabotage
   readonly commitTimeoutMs: Millis
   loadTime(): Millis
   makeLedger(broker: CoordinatorBroker): HostedLedger<GroupCommand, GroupFact, GroupReply>
-  /** The copy is still the one that counts: replication will bring it on. */
+  /** Schedules replication, which advances the high watermark if the copy still belongs to the current leader. */
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void
   append(coordinator: SimulatedCoordinator, copy: LogCopy, facts: readonly GroupFact[], cause: GroupCommand | null): StoredBatch
   onActive(coordinator: SimulatedCoordinator, copy: LogCopy): void
@@ -35,18 +35,18 @@ export type Host = StateMachineHost<GroupCommand, GroupFact, GroupReply>
 type Standing =
   { readonly kind: 'idle' } | { readonly kind: 'loading'; readonly copy: LogCopy } | { readonly kind: 'active'; readonly copy: LogCopy }
 
-/** A reply with what the judges want to know of who gave it: since when it led no more, null if it still did. */
+/** A reply, with the time at which its coordinator was deposed (null if it was still the leader), for the checkers. */
 export interface ServedReply {
   readonly reply: GroupReply
   readonly deposedAt: Millis | null
 }
 
-/** Wakes in one turn, at most; more is a loop. */
+/** The maximum number of wake-ups in one event. More indicates a loop. */
 const wakesPerTurnMax = 500
 
 /**
- * One partition of the offsets topic on one broker: a LedgerHost driven as `broker/coordinators/` drives it, but within one turn and with a log whose
- * fate the seed decides. Who is deposed goes on until it is told.
+ * One partition of the offsets topic on one broker. It drives a `StateMachineHost` as `broker/coordinators/` does, but synchronously and
+ * over a simulated log. A deposed coordinator keeps running until it learns of the new leader.
  */
 export class SimulatedCoordinator {
   readonly broker: CoordinatorBroker
@@ -55,7 +55,7 @@ export class SimulatedCoordinator {
   private standing: Standing = { kind: 'idle' }
   private host: Host
   private wakeOrder = 0
-  /** What is being decided at this moment; null in a wake. */
+  /** The command being decided; null during a wake-up. */
   private cause: GroupCommand | null = null
 
   constructor(broker: CoordinatorBroker, partition: number, world: CoordinatorWorld) {
@@ -69,7 +69,7 @@ export class SimulatedCoordinator {
     return this.standing.kind === 'active'
   }
 
-  /** Of the log that is read or written here. */
+  /** The log copy that this coordinator is loading or writing. */
   get copy(): LogCopy | null {
     return this.standing.kind === 'idle' ? null : this.standing.copy
   }
@@ -129,7 +129,7 @@ export class SimulatedCoordinator {
     host.resign()
   }
 
-  /** All memory is gone, and nobody is answered. */
+  /** Crashes the coordinator: its state is lost and pending requests get no response. */
   die(): void {
     this.standing = { kind: 'idle' }
     this.wakeOrder += 1
@@ -197,7 +197,7 @@ export class SimulatedCoordinator {
   private wake(): void {
     const { host } = this
     const now = this.broker.mono()
-    // Time has a fraction, and a sum of two of them may fall short of a third.
+    // Times are floating-point sums, so `now` can fall just short of the deadline.
     const due = Math.max(now, host.wakeAt() - now < 0.001 ? host.wakeAt() : now)
     for (let count = 0; host === this.host && host.wakeAt() <= due && count < wakesPerTurnMax; count += 1) host.wake(due)
     this.releaseEarly(host)

@@ -4,14 +4,14 @@ import type { Member } from './clients/member.ts'
 import type { ReplicatedLog } from './replicated-log.ts'
 import type { World } from './world.ts'
 
-/** Until the controller notices that a broker is gone, or stands still. */
+/** The time until the controller detects a crashed or paused broker. */
 const noticeMinMs: Millis = 50
 const noticeMaxMs: Millis = 1_500
 const sealChance = 0.1
-/** The longest standstill of a broker, and the latest message. */
+/** Exceeds the longest broker pause and the longest message delay. */
 export const calmAfterMs: Millis = 6_500
 
-/** What goes wrong in a world, and what people do in it. */
+/** Injects faults, member churn and admin operations. */
 export class Faults {
   private readonly world: World
   private topicsMade = 0
@@ -41,13 +41,13 @@ export class Faults {
     })
   }
 
-  /** Nothing goes wrong any more; but what stands still, or is under way, takes until `calmAfterMs` have passed. */
+  /** Stops injecting faults. Pauses and delayed messages take up to `calmAfterMs` more to end. */
   end(): void {
     this.world.scheduler.tell('faults end')
     this.world.channel.isFaulty = false
   }
 
-  /** All brokers live, everybody hears all news soon, and every partition has a leader that knows it. */
+  /** Restarts crashed brokers, propagates all metadata, and gives every partition a leader that knows of its leadership. */
   calm(): void {
     const { world } = this
     for (const broker of world.brokers) if (!broker.actor.isUp) world.rise(broker)
@@ -72,7 +72,7 @@ export class Faults {
     world.elected(log)
     world.count(why)
     if (lost > 0) world.count('tails lost')
-    world.scheduler.tell(`partition ${log.partition} goes from b${leader} to b${next} in epoch ${epoch + 1}: ${lost} records are lost`)
+    world.scheduler.tell(`partition ${log.partition} moves from b${leader} to b${next} in epoch ${epoch + 1}: ${lost} records are lost`)
     world.announce(log)
   }
 
@@ -86,7 +86,7 @@ export class Faults {
     this.electLater(broker)
     world.scheduler.after(world.scheduler.between(100, 5000), () => {
       if (broker.actor.isUp || !world.isFaulty) return
-      world.scheduler.tell(`${broker.actor.name} is back`)
+      world.scheduler.tell(`${broker.actor.name} restarts`)
       world.rise(broker)
     })
   }
@@ -106,14 +106,14 @@ export class Faults {
     })
   }
 
-  /** As SIGSTOP: everything that was to reach it waits. Mostly somebody else is elected meanwhile. */
+  /** Pauses a broker, like SIGSTOP: its messages wait. After a long pause, another leader is usually elected. */
   private freezeBroker(): void {
     const { world } = this
     const { scheduler } = world
     const broker = scheduler.random.pick(world.brokers)
     if (!broker.actor.isUp) return
     const ms = scheduler.between(100, 6000)
-    scheduler.tell(`${broker.actor.name} stands still for ${ms.toFixed(0)} ms`)
+    scheduler.tell(`${broker.actor.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('broker freezes')
     broker.actor.pausedUntil = scheduler.now + ms
     if (ms > noticeMaxMs && scheduler.random.chance(0.7)) this.electLater(broker)
@@ -154,7 +154,7 @@ export class Faults {
     const { world } = this
     const calmAt = world.options.faultsMs + calmAfterMs
     const ms = Math.min(world.scheduler.between(0.2, 3) * world.options.sessionTimeoutMs, calmAt - world.scheduler.now)
-    world.scheduler.tell(`${member.name} stands still for ${ms.toFixed(0)} ms`)
+    world.scheduler.tell(`${member.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('member freezes')
     member.link.actor.pausedUntil = world.scheduler.now + ms
   }
@@ -171,7 +171,7 @@ export class Faults {
     else if (random.chance(0.6)) world.topics.grow(name, Math.min(topic.partitionCount + random.between(1, 3), 9))
     else world.topics.remove(name)
     const after = world.topics.current.get(name)
-    world.scheduler.tell(`${name} has ${after?.partitionCount ?? 'no'} partitions from now on`)
+    world.scheduler.tell(`${name} now has ${after?.partitionCount ?? 'no'} partitions`)
     world.count('topic changes')
     world.announceTopics()
   }

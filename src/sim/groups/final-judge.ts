@@ -10,15 +10,15 @@ import { classicView, commandOf, consumerView, type Described, type GroupView, h
 import { hold, Violation } from './violation.ts'
 import type { World } from './world.ts'
 
-/** A coordinator that nothing happens to answers within this. */
+/** A coordinator responds within this time when there are no faults. */
 const answerMs = 2_000
 
-/** What can be asked in this way of a coordinator, or of a ledger that has merely folded a log. */
+/** Sends read-only requests to a coordinator, or to a state machine that has only replayed a log. */
 interface Asked {
   ask<K extends Described>(api: K, request: Request<K>): Response<K>
 }
 
-/** Judges a world in which nothing goes wrong any more. */
+/** Checks the final state, after the faults have stopped. */
 export class FinalJudge {
   private readonly world: World
 
@@ -26,7 +26,7 @@ export class FinalJudge {
     this.world = world
   }
 
-  /** G-6, G-5: every group is stable, its members are those that live, and all partitions are with one of them. */
+  /** G-6, G-5: every group is stable, its members are the running clients, and every partition has exactly one owner. */
   stable(): void {
     for (const group of this.world.options.groups) if (group.kind !== 'simple') this.stableGroup(group)
   }
@@ -36,7 +36,7 @@ export class FinalJudge {
     const view = this.viewOf(this.coordinatorOf(log), log, groupId)
     const living = this.world.members.filter((member) => member.groupId === groupId && member.isIn)
     const who = (): string =>
-      `${groupId} is ${view.state}: ${[...view.assigned].map(([id, keys]) => `${id} [${[...keys].join(' ')}]`).join(', ')}; living: ${living.map((member) => member.describe()).join('; ')}`
+      `${groupId} is ${view.state}: ${[...view.assigned].map(([id, keys]) => `${id} [${[...keys].join(' ')}]`).join(', ')}; running: ${living.map((member) => member.describe()).join('; ')}`
     if (living.length === 0) return hold(view.state === 'Empty' || view.state === 'Dead', 'G-6', who)
     hold(view.state === 'Stable', 'G-6', who)
     hold(view.assigned.size === living.length && living.every(({ memberId }) => view.assigned.has(memberId)), 'G-6', who)
@@ -44,7 +44,6 @@ export class FinalJudge {
     const all = [...view.assigned.values()].flatMap((keys) => [...keys])
     holdDisjoint(groupId, view)
     const isComplete = all.length === expected.size && all.every((key) => expected.has(key))
-    // That a group which was a consumer group is to rebalance only its coordinator knows: with it the rebalance is lost, as in Kafka
     hold(isComplete, 'G-5', () => `${who()}; expected: ${[...expected].join(' ')}`)
     for (const member of living) {
       const own = member.ownedByName()
@@ -53,7 +52,7 @@ export class FinalJudge {
     }
   }
 
-  /** G-7: what static members must not have changed by coming back. */
+  /** G-7: each group's generation or epoch, which restarts of static members must not change. */
   epochs(): ReadonlyMap<string, number> {
     const epochs = new Map<string, number>()
     for (const { groupId } of this.world.options.groups) {
@@ -69,7 +68,7 @@ export class FinalJudge {
       hold(
         before.get(groupId) === epoch,
         'G-7',
-        () => `${groupId} was at ${before.get(groupId)} and is at ${epoch}, though only static members came back`,
+        () => `the epoch of ${groupId} changed from ${before.get(groupId)} to ${epoch}, although only static members restarted`,
       )
   }
 
@@ -88,7 +87,7 @@ export class FinalJudge {
       if (coordinator?.isActive === true && coordinator.copy === log.copy)
         return { ask: (api, request) => this.askCoordinator(coordinator, api, request) }
     }
-    throw new Violation('G-6', `nobody coordinates partition ${log.partition}`)
+    throw new Violation('G-6', `partition ${log.partition} has no active coordinator`)
   }
 
   private askCoordinator<K extends Described>(coordinator: SimulatedCoordinator, api: K, request: Request<K>): Response<K> {
@@ -96,7 +95,7 @@ export class FinalJudge {
     coordinator.submit(commandOf(api, request), (served) => (reply = served.reply))
     const { scheduler } = this.world
     for (const end = scheduler.now + answerMs; reply === null && scheduler.now < end;) scheduler.runUntil(scheduler.now + 10, () => {})
-    if (reply === null) throw new Violation('G-6', `${api} is not answered`)
+    if (reply === null) throw new Violation('G-6', `${api} got no response`)
     return responseOf(api, reply)
   }
 
@@ -106,7 +105,7 @@ export class FinalJudge {
       : classicView(asked.ask('describeGroups', { groups: [groupId], includeAuthorizedOperations: false }))
   }
 
-  /** Folds of the log, and of the log compacted, are what the coordinator has. */
+  /** Checks that replaying the log, compacted or not, reproduces the coordinator's state. */
   folds(): void {
     for (const log of this.world.logs) {
       const active = this.describe(this.coordinatorOf(log), log)
@@ -120,7 +119,8 @@ export class FinalJudge {
         hold(
           fresh === active,
           'fold',
-          () => `the fold of ${what} of partition ${log.partition} is not what its coordinator has:\n${firstDifference(fresh, active)}`,
+          () =>
+            `replaying ${what} of partition ${log.partition} does not reproduce its coordinator's state:\n${firstDifference(fresh, active)}`,
         )
       }
     }
@@ -135,13 +135,17 @@ export class FinalJudge {
       ask: (api, request) => {
         const { answers, records } = ledger.decide(broker.mono(), 1, commandOf(api, request))
         const [answer] = answers
-        hold(answer !== undefined && records.length === 0, 'fold', () => `${api} of a fresh ledger writes, or is not answered`)
+        hold(
+          answer !== undefined && records.length === 0,
+          'fold',
+          () => `${api} on a freshly replayed state machine wrote records or got no response`,
+        )
         return responseOf(api, answer.reply)
       },
     }
   }
 
-  /** Without groups of which nothing is left but the memory that there once was something: no log has that. */
+  /** Describes the groups as text. Omits groups without records and offsets, which exist only in the coordinator's memory. */
   private describe(asked: Asked, log: ReplicatedLog): string {
     const groups = this.world.options.groups.map(({ groupId }) => groupId).filter((groupId) => this.world.logOf(groupId) === log)
     const listed = asked.ask('listGroups', { statesFilter: [], typesFilter: [] }).groups

@@ -9,41 +9,46 @@ import { type PartitionKey, partitionKey, type Shadow, type ShadowMember } from 
 import { type Decided, judgeConsumerCommit, judgeDeletion, judgeGeneration } from './record-rules.ts'
 import { hold } from './violation.ts'
 
-/** Times are sums with fractions. */
+/** Tolerance for floating-point times. */
 const slackMs: Millis = 1
-/** A coordinator that looks so much too late at a session has stood still. */
+/** A coordinator that expires a session this late must have been paused. */
 const standstillMs: Millis = 1_100
 
-/** Of one leader's term: when it heard of each member of consumer groups, and since when they are asked to let partitions go. */
+/** State of one leader's term: each consumer group member's last heartbeat, and the start of its pending revocation. */
 class Term {
   activeSince: Millis = 0
   readonly heard = new Map<string, Millis>()
   readonly revokingSince = new Map<string, Millis>()
-  /** Classic groups whose generation began in this term and has not been assigned: nobody may commit. One of an earlier term is being followed by the next. */
+  /**
+   * Classic groups whose generation started in this term and has no assignments, so no member may commit. Such a generation from an earlier
+   * term is being rebalanced instead.
+   */
   readonly begun = new Set<string>()
 }
 
 /**
- * Looks at all records as they are written, against the fold of those before them:
+ * Checks each record as it is written, against the state replayed from the records before it:
  *
- *  - G-1: a commit is of a member of its generation, or of a member of its epoch (KIP-1251: or of an older one in which it owned the partition already);
- *    and no two members have committed for a partition in one generation or epoch.
- *  - G-4: generations, group epochs and member epochs never go back, and an assignment of a generation is never changed.
- *  - G-5: no partition is with two members. In consumer groups a partition leaves a member only when the member has let it go, or is fenced; and
- *    nobody is fenced by time before the session or the rebalance timeout has passed.
- *  - G-8: offsets expire only when Kafka's conditions hold (KIP-211).
+ *  - G-1: a commit comes from a member with the current generation or epoch, or with an older epoch in which it already owned the
+ *    partition (KIP-1251). No two members commit one partition in the same generation or epoch.
+ *  - G-4: generations, group epochs and member epochs never decrease, and a generation's assignment never changes.
+ *  - G-5: no partition has two owners. In a consumer group, a member loses a partition only after revoking it or being fenced, and
+ *    no member times out before its session or rebalance timeout has passed.
+ *  - G-8: offsets expire only under Kafka's conditions (KIP-211).
  */
 export class LogJudge {
   private readonly options: GroupsOptions
   private readonly ownership: Ownership
-  /** A late copy of a classic member's join gives up what the member has been given since: nothing in it tells how old it is. */
+  /**
+   * Whether JoinGroup requests can be duplicated or delayed. A stale join releases partitions that the classic member got since, because
+   * nothing in it shows its age.
+   */
   private readonly areJoinsMixedUp: boolean
   private readonly terms = new WeakMap<LogCopy, Term>()
-  /** Who has committed, by group, then by generation or epoch and partition. */
-  /** Partitions that a late request gave up in the name of a member that still believes to own them. */
+  /** Partitions that a stale request released while the member still believes that it owns them. */
   private readonly misled = new Set<string>()
   private readonly inherited = new Map<string, number>()
-  /** How often a group of the name has been deleted. */
+  /** The number of times each group id was deleted. */
   private readonly ended = new Map<string, number>()
   private readonly committers = new Map<string, Map<string, string>>()
 
@@ -63,12 +68,12 @@ export class LogJudge {
     this.term(copy).activeSince = now
   }
 
-  /** A heartbeat was accepted, when it was decided: refused ones keep nobody. */
+  /** Records an accepted heartbeat at the time it was decided. Rejected heartbeats do not renew a session. */
   onHeard(copy: LogCopy, groupId: string, memberId: string, at: Millis): void {
     this.term(copy).heard.set(memberKey(groupId, memberId), at)
   }
 
-  /** Before the shadow has heard of it; it has afterwards. */
+  /** Checks the records and applies them to the shadow state. */
   onAppend(decided: Decided): void {
     const { copy, facts } = decided
     const { shadow } = copy
@@ -90,17 +95,20 @@ export class LogJudge {
     return this.misled.has(`${memberKey(groupId, memberId)}/${partition}`)
   }
 
-  /** The generation's assignments are those of the consumer group that the group was until then; no leader has assigned since. */
+  /** Whether the generation's assignments were inherited in a downgrade, and no leader has assigned since. */
   isInherited(groupId: string, generation: number): boolean {
     return this.inherited.get(groupId) === generation
   }
 
-  /** Which of the groups of this name it is: the epochs of the next begin anew. */
+  /** Counts the deletions of this group id. Each incarnation starts its epochs again. */
   incarnationOf(groupId: string): number {
     return this.ended.get(groupId) ?? 0
   }
 
-  /** A group is deleted, or goes on as one of the other type: with its members, then from no lower an epoch; or anew if it had none. */
+  /**
+   * Checks deletions and type conversions. A group that converts with members must not lower its epoch. An empty one starts a new
+   * incarnation.
+   */
   private judgeEnds({ copy: { shadow }, facts }: Decided): void {
     for (const fact of facts) {
       if (fact.type === 'groupMetadata' && fact.value === null) {
@@ -120,7 +128,8 @@ export class LogJudge {
   }
 
   private judgeEnd(groupId: string, before: number, after: number | null): void {
-    if (after !== null) return hold(after >= before, 'G-4', () => `${groupId} was at ${before} and goes on as another type at ${after}`)
+    if (after !== null)
+      return hold(after >= before, 'G-4', () => `${groupId} was converted from epoch ${before} to the lower epoch ${after}`)
     this.committers.delete(groupId)
     this.ended.set(groupId, this.incarnationOf(groupId) + 1)
   }
@@ -137,12 +146,12 @@ export class LogJudge {
         const before = decided.copy.shadow.consumer.get(fact.key.groupId)
         const known = before?.isWritten === true ? before.epoch : -1
         const after = fact.value?.epoch ?? Infinity
-        return hold(after >= known, 'G-4', () => `the epoch of ${fact.key.groupId} goes back from ${known} to ${after}`)
+        return hold(after >= known, 'G-4', () => `the group epoch of ${fact.key.groupId} decreased from ${known} to ${after}`)
       }
       case 'consumerGroupTargetAssignmentMetadata': {
         const before = decided.copy.shadow.consumer.get(fact.key.groupId)?.assignmentEpoch ?? -1
         const after = fact.value?.assignmentEpoch ?? Infinity
-        return hold(after >= before, 'G-4', () => `the assignment epoch of ${fact.key.groupId} goes back from ${before} to ${after}`)
+        return hold(after >= before, 'G-4', () => `the assignment epoch of ${fact.key.groupId} decreased from ${before} to ${after}`)
       }
       case 'consumerGroupCurrentMemberAssignment':
         return this.judgeMemberEpoch(decided, fact)
@@ -154,27 +163,27 @@ export class LogJudge {
   // --- offsets ---
 
   private judgeCommit({ copy, cause }: Decided, { key, value }: GroupRecordOf<'offsetCommit'>): void {
-    hold(cause?.api === 'offsetCommit', 'G-2', () => `an offset of ${key.group} is written for no commit`)
+    hold(cause?.api === 'offsetCommit', 'G-2', () => `an offset of ${key.group} was written without an OffsetCommit request`)
     if (value === null) return
     const { shadow } = copy
     const { memberId, generationIdOrMemberEpoch: epoch } = cause.request
     const classic = shadow.classic.get(key.group)
     const consumer = shadow.consumer.get(key.group)
-    const signed = `a commit of ${key.topic}-${key.partition} by '${memberId}' with ${epoch} in ${key.group}`
+    const signed = `commit of ${key.topic}-${key.partition} by '${memberId}' with epoch ${epoch} in ${key.group}`
     if (epoch < 0) {
       const members = [...(consumer?.members.values() ?? [])].filter(({ isMember }) => isMember).length + (classic?.members.size ?? 0)
-      return hold(members === 0, 'G-1', () => `${signed}: by no member of a group that has ${members}`)
+      return hold(members === 0, 'G-1', () => `${signed}: accepted from a non-member, although the group has ${members} members`)
     }
     if (consumer !== undefined) judgeConsumerCommit(consumer, memberId, epoch, partitionKey(value.topicId, key.partition), signed)
     else {
       const member = classic?.members.get(memberId)
-      hold(classic !== undefined && member !== undefined, 'G-1', () => `${signed}: by no member`)
+      hold(classic !== undefined && member !== undefined, 'G-1', () => `${signed}: accepted from a non-member`)
       const isAssigned = classic.leader !== null || this.isInherited(key.group, epoch) || !this.term(copy).begun.has(key.group)
-      hold(classic.generation === epoch && isAssigned, 'G-1', () => `${signed}: in generation ${classic.generation}`)
+      hold(classic.generation === epoch && isAssigned, 'G-1', () => `${signed}: accepted in generation ${classic.generation}`)
     }
   }
 
-  /** A commit was acknowledged. `incarnation`: which of the groups of this name it was sent to. */
+  /** Checks an acknowledged commit. `incarnation` is the group's incarnation when the commit was sent. */
   onCommitted(groupId: string, incarnation: number, partition: PartitionKey, signature: Signature): void {
     if (signature.epoch < 0 || incarnation !== this.incarnationOf(groupId)) return
     let committers = this.committers.get(groupId)
@@ -185,7 +194,7 @@ export class LogJudge {
     hold(
       other === undefined || other === by,
       'G-1',
-      () => `'${by}' and '${other}' have both committed for ${partition} of ${groupId} with ${signature.epoch}`,
+      () => `'${by}' and '${other}' both committed ${partition} of ${groupId} with epoch ${signature.epoch}`,
     )
     committers.set(at, by)
   }
@@ -202,17 +211,19 @@ export class LogJudge {
     hold(
       value.memberEpoch >= before.epoch || value.memberEpoch < 0,
       'G-4',
-      () => `the epoch of '${key.memberId}' goes back from ${before.epoch} to ${value.memberEpoch}`,
+      () => `the epoch of '${key.memberId}' decreased from ${before.epoch} to ${value.memberEpoch}`,
     )
     const group = copy.shadow.consumer.get(key.groupId)
     hold(
       value.memberEpoch <= (group?.epoch ?? -1),
       'G-4',
-      () => `'${key.memberId}' is at epoch ${value.memberEpoch}, its group at ${group?.epoch}`,
+      () => `'${key.memberId}' has epoch ${value.memberEpoch}, above the group epoch ${group?.epoch}`,
     )
   }
 
-  /** Who believes to own partitions does not join: a late copy of its join did, after it was fenced. */
+  /**
+   * A client that believes it owns partitions does not join. So such a join is a stale duplicate that arrived after the member was fenced.
+   */
   private noteReturns({ copy: { shadow }, facts }: Decided): void {
     for (const fact of facts) {
       if (fact.type !== 'consumerGroupMemberMetadata' || fact.value === null) continue
@@ -228,7 +239,7 @@ export class LogJudge {
       if (fact.type === 'consumerGroupMemberMetadata' && fact.value === null) this.judgeFence(decided, fact.key.groupId, fact.key.memberId)
   }
 
-  /** By time: the session is over, or what had to be let go was not in time. Nobody is fenced whose heartbeat waits to be read. */
+  /** Checks a timeout: the session or the revocation deadline must have expired, and no heartbeat of the member may be waiting unread. */
   private judgeFence({ copy, broker, now }: Decided, groupId: string, memberId: string): void {
     const member = copy.shadow.consumerMember(groupId, memberId)
     if (member === null || member.isClassic) return
@@ -237,7 +248,7 @@ export class LogJudge {
     const waits = (command: ApiCommand): boolean =>
       command.api === 'consumerGroupHeartbeat' && command.request.memberId === memberId && command.request.memberEpoch === member.epoch
     const stoodStill = copy.deposedAt === null && now - heard - this.options.sessionTimeoutMs > standstillMs
-    hold(!stoodStill || ![...broker.unread].some(waits), 'G-5', () => `'${memberId}' is fenced while a heartbeat of it waits to be read`)
+    hold(!stoodStill || ![...broker.unread].some(waits), 'G-5', () => `'${memberId}' was fenced while its heartbeat was waiting unread`)
     const isSilent = now - heard >= this.options.sessionTimeoutMs - slackMs
     const since =
       member.revoking.size === 0 ? Infinity : Math.max(term.revokingSince.get(memberKey(groupId, memberId)) ?? 0, term.activeSince)
@@ -246,7 +257,7 @@ export class LogJudge {
       isSilent || isLate,
       'G-5',
       () =>
-        `'${memberId}' is fenced ${(now - heard).toFixed(0)} ms after it was heard, ${(now - since).toFixed(0)} ms after it was to let go`,
+        `'${memberId}' was fenced ${(now - heard).toFixed(0)} ms after its last heartbeat and ${(now - since).toFixed(0)} ms after its revocation started`,
     )
   }
 
@@ -257,7 +268,7 @@ export class LogJudge {
     for (const member of group.members.values()) {
       for (const key of heldBy(member)) {
         const other = holders.get(key)
-        hold(other === undefined, 'G-5', () => `${key} of ${groupId} is with '${other}' and with '${member.memberId}'`)
+        hold(other === undefined, 'G-5', () => `${key} of ${groupId} is owned by both '${other}' and '${member.memberId}'`)
         holders.set(key, member.memberId)
       }
     }
@@ -272,7 +283,7 @@ export class LogJudge {
         for (const key of lost) this.misled.add(`${memberKey(groupId, memberId)}/${key}`)
         continue
       }
-      hold(lost.length === 0, 'G-5', () => `${lost.join(' ')} of ${groupId} is taken from '${memberId}', who has not let it go`)
+      hold(lost.length === 0, 'G-5', () => `${lost.join(' ')} of ${groupId} was taken from '${memberId}', which has not revoked it`)
     }
   }
 }
@@ -298,7 +309,7 @@ function consumerGroupOf(fact: GroupFact): string | null {
   }
 }
 
-/** What the members of the consumer groups that these records are of hold before them. */
+/** The epoch and partitions of each member of the affected consumer groups, before the records are applied. */
 function ownedBefore(shadow: Shadow, facts: readonly GroupFact[]): Map<string, Map<string, Before>> {
   const before = new Map<string, Map<string, Before>>()
   for (const fact of facts) {
@@ -316,8 +327,8 @@ interface Before {
 }
 
 /**
- * A heartbeat with the epoch before this one, or one that joins, speaks for the member, though it may be a late copy of what it said before it was given
- * what it is about to lose: KIP-848 has no means to tell. The member is fenced with its next heartbeat.
+ * A heartbeat with the previous epoch, or a join, is accepted even if it is a stale duplicate from before the member got the partitions
+ * that it now loses. KIP-848 cannot detect this. The member is fenced on its next heartbeat.
  */
 function isOldRequest(cause: GroupCommand | null, memberId: string, epoch: number): boolean {
   return cause?.api === 'consumerGroupHeartbeat' && cause.request.memberId === memberId && cause.request.memberEpoch !== epoch

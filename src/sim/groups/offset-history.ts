@@ -8,11 +8,11 @@ interface Op {
   readonly value: RegisterValue
   readonly start: Millis
   end: Millis
-  /** Certain not to have happened. */
+  /** The operation is known not to have taken effect. */
   failed: boolean
 }
 
-/** One operation while its outcome is awaited. */
+/** An operation whose outcome is not known yet. */
 export interface PendingOp {
   readonly op: Op
 }
@@ -22,11 +22,11 @@ function shown({ kind, value, start, end }: RegisterOp): string {
 }
 
 /**
- * What clients asked and were told of committed offsets: each (group, partition) is a register (G-2), whose values are written once each. Every copy of
- * a commit is an operation of its own; deletions are writes of none, which are seen in the log.
+ * The clients' history of offset commits and fetches. Each (group, partition) is a register (G-2), and each value is written once. Every
+ * duplicate of a commit is a separate operation. Deletions are observed in the log and count as writes of null.
  *
- * A deposed coordinator that has not heard of it yet answers reads from what it knew: such a read counts as asked for when it was deposed, if it was
- * asked later. It may be old, as in Kafka, but by no more than that; nothing is ever committed by one.
+ * A deposed coordinator that does not know it yet serves reads from its old state. Such a read counts as starting no later than the
+ * deposition. So it may be stale, as in Kafka, but only by that much. A deposed coordinator never commits a write.
  */
 export class OffsetHistory {
   private readonly ops = new Map<string, Op[]>()
@@ -55,7 +55,7 @@ export class OffsetHistory {
     op.failed = true
   }
 
-  /** Seen in the log: the offset is gone. `committed` when that stands. */
+  /** Records a deletion seen in the log. The operation ends when its record is committed. */
   deleted(groupId: string, partition: PartitionKey, now: Millis): PendingOp {
     this.everDeleted.add(`${groupId} ${partition}`)
     const op: Op = { kind: 'write', value: null, start: now, end: Infinity, failed: false }
@@ -63,7 +63,7 @@ export class OffsetHistory {
     return { op }
   }
 
-  /** Whether a read that begins now must not say that there is no offset (G-3). */
+  /** Whether a read that starts now must return an offset (G-3). */
   mustBeThere(groupId: string, partition: PartitionKey): boolean {
     const key = `${groupId} ${partition}`
     return this.acked.has(key) && !this.everDeleted.has(key)
@@ -86,7 +86,7 @@ export class OffsetHistory {
       const stuck = whyNotLinearizable(history, null)
       hold(stuck === null, 'G-2', () => {
         const around = history.filter(({ start, end }) => stuck !== null && start <= stuck.end + 500 && end >= stuck.start - 2000)
-        return `${key} is no register: ${stuck === null ? '' : shown(stuck)}; around it: ${around.map(shown).join('; ')}`
+        return `${key} is not linearizable at: ${stuck === null ? '' : shown(stuck)}; nearby operations: ${around.map(shown).join('; ')}`
       })
     }
   }

@@ -7,34 +7,34 @@ export interface GroupOptions {
   readonly groupId: string
   readonly kind: GroupKind
   readonly clients: number
-  /** How many of the clients have an instance id. */
+  /** The number of clients with an instance id. */
   readonly statics: number
 }
 
-/** What a seed draws. Chances are per message or per opportunity; an interval of 0 turns a kind of fault off. */
+/** The parameters drawn from a seed. Probabilities are per message or per opportunity. An interval of 0 disables that fault. */
 export interface GroupsOptions {
   readonly brokers: number
-  /** Of the offsets topic. */
+  /** Partition count of the offsets topic. */
   readonly partitions: number
   readonly groups: readonly GroupOptions[]
   readonly topics: number
   readonly topicPartitionsMax: number
-  /** Until then there are faults. */
+  /** Duration of the fault phase. */
   readonly faultsMs: Millis
 
   readonly delayMaxMs: Millis
   readonly lossChance: number
   readonly duplicateChance: number
-  /** Of a message that comes seconds late. */
+  /** Probability that a message is delayed by seconds. */
   readonly stragglerChance: number
   readonly requestTimeoutMs: Millis
 
   readonly replicationMaxMs: Millis
-  /** Of an append that is not replicated for seconds. */
+  /** Probability that the replication of an append stalls for seconds. */
   readonly stallChance: number
   readonly commitTimeoutMs: Millis
   readonly loadMaxMs: Millis
-  /** Until a broker learns who leads, or that topics have changed. */
+  /** The maximum delay until a broker learns of a leader or topic change. */
   readonly noticeMaxMs: Millis
   readonly compaction: boolean
 
@@ -56,7 +56,7 @@ export interface GroupsOptions {
   readonly offsetsRetentionMs: Millis
 }
 
-/** Every family of faults is off in a third of the worlds: faults that are always there hide others. */
+/** Each kind of fault is disabled in a third of the runs, because faults that are always on mask others. */
 export function drawOptions(seed: number): GroupsOptions {
   const prng = new Prng(seed * 7919 + 17)
   const maybe = (value: number): number => (prng.chance(1 / 3) ? 0 : value)

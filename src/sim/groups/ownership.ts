@@ -2,7 +2,7 @@ import type { PartitionKey } from './shadow.ts'
 
 const nothing: ReadonlySet<PartitionKey> = new Set()
 
-/** What the members of groups believe to own, by group and member id. Who is dead owns nothing. */
+/** The partitions that each member believes it owns, by group and member id. A crashed member owns none. */
 export class Ownership {
   private readonly owned = new Map<string, Map<string, ReadonlySet<PartitionKey>>>()
 
@@ -17,7 +17,7 @@ export class Ownership {
     return this.owned.get(groupId)?.get(memberId) ?? nothing
   }
 
-  /** Members of the group other than `memberId` that believe to own the partition. */
+  /** The members other than `memberId` that believe they own the partition. */
   *others(groupId: string, memberId: string, partition: PartitionKey): Generator<string> {
     for (const [other, partitions] of this.owned.get(groupId) ?? []) if (other !== memberId && partitions.has(partition)) yield other
   }

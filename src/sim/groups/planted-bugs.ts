@@ -6,80 +6,80 @@ import { noSabotage, type Sabotage, TamperedLedger, tampering, type Tampering } 
 
 export interface PlantedBug {
   readonly sabotage: Sabotage
-  /** Groups of these kinds show it. */
+  /** The kinds of group that expose the bug. */
   readonly kinds: readonly GroupKind[]
-  /** Where it shows; else wherever the seed leads. */
+  /** Option overrides that expose the bug. The other options come from the seed. */
   readonly world?: Partial<GroupsOptions>
-  /** It has to be found within so many seeds, from the first. */
+  /** The simulation must detect the bug in seeds 1 to `seedsMax`. */
   readonly seedsMax: number
 }
 
 const any: readonly GroupKind[] = ['classic', 'consumer', 'mixed', 'simple']
 const eonMs: Millis = 1e12
 
-/** What has gone wrong in coordinators of this kind, or could: each has to be found. The names say what is done wrong. */
+/** Plausible coordinator bugs, keyed by description. The simulation must detect each one. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
-  'answers leave before their records are committed': {
+  'responses are sent before their records are committed': {
     sabotage: { ...noSabotage, answersBeforeCommit: true },
     kinds: any,
     seedsMax: 20,
   },
-  'a deposed leader takes for committed what it wrote': {
+  'a deposed leader treats its writes as committed': {
     sabotage: { ...noSabotage, deposedLeadersCommit: true },
     kinds: any,
     seedsMax: 20,
   },
-  'requests are served while the log is being read': {
+  'requests are served while the log is loading': {
     sabotage: { ...noSabotage, servesWhileLoading: true },
     kinds: any,
     seedsMax: 20,
   },
-  'what is not known to be committed is not read': {
+  'records above the high watermark are skipped during loading': {
     sabotage: { ...noSabotage, replaysAtLoad: (_, isTail) => !isTail },
     kinds: any,
     seedsMax: 40,
   },
-  'offsets are not read': {
+  'offsets are skipped during loading': {
     sabotage: { ...noSabotage, replaysAtLoad: ({ type }) => type !== 'offsetCommit' },
     kinds: any,
     seedsMax: 10,
   },
-  'deletions are not read': {
+  'tombstones are skipped during loading': {
     sabotage: { ...noSabotage, replaysAtLoad: (fact) => !('value' in fact) || fact.value !== null },
     kinds: any,
     seedsMax: 40,
   },
-  'sessions do not begin anew with a new coordinator': {
+  'a new coordinator does not restart sessions': {
     sabotage: { ...noSabotage, activates: false },
     kinds: ['classic', 'consumer', 'mixed'],
     seedsMax: 60,
   },
-  'a new coordinator begins with an older generation': {
+  'a new coordinator loads an older generation': {
     sabotage: { ...noSabotage, loadedFact: olderGeneration },
     kinds: ['classic'],
     seedsMax: 20,
   },
-  'a new coordinator begins with an older group epoch': {
+  'a new coordinator loads an older group epoch': {
     sabotage: { ...noSabotage, loadedFact: olderEpoch },
     kinds: ['consumer'],
     seedsMax: 40,
   },
-  'commits of any generation are taken': {
+  'commits with any generation are accepted': {
     sabotage: tampering(anyGenerationCommits),
     kinds: ['classic'],
     seedsMax: 40,
   },
-  'commits of nobody are taken from groups with members': {
+  'non-members can commit to a group with members': {
     sabotage: tampering(nobodyIsSomebody),
     kinds: ['classic', 'consumer'],
     seedsMax: 60,
   },
-  'partitions are given on before their owner has let them go': {
+  'partitions are reassigned before their owner revokes them': {
     sabotage: tampering(() => ({ command: saysItOwnsNothing })),
     kinds: ['consumer'],
     seedsMax: 20,
   },
-  'members that are fenced are not written off': {
+  'fenced members get no tombstone': {
     sabotage: tampering(() => ({ record: (record) => (isMemberTombstone(record) ? null : record) })),
     kinds: ['consumer'],
     seedsMax: 40,
@@ -94,23 +94,23 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     kinds: ['classic'],
     seedsMax: 10,
   },
-  'sessions end too early': {
+  'sessions expire too early': {
     sabotage: { ...noSabotage, wrap: (ledger) => new TamperedLedger(ledger, {}, 2) },
     kinds: ['consumer'],
     seedsMax: 40,
   },
-  'who stood still takes those for silent whom it has not read': {
+  'a paused coordinator expires members whose heartbeats it has not read': {
     sabotage: tampering(() => ({ isNeverLate: true })),
     kinds: ['consumer'],
     world: { brokerFreezeEveryMs: 3000, moveEveryMs: 0, brokerCrashEveryMs: 0, sessionTimeoutMs: 2000, heartbeatIntervalMs: 300 },
     seedsMax: 30,
   },
-  'offsets expire while somebody is subscribed': {
+  'offsets expire while a member is subscribed': {
     sabotage: tampering(() => ({ command: expiresAll })),
     kinds: ['simple', 'classic'],
     seedsMax: 20,
   },
-  'a static member that comes back begins a generation': {
+  'a returning static member starts a new generation': {
     sabotage: tampering(beginsGenerationForStatics),
     kinds: ['classic'],
     seedsMax: 60,
@@ -127,7 +127,7 @@ function olderEpoch(fact: GroupFact): GroupFact {
   return { ...fact, value: { ...fact.value, epoch: Math.max(1, fact.value.epoch - 1) } }
 }
 
-/** As if the check of generations were missing: whoever is a member, or was. */
+/** Simulates a missing generation check by rewriting every member's commit to the current generation. */
 function anyGenerationCommits(): Tampering {
   const generations = new Map<string, number>()
   return {
@@ -142,7 +142,7 @@ function anyGenerationCommits(): Tampering {
   }
 }
 
-/** As if commits without a generation were not held against the state of the group. */
+/** Simulates a missing membership check by giving non-members' commits a member's identity. */
 function nobodyIsSomebody(): Tampering {
   const signatures = new Map<string, { readonly memberId: string; readonly epoch: number }>()
   return {
@@ -177,12 +177,12 @@ function withoutAssignments(record: GroupFact): GroupFact {
   return { ...record, value: { ...record.value, members } }
 }
 
-/** As if the retention were over long ago. */
+/** Moves the wall clock far past any retention. */
 function expiresAll(command: GroupCommand): GroupCommand {
   return command.api === 'expire' ? { ...command, wallTime: command.wallTime + eonMs } : command
 }
 
-/** As if a static member's return began a generation. */
+/** Bumps the generation in the record for a returning static member. */
 function beginsGenerationForStatics(): Tampering {
   let returns = false
   return {
@@ -197,7 +197,7 @@ function beginsGenerationForStatics(): Tampering {
   }
 }
 
-/** What the seed draws, with groups of these kinds only; null when it draws none. */
+/** The seed's options, restricted to the bug's kinds of group. Null if the seed has no such group. */
 export function optionsFor({ kinds, world }: PlantedBug, seed: number): GroupsOptions | null {
   const options = drawOptions(seed)
   const groups = options.groups.filter(({ kind }) => kinds.includes(kind))

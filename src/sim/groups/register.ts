@@ -1,25 +1,25 @@
 import type { Millis } from '../../base/units.ts'
 
-/** What a register holds: here an offset, or null for none. */
+/** A register's value: an offset, or null for none. */
 export type RegisterValue = number | null
 
 /** An operation on one register, as a client saw it. */
 export interface RegisterOp {
   readonly kind: 'read' | 'write'
   readonly value: RegisterValue
-  /** When it was asked for; it cannot have taken effect before. */
+  /** When the request was sent. The operation cannot take effect earlier. */
   readonly start: Millis
-  /** When its success was known; it cannot have taken effect after. Infinity: nobody knows whether it has taken effect, or ever will. */
+  /** When success was known. The operation cannot take effect later. Infinity if the outcome is unknown. */
   readonly end: Millis
 }
 
-/** A search that takes more steps than this is given up: a history that nobody can judge is a fault of the simulation. */
+/** The search throws after this many steps. A history that is too expensive to check is a bug in the simulation. */
 const stepsMax = 2_000_000
 
 /**
- * Whether one order of the operations explains all reads (Wing and Gong's search, with Lowe's memory of what has been tried). Writes that may or may
- * not have happened are tried both ways, but for those that nobody has read: leaving them out harms no order. Returns null, or the operation that no
- * order gets past.
+ * Checks whether some order of the operations explains all reads (Wing and Gong's search, with Lowe's memoization). Writes with an unknown
+ * outcome are tried both ways, unless no read saw them, in which case omitting them is always safe. Returns null if the history is
+ * linearizable, and otherwise the operation that no order gets past.
  */
 export function whyNotLinearizable(history: readonly RegisterOp[], initial: RegisterValue): RegisterOp | null {
   const read = new Set(history.filter(({ kind }) => kind === 'read').map(({ value }) => value))
@@ -30,12 +30,12 @@ export function whyNotLinearizable(history: readonly RegisterOp[], initial: Regi
 }
 
 interface Frame {
-  /** Of `ops`: the next candidate to try from here. */
+  /** Index in `ops` of the next candidate to try from this frame. */
   next: number
-  /** What was taken to get from here to the next frame. */
+  /** Index of the operation that led to the next frame. */
   taken: number
   readonly value: RegisterValue
-  /** What was taken has no alternative. */
+  /** The chosen operation has no alternative worth trying. */
   isForced: boolean
   hasTriedUnread: boolean
 }
@@ -46,11 +46,11 @@ function newFrame(value: RegisterValue): Frame {
 
 class Search {
   private readonly ops: readonly RegisterOp[]
-  /** Values that somebody has read. */
+  /** Values that some read returned. */
   private readonly read: ReadonlySet<RegisterValue>
   private readonly done: boolean[]
   private readonly tried = new Set<string>()
-  /** All before it are done. */
+  /** All operations before this index are done. */
   private first = 0
   private farthest = 0
   private steps = 0
@@ -72,7 +72,7 @@ class Search {
     return this.stuckAt()
   }
 
-  /** What remains may be left undone. */
+  /** Whether all remaining operations have an unknown outcome, and so may be omitted. */
   private isComplete(): boolean {
     while (this.first < this.ops.length && this.done[this.first] === true) this.first += 1
     for (let at = this.first; at < this.ops.length; at += 1) if (this.done[at] !== true && this.ops[at]?.end !== Infinity) return false
@@ -94,8 +94,8 @@ class Search {
   }
 
   /**
-   * Takes the next operation that may come first among those that remain and that the value allows. A read of what is there is taken at once, and
-   * needs no second try; so does a write that nobody reads after another such, for all that can follow either is a write.
+   * Takes the next operation that can come first among the remaining ones and is consistent with the value. Two cases need no backtracking:
+   * a read of the current value, and an unread write after another unread write, since only a write can follow either.
    */
   private advance(frame: Frame, frames: Frame[]): boolean {
     if (frame.isForced) return false
@@ -114,7 +114,7 @@ class Search {
 
   private take(at: number, op: RegisterOp, frame: Frame, frames: Frame[]): void {
     this.steps += 1
-    if (this.steps > stepsMax) throw new RangeError(`a history of ${this.ops.length} operations is too wide to be judged`)
+    if (this.steps > stepsMax) throw new RangeError(`a history of ${this.ops.length} operations has too much concurrency to check`)
     if (op.kind === 'write' && !this.read.has(op.value)) frame.hasTriedUnread = true
     frame.next = at + 1
     frame.taken = at
@@ -138,7 +138,7 @@ class Search {
     return op.kind === 'write' && (this.read.has(op.value) || !frame.hasTriedUnread)
   }
 
-  /** Nothing that begins after this can come next: an operation that has ended by then has not been taken yet. */
+  /** The earliest end of a remaining operation. An operation that starts later cannot come next. */
   private horizon(): Millis {
     let end = Infinity
     for (let at = this.first; at < this.ops.length; at += 1) {

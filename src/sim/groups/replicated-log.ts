@@ -13,24 +13,26 @@ export interface StoredRecord {
 export interface StoredBatch {
   readonly baseOffset: Offset
   readonly lastOffset: Offset
-  /** Fewer than there are offsets after compaction. */
+  /** After compaction, there are fewer records than offsets. */
   readonly records: readonly StoredRecord[]
 }
 
-/** The log as the leader of one epoch has it. */
+/** The copy of the log held by the leader of one epoch. */
 export class LogCopy {
   readonly leader: NodeId
   readonly epoch: Epoch
   readonly batches: StoredBatch[]
-  /** Exclusive. What this leader knows to be committed. */
+  /** Exclusive end of the records that this leader knows to be committed. */
   highWatermark: Offset
-  /** Since when another leads; null while it is this one. A deposed leader may write on, but nothing of it is ever committed. */
+  /**
+   * When another leader was elected; null for the current leader. A deposed leader may keep writing, but those writes are never committed.
+   */
   deposedAt: Millis | null = null
-  /** The leader knows that it is deposed, though its coordinator has not been told. */
+  /** The replica knows that it is deposed and rejects appends, but its coordinator has not been notified. */
   isSealed = false
-  /** Replication stands still until then. */
+  /** Replication is stalled until this time. */
   stalledUntil: Millis = 0
-  /** The fold of all that is in this copy. */
+  /** The state replayed from all records of this copy. */
   readonly shadow = new Shadow()
 
   constructor(leader: NodeId, epoch: Epoch, batches: readonly StoredBatch[], highWatermark: Offset) {
@@ -49,19 +51,19 @@ export class LogCopy {
 export function factsOf(batch: StoredBatch): GroupFact[] {
   return batch.records.map(({ key, value }) => {
     const record = decodeGroupRecord(key, value)
-    assert(record.type !== 'unknown', 'nothing writes records of unknown types here')
+    assert(record.type !== 'unknown', 'the simulated log contains a record of unknown type')
     return record
   })
 }
 
 /**
- * A partition's log that is replicated well: what is committed stays, whoever leads. Of what is not, a new leader has as much as chance will, and the
- * rest is lost. Each leader writes its own copy; only that of the leader in office counts.
+ * A model of a correctly replicated partition: committed records survive every leader change. A new leader keeps a random prefix of the
+ * uncommitted records. Each leader writes its own copy, and only the current leader's copy counts.
  */
 export class ReplicatedLog {
   readonly partition: number
   copy: LogCopy
-  /** Exclusive. What some leader has known to be committed while it was in office: it stays. */
+  /** Exclusive end of the records that a current leader has committed. They are never lost. */
   private committedEnd: Offset = 0
   private readonly random: Prng
   private readonly compacts: boolean
@@ -73,7 +75,7 @@ export class ReplicatedLog {
     this.copy = new LogCopy(leader, 0, [], 0)
   }
 
-  /** Another leader, perhaps on the same broker. Returns how many records were lost. */
+  /** Elects a new leader, possibly on the same broker. Returns the number of lost records. */
   elect(leader: NodeId, now: Millis): number {
     const before = this.copy
     before.deposedAt = now
@@ -81,15 +83,15 @@ export class ReplicatedLog {
     const kept = this.random.below(uncommitted.length + 1)
     const committed = before.batches.slice(0, before.batches.length - uncommitted.length)
     const base = this.compacts && this.random.chance(0.5) ? compacted(committed, this.random.chance(0.5)) : committed
-    // Followers hear of the high watermark one fetch late: a new leader may know less than the old one did.
+    // Followers learn the high watermark one fetch late, so the new leader's may be lower than the old one's.
     const known = this.random.chance(0.5) ? this.committedEnd : (committed.at(-this.random.between(1, 4))?.baseOffset ?? 0)
     this.copy = new LogCopy(leader, before.epoch + 1, [...base, ...uncommitted.slice(0, kept)], known)
     return uncommitted.slice(kept).reduce((sum, { records }) => sum + records.length, 0)
   }
 
-  /** All below `end` has reached enough replicas of the leader in office. */
+  /** Commits the current leader's records below `end`. */
   commit(copy: LogCopy, end: Offset): void {
-    assert(copy === this.copy, 'only the leader in office commits')
+    assert(copy === this.copy, 'only the current leader can commit')
     copy.highWatermark = Math.max(copy.highWatermark, end)
     this.committedEnd = Math.max(this.committedEnd, end)
   }
@@ -104,11 +106,11 @@ export class ReplicatedLog {
 }
 
 function asRecord(fact: GroupFact): GroupRecord {
-  assert(fact.type !== 'pendingOffset' && fact.type !== 'endTransaction', 'groups write no transactions')
+  assert(fact.type !== 'pendingOffset' && fact.type !== 'endTransaction', 'the group coordinator writes no transactions')
   return fact
 }
 
-/** The last record of each key stays, at its place; tombstones go with `dropsTombstones`. Batches stay where they are, if empty. */
+/** Keeps the last record of each key at its position, and drops tombstones if `dropsTombstones` is set. Emptied batches are kept. */
 export function compacted(batches: readonly StoredBatch[], dropsTombstones: boolean): StoredBatch[] {
   const last = new Map<string, StoredRecord>()
   for (const { records } of batches) for (const record of records) last.set(record.key.toString('latin1'), record)

@@ -6,20 +6,20 @@ import type { HostedLedger } from '../../state-machine/state-machine-host.ts'
 
 export type HostedGroups = HostedLedger<GroupCommand, GroupFact, GroupReply>
 
-/** What the simulation does otherwise than it should. Nothing of it is in the code that is shipped. */
+/** Switches that inject bugs into the simulated coordinator. Production code has none of these. */
 export interface Sabotage {
   readonly servesWhileLoading: boolean
   readonly activates: boolean
   readonly answersBeforeCommit: boolean
-  /** What a deposed leader wrote is taken for committed by it. */
+  /** A deposed leader treats its own writes as committed. */
   readonly deposedLeadersCommit: boolean
-  /** `isTail`: not known to be committed. */
+  /** `isTail` is true for records above the high watermark. */
   replaysAtLoad(fact: GroupFact, isTail: boolean): boolean
   loadedFact(fact: GroupFact): GroupFact
   wrap(ledger: HostedGroups): HostedGroups
 }
 
-/** All is as it should be. */
+/** Injects no bug. */
 export const noSabotage: Sabotage = {
   servesWhileLoading: false,
   activates: true,
@@ -32,13 +32,13 @@ export const noSabotage: Sabotage = {
 
 export type Decided = Decision<GroupFact, GroupReply>
 
-/** A ledger whose commands, decisions or records are tampered with on their way. */
+/** Wraps a state machine and tampers with its commands, records or clock. */
 export class TamperedLedger implements HostedGroups {
   private readonly ledger: HostedGroups
   private readonly command: (command: GroupCommand) => GroupCommand
   private readonly record: (record: GroupFact) => GroupFact | null
   private readonly seen: (fact: GroupFact) => void
-  /** So much faster does time pass for it. */
+  /** The factor by which its clock runs fast. */
   private readonly haste: number
   private readonly isNeverLate: boolean
 
@@ -79,12 +79,12 @@ export class TamperedLedger implements HostedGroups {
 }
 
 export interface Tampering {
-  /** Wakes that come late look as if they did not. */
+  /** Makes late wake-ups appear punctual. */
   readonly isNeverLate?: boolean
   command?(command: GroupCommand): GroupCommand
-  /** Every fact that the ledger folds. */
+  /** Called for every replayed record. */
   seen?(fact: GroupFact): void
-  /** Null: it is not written. */
+  /** Returning null drops the record. */
   record?(record: GroupFact): GroupFact | null
 }
 

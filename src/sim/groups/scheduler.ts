@@ -10,10 +10,10 @@ interface Event {
   readonly run: () => void
 }
 
-/** Whatever can be killed or stand still. What was to happen to it dies with it, or waits until it moves again. */
+/** A process that can crash or pause. A crash drops its scheduled events, and a pause delays them. */
 export class Actor {
   readonly name: string
-  /** Another one after every death: what was under way for an earlier life never happens. */
+  /** Incremented on every crash. Events of earlier incarnations are dropped. */
   life = 0
   isUp = true
   pausedUntil: Millis = 0
@@ -37,11 +37,11 @@ const storyLinesMax = 400
 const hashPrime = 0x01000193
 const hashStart = 0x811c9dc5
 
-/** One queue of events and one generator of chance: the seed says all that happens, in which order. */
+/** One event queue and one random generator, so the seed determines all events and their order. */
 export class Scheduler {
   now: Millis = 0
   readonly random: Prng
-  /** Of everything noted so far. */
+  /** A hash of all events recorded so far. */
   digest = hashStart
   events = 0
   private readonly queue = new Heap<Event>((a, b) => a.at - b.at || a.order - b.order)
@@ -56,7 +56,7 @@ export class Scheduler {
     this.enter(this.now + Math.max(0, delay), null, run)
   }
 
-  /** Happens only if the actor still lives the same life, and not while it stands still. */
+  /** Schedules an event that is dropped if the actor crashes, and delayed while it is paused. */
   afterFor(actor: Actor, delay: Millis, run: () => void): void {
     this.enter(this.now + Math.max(0, delay), actor, run)
   }
@@ -66,7 +66,7 @@ export class Scheduler {
     this.queue.push({ at, order: this.order, actor, life: actor?.life ?? 0, run })
   }
 
-  /** Carries out what is due until then. `check` is called after every event. */
+  /** Runs all events up to `until`, and calls `check` after each. */
   runUntil(until: Millis, check: () => void): void {
     for (let event = this.queue.peek(); event !== undefined && event.at <= until; event = this.queue.peek()) {
       this.queue.pop()
@@ -84,7 +84,7 @@ export class Scheduler {
     this.now = until
   }
 
-  /** Between `low` and `high`, with a fraction. */
+  /** A random floating-point value between `low` and `high`. */
   between(low: Millis, high: Millis): Millis {
     return low + this.random.fraction() * (high - low)
   }
@@ -95,14 +95,14 @@ export class Scheduler {
     this.digest = hash >>> 0
   }
 
-  /** A line of the story, and part of the digest. */
+  /** Adds a line to the trace and to the digest. */
   tell(line: string): void {
     this.note(line)
     this.lines.push(`${this.now.toFixed(0).padStart(7)}  ${line}`)
     if (this.lines.length > 2 * storyLinesMax) this.lines = this.lines.slice(-storyLinesMax)
   }
 
-  /** The last lines that `wanted` takes. */
+  /** The last trace lines that match `wanted`. */
   story(linesMax: number, wanted: (line: string) => boolean): string {
     return this.lines.filter(wanted).slice(-linesMax).join('\n')
   }

@@ -2,7 +2,7 @@ import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import type { GroupFact, GroupRecordOf, GroupValue } from '../../groups/records/fact.ts'
 import { readAssignment, subscribedTopics } from '../../groups/subscriptions/consumer-protocol.ts'
 
-/** A partition of a topic in keys: by the topic's name in classic groups, by its id in consumer groups. */
+/** A map key for a partition. It uses the topic name in classic groups and the topic id in consumer groups. */
 export type PartitionKey = string
 
 export function partitionKey(topic: string, partition: number): PartitionKey {
@@ -23,7 +23,7 @@ export interface ShadowClassicMember {
 
 export interface ShadowClassic {
   readonly generation: number
-  /** Null while the generation's assignments are awaited. */
+  /** Null while the generation has no assignments. */
   readonly leader: string | null
   readonly members: ReadonlyMap<string, ShadowClassicMember>
   readonly stateSince: Timestamp
@@ -32,20 +32,20 @@ export interface ShadowClassic {
 export interface ShadowMember {
   readonly memberId: string
   instanceId: string | null
-  /** The metadata record is there: a member, not only what is left of one in a log that has been compacted. */
+  /** Whether the metadata record exists. A compacted log may hold only other records of a member. */
   isMember: boolean
   isClassic: boolean
   topics: readonly string[]
   regex: string | null
   epoch: number
   previousEpoch: number
-  /** With the epoch since which it has been assigned, as far as the record says. */
+  /** Each partition with its assignment epoch, or -1 if the record has none. */
   assigned: ReadonlyMap<PartitionKey, number>
   revoking: ReadonlyMap<PartitionKey, number>
   target: ReadonlySet<PartitionKey>
 }
 
-/** Of a consumer group of which no record has told yet, as in Kafka 4.3: members can be there before. */
+/** The epoch of a consumer group before its first epoch record, as in Kafka 4.3. Members can exist before that record. */
 const initialEpoch = 1
 
 export interface ShadowConsumer {
@@ -61,7 +61,7 @@ export interface ShadowOffset {
   readonly topicId: Uuid
 }
 
-/** What a log says, folded by the plainest code that can do it, apart from the ledger's. */
+/** A minimal replay of the log, written independently of the real state machine so that the checkers can compare against it. */
 export class Shadow {
   readonly classic = new Map<string, ShadowClassic>()
   readonly consumer = new Map<string, ShadowConsumer>()
@@ -172,7 +172,7 @@ export class Shadow {
     return member
   }
 
-  /** Nothing is left of it. */
+  /** Removes the member, and then the group, once none of its records remain. */
   private sweep({ groupId, memberId }: { readonly groupId: string; readonly memberId: string }): void {
     const group = this.group(groupId)
     const member = this.member({ groupId, memberId })

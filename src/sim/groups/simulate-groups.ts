@@ -7,25 +7,28 @@ import { noSabotage, type Sabotage } from './sabotage.ts'
 import { Violation } from './violation.ts'
 import { World } from './world.ts'
 
-/** What G-6 allows beyond rebalance and session timeout. */
+/** The time that G-6 allows beyond the rebalance and session timeouts. */
 const settleMs: Millis = 2_000
-/** A join or sync that was lost is given up so long after its rebalance timeout, which is when the last fault ends. */
+/** A client gives up on a lost join or sync this long after its rebalance timeout. Only then has the last fault ended. */
 const joinPatienceMs: Millis = 1_000
-/** Until what was under way when clients stopped to commit has come to its end. */
+/** Time for in-flight requests to finish after the clients stop committing. */
 const quietMs: Millis = 1_000
-/** A process is looked at so often until it is gone. */
+/** Poll interval while waiting for a member's process to exit. */
 const restartMs: Millis = 5
 const storyLinesMax = 70
 
 export interface GroupsRun {
-  /** Of all that happened. */
+  /** A hash of all events. */
   readonly digest: number
   readonly events: number
   readonly simulatedMs: Millis
   readonly counts: ReadonlyMap<string, number>
 }
 
-/** One seed: faults, calm, and what must hold then. @throws Error with the story of a violation, and how to see it again. */
+/**
+ * Runs one seed: a fault phase, recovery, and the final checks.
+ * @throws Error with the violation, the trace and the command that reproduces it.
+ */
 export function simulateGroups(seed: number, sabotage: Sabotage = noSabotage, options: GroupsOptions = drawOptions(seed)): GroupsRun {
   const world = new World(seed, options, sabotage)
   try {
@@ -63,8 +66,8 @@ function live(world: World): void {
 }
 
 /**
- * Every static member is gone for less than its session and comes back with nothing but its instance id; those of the consumer protocol say so, as
- * nobody can take over from one who has not.
+ * Restarts static members within their sessions, with only their instance ids. Consumer-protocol members leave temporarily first, because
+ * their instance id cannot be taken over otherwise.
  */
 function restartStatics(world: World): void {
   const { scheduler, options } = world
@@ -94,13 +97,13 @@ function storyOf(seed: number, world: World, error: unknown): Error {
     JSON.stringify(options),
     scheduler.story(storyLinesMax, () => true),
     ...world.members.map((member) => `  ${member.describe()}`),
-    `again: npm run sim -- --only groups --from ${seed} --seeds 1`,
+    `reproduce with: npm run sim -- --only groups --from ${seed} --seeds 1`,
   ]
   const told = new Error(lines.join('\n'), { cause: error })
   return told
 }
 
-/** The rule that was broken, or the name of an error of another kind. */
+/** The violated rule, or the name of any other error. */
 export function finderOf(told: unknown): string {
   const cause = told instanceof Error ? told.cause : undefined
   if (cause instanceof Violation) return cause.rule

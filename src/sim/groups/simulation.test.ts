@@ -6,14 +6,15 @@ import { finderOf, simulateGroups } from './simulate-groups.ts'
 const seeds = Number(process.env['GROUPS_SEEDS'] ?? 40)
 const firstSeed = Number(process.env['GROUPS_FIRST_SEED'] ?? 1)
 
-test('whatever fails, groups keep what they promise', () => {
+test('groups keep their guarantees under random faults', () => {
   const counts = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1)
     for (const [what, count] of simulateGroups(seed).counts) counts.set(what, (counts.get(what) ?? 0) + count)
-  for (const what of happenings) assert.ok((counts.get(what) ?? 0) >= Math.ceil(seeds / 10), `${what}: ${counts.get(what) ?? 0} times`)
+  for (const what of happenings)
+    assert.ok((counts.get(what) ?? 0) >= Math.ceil(seeds / 10), `${what} happened only ${counts.get(what) ?? 0} times`)
 })
 
-/** Runs in which these do not happen prove little. */
+/** Events that the runs must cover for the test to be meaningful. */
 const happenings = [
   'joinGroup',
   'syncGroup',
@@ -39,11 +40,11 @@ const happenings = [
   'topic changes',
 ]
 
-test('the same seed is the same life', () => {
+test('the same seed gives the same run', () => {
   for (const seed of [3, 4, 5]) assert.deepEqual(simulateGroups(seed), simulateGroups(seed), `seed ${seed}`)
 })
 
-/** The first seed that stumbles over it: by a rule, or by an assertion of the ledger's own. */
+/** The first seed that detects the bug, through a rule or an assertion in the state machine. */
 function firstThatFinds(bug: PlantedBug): { readonly seed: number; readonly by: string } | null {
   for (let seed = 1; seed <= bug.seedsMax; seed += 1) {
     const options = optionsFor(bug, seed)
@@ -58,10 +59,10 @@ function firstThatFinds(bug: PlantedBug): { readonly seed: number; readonly by: 
 }
 
 for (const [name, bug] of Object.entries(plantedBugs)) {
-  test(`it would be found if ${name}`, (context) => {
+  test(`detects an injected bug: ${name}`, (context) => {
     const found = firstThatFinds(bug)
-    assert.ok(found !== null, `not found in ${bug.seedsMax} seeds`)
+    assert.ok(found !== null, `not detected in ${bug.seedsMax} seeds`)
     assert.match(found.by, /^(G-[1-8]|fold|AssertionError)$/)
-    context.diagnostic(`seed ${found.seed} finds it by ${found.by}`)
+    context.diagnostic(`detected in seed ${found.seed} by ${found.by}`)
   })
 }

@@ -11,12 +11,12 @@ export interface SimulatedTopic {
 
 const noRacks: readonly string[] = []
 
-/** The topics as one broker knows them, or as they are: the news come to each broker in its own time, in order. */
+/** One broker's view of the topics. Updates reach each broker after its own delay, and are applied in version order. */
 export class TopicsView implements GroupTopics {
   private byNames: ReadonlyMap<string, SimulatedTopic> = new Map()
   private version = 0
 
-  /** Returns the names of what has changed; nothing when this is old news. */
+  /** Applies an update and returns the names of the changed topics. A stale update changes nothing. */
   learn(version: number, topics: ReadonlyMap<string, SimulatedTopic>): ReadonlySet<string> {
     const changed = new Set<string>()
     if (version <= this.version) return changed
@@ -47,11 +47,11 @@ function asGroupTopic(topic: SimulatedTopic | undefined): GroupTopic | undefined
   return topic === undefined ? undefined : { ...topic, racks: () => noRacks }
 }
 
-/** The topics as the controller has them: made, grown and deleted, and made again under the same name with another id. */
+/** The controller's topics. They are created, expanded, deleted, and recreated with a new id. */
 export class SimulatedTopics {
   private topics: ReadonlyMap<string, SimulatedTopic> = new Map()
   version = 0
-  /** Topics that are not there any more count, too: records and assignments may still name them. */
+  /** Includes deleted topics, because records and assignments may still refer to them. */
   private readonly namesById = new Map<Uuid, string>()
   private readonly random: Prng
 
@@ -63,19 +63,19 @@ export class SimulatedTopics {
     return this.topics
   }
 
-  /** Also of a topic that has been deleted. */
+  /** Also works for a deleted topic. */
   nameOf(id: Uuid): string | undefined {
     return this.namesById.get(id)
   }
 
-  /** A partition named by its topic's name, as it is named by its topic's id now; null when the topic is not there. */
+  /** Converts a key from topic name to the current topic id. Null if the topic does not exist. */
   byId(key: PartitionKey): PartitionKey | null {
     const { topic, partition } = splitKey(key)
     const id = this.topics.get(topic)?.id
     return id === undefined ? null : partitionKey(id, partition)
   }
 
-  /** A partition named by the id of a topic that is there or has been. */
+  /** Converts a key from topic id to topic name, also for a deleted topic. */
   byName(key: PartitionKey): PartitionKey {
     const { topic, partition } = splitKey(key)
     return partitionKey(this.namesById.get(topic) ?? topic, partition)

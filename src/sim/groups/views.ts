@@ -7,10 +7,10 @@ import type { Request, Response } from './clients/link.ts'
 import { assignedIn, type PartitionKey, partitionKey } from './shadow.ts'
 import { hold } from './violation.ts'
 
-/** A group as its coordinator describes it, whatever its type. */
+/** A group of either type, as its coordinator describes it. */
 export interface GroupView {
   readonly state: string
-  /** What each member is assigned, by topic name. */
+  /** Each member's assigned partitions, keyed by topic name. */
   readonly assigned: ReadonlyMap<string, ReadonlySet<PartitionKey>>
 }
 
@@ -48,8 +48,8 @@ export function consumerView({ groups }: Response<'consumerGroupDescribe'>): Gro
   return { state: group.groupState, assigned: new Map(assigned) }
 }
 
-/** Whoever is told of assignments is told of no partition twice (G-5). */
+/** G-5: a described group lists no partition twice. */
 export function holdDisjoint(groupId: string, { state, assigned }: GroupView): void {
   const all = [...assigned.values()].flatMap((keys) => [...keys])
-  hold(new Set(all).size === all.length, 'G-5', () => `${groupId}, ${state}, is described with ${all.sort().join(' ')}`)
+  hold(new Set(all).size === all.length, 'G-5', () => `${groupId} in state ${state} lists a partition twice: ${all.sort().join(' ')}`)
 }

@@ -1,4 +1,4 @@
-/** Something happened that must never happen. The rule's name stands first: G-1 to G-8 as the README of the simulation lists them. */
+/** A violated invariant. The message starts with the rule's id; README.md in this directory lists G-1 to G-8. */
 export class Violation extends Error {
   override readonly name = 'Violation'
   readonly rule: Rule

@@ -26,7 +26,7 @@ import { hold } from './violation.ts'
 
 const stallMinMs: Millis = 500
 const stallMaxMs: Millis = 6_000
-/** Commands and answers of one coordinator that wait, at most: members are few. */
+/** Limit on one coordinator's pending commands and responses. Simulated groups are small, so more indicates a leak. */
 const waitingMax = 500
 
 interface PendingDeletion {
@@ -35,7 +35,7 @@ interface PendingDeletion {
   readonly op: PendingOp
 }
 
-/** Brokers, logs, topics and members under one scheduler. What goes wrong in it is the business of `Faults`. */
+/** The simulated cluster: brokers, logs, topics and members under one scheduler. `Faults` injects the failures. */
 export class World implements CoordinatorWorld, MemberWorld {
   readonly options: GroupsOptions
   readonly sabotage: Sabotage
@@ -114,7 +114,7 @@ export class World implements CoordinatorWorld, MemberWorld {
         if (!member.link.actor.isUp) member.start()
       })
     }
-    // Nobody's member, who is turned away while there are members
+    // A non-member, whose commits are rejected while the group has members
     if (this.scheduler.random.chance(0.3)) new SimpleClient(groupId, this.link(`${groupId}/s`, partition), this).start()
   }
 
@@ -137,12 +137,12 @@ export class World implements CoordinatorWorld, MemberWorld {
     return new Link(new Actor(name), partition, this)
   }
 
-  /** Whoever is told of an epoch can rely on it: the log has it, and always will. */
+  /** G-4: an epoch returned to a member must be in the current leader's log. */
   onEpochTold(groupId: string, epoch: number): void {
     const { shadow } = this.logOf(groupId).copy
     if (this.judge.incarnationOf(groupId) > 0) return
     const known = Math.max(shadow.consumer.get(groupId)?.epoch ?? -1, shadow.classic.get(groupId)?.generation ?? -1)
-    hold(epoch <= known, 'G-4', () => `a member of ${groupId} was told of epoch ${epoch}; the log knows of ${known}`)
+    hold(epoch <= known, 'G-4', () => `a member of ${groupId} got epoch ${epoch}, but the log has only ${known}`)
   }
 
   onTaken(member: Member, added: readonly PartitionKey[]): void {
@@ -156,7 +156,7 @@ export class World implements CoordinatorWorld, MemberWorld {
       for (const other of this.ownership.others(groupId, member.memberId, key)) {
         if (this.judge.isMisled(groupId, other, key)) continue
         const both = isAllowed(member.memberId, key) && isAllowed(other, key)
-        hold(both, 'G-5', () => `${member.name} takes ${key}, which '${other}' has not let go`)
+        hold(both, 'G-5', () => `${member.name} consumes ${key}, which '${other}' has not revoked`)
       }
     }
   }
@@ -228,7 +228,7 @@ export class World implements CoordinatorWorld, MemberWorld {
 
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void {
     this.count(command.api)
-    hold(coordinator.waiting <= waitingMax, 'answers', () => `${coordinator.waiting} commands and answers wait`)
+    hold(coordinator.waiting <= waitingMax, 'answers', () => `${coordinator.waiting} commands and responses are pending`)
   }
 
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void {
@@ -250,7 +250,7 @@ export class World implements CoordinatorWorld, MemberWorld {
     })
   }
 
-  /** Never happens: followers follow the new leader. */
+  /** Happens only as an injected bug, because followers fetch from the new leader. */
   private commitOfDeposed(coordinator: SimulatedCoordinator, copy: LogCopy, end: Offset): void {
     if (!this.sabotage.deposedLeadersCommit) return
     copy.highWatermark = end
@@ -263,14 +263,14 @@ export class World implements CoordinatorWorld, MemberWorld {
     this.deletions = this.deletions.filter((deletion) => !isSettled(deletion))
   }
 
-  /** Another leader: deletions that it does not have never happened. */
+  /** After a leader change, marks the deletions that the new leader lacks as failed. */
   elected({ partition, copy }: ReplicatedLog): void {
     const isLost = (deletion: PendingDeletion): boolean => deletion.partition === partition && deletion.end > copy.endOffset
     for (const { op } of this.deletions.filter(isLost)) this.history.failed(op)
     this.deletions = this.deletions.filter((deletion) => !isLost(deletion))
   }
 
-  /** Somebody looks at the groups of one coordinator, whatever it thinks of itself. */
+  /** Describes a random group on a random broker, whether or not that broker is its coordinator. */
   describeSome(): void {
     const broker = this.scheduler.random.pick(this.brokers)
     const { groupId } = this.scheduler.random.pick(this.options.groups)
@@ -284,9 +284,9 @@ export class World implements CoordinatorWorld, MemberWorld {
     })
   }
 
-  // --- news ---
+  // --- metadata propagation ---
 
-  /** Who leads is told to all brokers, each in its time. */
+  /** Sends the partition's leader to all brokers, each after its own delay. */
   announce(log: ReplicatedLog): void {
     for (const broker of this.brokers) this.tellLeader(broker, log)
   }
@@ -294,7 +294,7 @@ export class World implements CoordinatorWorld, MemberWorld {
   tellLeader(broker: SimulatedBroker, { partition, copy }: ReplicatedLog): void {
     const { version, current } = this.topics
     this.scheduler.afterFor(broker.actor, this.newsDelay(), () => {
-      // One log of metadata tells of both: who knows its leadership knows the topics of that time
+      // Both come from one metadata log, so a broker that knows of its leadership also knows the topics at that time
       broker.learnTopics(version, current)
       broker.learnLeader(partition, copy.epoch, copy.leader, copy)
     })

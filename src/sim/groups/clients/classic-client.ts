@@ -13,7 +13,7 @@ const nothing: ReadonlySet<PartitionKey> = new Set()
 const protocolName = 'range'
 const joinVersions = [5, 7, 9]
 const joinVersionOfStatics = 9
-/** A join is answered when the rebalance ends: a client waits so much longer than it may take. */
+/** A JoinGroup response arrives when the rebalance ends. The request timeout is the longest rebalance plus this margin. */
 const joinPatienceMs: Millis = 1_000
 
 export interface ClassicClientOptions {
@@ -23,8 +23,8 @@ export interface ClassicClientOptions {
 }
 
 /**
- * A consumer of the classic protocol with eager rebalances: it gives up all it owns before it joins, and the leader assigns by ranges. After a standstill
- * it goes on with what it knew.
+ * A classic consumer with eager rebalancing: it revokes all partitions before it joins, and the leader assigns ranges. After a pause it
+ * continues with its old state.
  */
 export class ClassicClient implements Member {
   readonly groupId: string
@@ -37,9 +37,9 @@ export class ClassicClient implements Member {
   state: State = 'down'
   private owned: ReadonlySet<PartitionKey> = nothing
   private isLeader = false
-  /** What it has assigned to itself as the leader, and what it knew of the topics then. */
+  /** As the leader: its own share of the proposed assignment, and the topic metadata that the assignment was based on. */
   private proposed: { readonly from: string; readonly own: ReadonlySet<PartitionKey> } | null = null
-  /** Another one with every join: what was under way for an earlier one is passed over. */
+  /** Incremented on every join, so that callbacks of earlier rounds are ignored. */
   private round = 0
   private readonly version: number
   private readonly offsets: OffsetsClient
@@ -51,7 +51,7 @@ export class ClassicClient implements Member {
     this.instanceId = options.instanceId
     this.topics = options.topics
     this.world = world
-    // Before version 9 a static leader that comes back is not told that it leads, and nobody watches the topics any more (KIP-814)
+    // Static members use version 9. Before that, a returning leader does not learn that it leads, so no member watches the topics (KIP-814)
     this.version = options.instanceId === null ? world.scheduler.random.pick(joinVersions) : joinVersionOfStatics
     this.offsets = new OffsetsClient(this.groupId, link, world)
   }
@@ -125,7 +125,7 @@ export class ClassicClient implements Member {
     this.link.call({ api: 'leaveGroup', version: 4, request: { groupId: this.groupId, members } }, gone)
   }
 
-  // --- joining ---
+  // --- JoinGroup ---
 
   private rejoin(): void {
     if (!this.isIn) return
@@ -171,7 +171,7 @@ export class ClassicClient implements Member {
   private joined(response: Response<'joinGroup'>): void {
     const { errorCode } = response
     if (errorCode === ErrorCode.NONE) return this.sync(response)
-    this.world.scheduler.tell(`${this.name} is refused: join error ${errorCode}`)
+    this.world.scheduler.tell(`${this.name} gets JoinGroup error ${errorCode}`)
     if (errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
       this.become(response.memberId)
       return this.join()
@@ -179,7 +179,7 @@ export class ClassicClient implements Member {
     this.onError(errorCode)
   }
 
-  /** What any answer's error means for a member. */
+  /** Handles an error code from any response. */
   private onError(errorCode: number): void {
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) {
       this.own(nothing)
@@ -195,9 +195,9 @@ export class ClassicClient implements Member {
     this.rejoin()
   }
 
-  /** Fenced by another with the same instance id, which can only be an earlier life's late request: as an operator would. */
+  /** Restarts after FENCED_INSTANCE_ID, as an operator would. The only possible cause is a delayed request from an earlier incarnation. */
   private restart(): void {
-    this.world.scheduler.tell(`${this.name} is fenced and begins anew`)
+    this.world.scheduler.tell(`${this.name} is fenced and restarts`)
     this.crash()
     this.link.actor.rise()
     this.state = 'joining'
@@ -205,7 +205,7 @@ export class ClassicClient implements Member {
     this.link.after(restartMinMs, () => this.join())
   }
 
-  // --- syncing ---
+  // --- SyncGroup ---
 
   private sync(join: Response<'joinGroup'>): void {
     this.become(join.memberId)
@@ -231,7 +231,7 @@ export class ClassicClient implements Member {
       if (answer === null) return this.rejoin()
       const { errorCode, assignment } = answer.response
       if (errorCode === ErrorCode.NONE) return this.settle(assignedIn(assignment))
-      this.world.scheduler.tell(`${this.name} is refused: sync error ${errorCode}`)
+      this.world.scheduler.tell(`${this.name} gets SyncGroup error ${errorCode}`)
       this.onError(errorCode)
     })
   }
@@ -244,7 +244,7 @@ export class ClassicClient implements Member {
       .join()
   }
 
-  /** As Kafka's RangeAssignor: of each topic the first so many to the first who wants it, and so on. */
+  /** Assigns contiguous ranges of each topic to its subscribers, like Kafka's RangeAssignor. */
   private assign(members: Response<'joinGroup'>['members']) {
     const wants = members
       .map(({ memberId, groupInstanceId, metadata }) => ({
@@ -274,7 +274,7 @@ export class ClassicClient implements Member {
   private settle(assigned: ReadonlySet<PartitionKey>): void {
     this.state = 'stable'
     this.own(assigned)
-    // A leader that was away may have assigned to a group that did not want it: then what was assigned before stands
+    // The coordinator ignores a returning leader's assignment if the group is already stable, so check that it was applied
     if (this.isLeader && this.proposed !== null && isSame(this.proposed.own, assigned))
       this.world.assignedFrom.set(this.groupId, this.proposed.from)
     this.world.scheduler.tell(`${this.name} owns [${[...assigned].join(' ')}] in generation ${this.generation}`)
@@ -290,7 +290,7 @@ export class ClassicClient implements Member {
     this.heartbeatLater()
   }
 
-  // --- in the group ---
+  // --- heartbeats and commits ---
 
   private signature(): Signature {
     return { memberId: this.memberId, epoch: this.generation, instanceId: this.instanceId }
@@ -322,7 +322,7 @@ export class ClassicClient implements Member {
           if (round === this.round) this.heartbeat()
         })
       }
-      this.world.scheduler.tell(`${this.name} hears in a heartbeat: error ${errorCode}`)
+      this.world.scheduler.tell(`${this.name} gets Heartbeat error ${errorCode}`)
       this.onError(errorCode)
     })
   }
@@ -358,7 +358,7 @@ export class ClassicClient implements Member {
     })
   }
 
-  /** By topic id, as far as the topics are there: a client commits for no others. */
+  /** Converts the keys to topic ids. Drops deleted topics, for which a client does not commit. */
   private known(keys: Iterable<PartitionKey>): PartitionKey[] {
     const { topics } = this.world
     return [...keys].map((key) => topics.byId(key)).filter((key) => key !== null)

@@ -13,19 +13,19 @@ const heartbeatVersion = 1
 const joinEpoch = 0
 const leaveEpoch = -1
 const leaveStaticEpoch = -2
-/** What a consumer does with partitions before it lets them go, or before it takes them. */
+/** The maximum time a consumer takes to revoke or start partitions. */
 const revokeMaxMs = 250
 
 export interface ConsumerClientOptions {
   readonly groupId: string
   readonly instanceId: string | null
   readonly topics: readonly string[]
-  /** In place of the names. */
+  /** If set, it replaces the subscription by name. */
   readonly regex: string | null
   readonly assignor: string | null
 }
 
-/** A consumer of the consumer protocol (KIP-848): heartbeats with what it owns; it lets partitions go before it says so, and takes new ones afterwards. */
+/** A KIP-848 consumer. Its heartbeats report its owned partitions, and it stops consuming a partition before it reports the revocation. */
 export class ConsumerClient implements Member {
   readonly groupId: string
   readonly instanceId: string | null
@@ -35,13 +35,13 @@ export class ConsumerClient implements Member {
   memberId = ''
   epoch = 0
   state: State = 'down'
-  /** By topic id. */
+  /** Keyed by topic id. */
   private owned: ReadonlySet<PartitionKey> = nothing
   private target: ReadonlySet<PartitionKey> = nothing
   private isReconciling = false
-  /** The next heartbeat says everything, not only what has changed. */
+  /** Whether the next heartbeat is a full request instead of only the changes. */
   private saysAll = true
-  /** What the coordinator has been told to be owned. */
+  /** The owned partitions last reported to the coordinator. */
   private told: ReadonlySet<PartitionKey> | null = null
   private isAsking = false
   private lastError: number = ErrorCode.NONE
@@ -76,7 +76,7 @@ export class ConsumerClient implements Member {
     return `${this.name} ${this.instanceId ?? ''} ${this.memberId} ${this.state} at epoch ${this.epoch}, owns [${owned}]`
   }
 
-  /** Partitions of topics that have been deleted keep their name. */
+  /** Partitions of deleted topics keep their names. */
   ownedByName(): ReadonlySet<PartitionKey> {
     return new Set([...this.owned].map((key) => this.named(key)))
   }
@@ -107,7 +107,7 @@ export class ConsumerClient implements Member {
     this.link.forget()
   }
 
-  /** As a new member, under the same id. */
+  /** Resets to a new member with the same id. */
   private begin(): void {
     this.own(nothing)
     this.target = nothing
@@ -198,10 +198,10 @@ export class ConsumerClient implements Member {
       this.saysAll = true
       return this.later(this.world.scheduler.between(30, 120))
     }
-    if (errorCode !== this.lastError) this.world.scheduler.tell(`${this.name} hears: error ${errorCode} at epoch ${this.epoch}`)
+    if (errorCode !== this.lastError) this.world.scheduler.tell(`${this.name} gets error ${errorCode} at epoch ${this.epoch}`)
     this.lastError = errorCode
     if (errorCode === ErrorCode.FENCED_INSTANCE_ID) return this.restart()
-    // Fenced, unknown, or its instance id not free yet: as a new member
+    // The member is fenced or unknown, or its instance id is not released yet, so it rejoins
     this.begin()
     this.later(this.world.scheduler.between(50, 300))
   }
@@ -230,7 +230,7 @@ export class ConsumerClient implements Member {
       this.isReconciling = false
       const added = [...target].filter((key) => !this.owned.has(key))
       this.world.scheduler.tell(
-        `${this.name} at epoch ${this.epoch} lets go [${revoked.map((key) => this.named(key)).join(' ')}], takes [${added.map((key) => this.named(key)).join(' ')}]`,
+        `${this.name} at epoch ${this.epoch} revokes [${revoked.map((key) => this.named(key)).join(' ')}], adds [${added.map((key) => this.named(key)).join(' ')}]`,
       )
       this.own(target)
       this.world.onTaken(this, added)

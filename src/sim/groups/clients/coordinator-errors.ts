@@ -6,7 +6,7 @@ const coordinatorErrors: ReadonlySet<number> = new Set([
   ErrorCode.NOT_COORDINATOR,
 ])
 
-/** Another coordinator is to be looked for, or the same one asked again. */
+/** Whether the client should rediscover the coordinator or retry. */
 export function isOfCoordinator(errorCode: number): boolean {
   return coordinatorErrors.has(errorCode)
 }

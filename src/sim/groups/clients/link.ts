@@ -10,7 +10,7 @@ import type { Actor, Scheduler } from '../scheduler.ts'
 export type Request<K extends GroupApi> = Draft<(typeof apis)[K]['request']>
 export type Response<K extends GroupApi> = Message<(typeof apis)[K]['response']>
 
-/** What a link needs of its surroundings. */
+/** The dependencies of a `Link`. */
 export interface LinkWorld {
   readonly scheduler: Scheduler
   readonly channel: Channel
@@ -26,7 +26,7 @@ export interface Asking<K extends GroupApi> {
   readonly onCopy?: (copy: number) => void
 }
 
-/** An answer; or null: nobody knows what came of the request. */
+/** A received response. Callbacks get null instead if the outcome is unknown. */
 export interface Answer<K extends GroupApi> {
   readonly response: Response<K>
   readonly copy: number
@@ -37,7 +37,7 @@ const findMs: Millis = 20
 const backoffMinMs: Millis = 30
 const backoffMaxMs: Millis = 120
 
-/** How a client reaches the coordinator of its group: it asks some broker who that is, believes it, and asks again when that proves wrong. */
+/** A client's connection to its group coordinator. It asks a random broker for the coordinator, and asks again after a failure. */
 export class Link {
   readonly actor: Actor
   private readonly partition: number
@@ -50,12 +50,12 @@ export class Link {
     this.world = world
   }
 
-  /** The next call asks who coordinates. */
+  /** Makes the next call rediscover the coordinator. */
   forget(): void {
     this.coordinator = null
   }
 
-  /** Only in this life of the client, and not while it stands still. */
+  /** Runs `run` unless the client crashes first. A pause delays it. */
   after(delay: Millis, run: () => void): void {
     this.world.scheduler.afterFor(this.actor, delay, run)
   }
@@ -97,7 +97,7 @@ export class Link {
   }
 }
 
-/** Through bytes, as over a network: what the version cannot say is not said. */
+/** Encodes and decodes the request, which drops the fields that its version lacks. */
 function commandOf<K extends GroupApi>(clientId: string, { api, version, request }: Asking<K>): ApiCommand {
   const schema: Schema = apis[api].request
   const decoded = decode(schema, version, encode(schema, version, request))

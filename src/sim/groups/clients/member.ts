@@ -7,51 +7,51 @@ import type { Link, LinkWorld } from './link.ts'
 import type { PartitionKey } from '../shadow.ts'
 import type { SimulatedTopics } from '../topics.ts'
 
-/** What members of groups share. */
+/** The dependencies of simulated members. */
 export interface MemberWorld extends LinkWorld {
   readonly options: GroupsOptions
   readonly topics: SimulatedTopics
   readonly ownership: Ownership
   readonly history: OffsetHistory
   readonly judge: LogJudge
-  /** Nobody commits any more. */
+  /** Set at the end of a run to stop all commits. */
   readonly isQuiet: boolean
-  /** Never given twice: every commit is told from every other. */
+  /** Returns a unique offset, so that every commit can be identified. */
   nextOffset(): number
-  /** What the leader of a classic group knew of the topics when it last assigned, by group. */
+  /** The topic metadata on which each classic group's leader based its last assignment, by group id. */
   readonly assignedFrom: Map<string, string>
-  /** A member's answer to a join or a sync of a generation, or a heartbeat's epoch. */
+  /** Called when a response gives a member a generation or an epoch. */
   onEpochTold(groupId: string, epoch: number): void
-  /** A member of the consumer protocol believes to own these, too, from now on. */
+  /** Called when a consumer-protocol member starts to consume the `added` partitions. */
   onTaken(member: Member, added: readonly PartitionKey[]): void
 }
 
-/** Somebody in a group, as the world treats it; which protocol it speaks is its own business. */
+/** A simulated group member of either protocol. */
 export interface Member {
   readonly name: string
   readonly groupId: string
   readonly instanceId: string | null
   readonly link: Link
-  /** Wants to be in the group, and lives. */
+  /** Whether the member is running and not leaving. */
   readonly isIn: boolean
   readonly memberId: string
   readonly protocol: 'classic' | 'consumer'
   readonly topics: readonly string[]
   /** The generation, or the member's epoch. */
   readonly epoch: number
-  /** By topic name. */
+  /** Keyed by topic name. */
   ownedByName(): ReadonlySet<PartitionKey>
-  /** A process begins: it joins. */
+  /** Starts the process, which joins the group. */
   start(): void
-  /** A static member may say that it will be back; without it, chance decides. */
+  /** A static member may leave temporarily. If `isTemporary` is omitted, the choice is random. */
   leave(isTemporary?: boolean): void
-  /** Its memory is gone. */
+  /** Kills the process, which loses its state. */
   crash(): void
-  /** As a person reads it. */
+  /** A human-readable summary. */
   describe(): string
 }
 
-/** What a commit or a fetch is signed with. */
+/** The member identity sent with a commit or fetch. */
 export interface Signature {
   readonly memberId: string
   readonly epoch: number

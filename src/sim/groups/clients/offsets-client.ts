@@ -7,11 +7,14 @@ import type { PendingOp } from '../offset-history.ts'
 import { type PartitionKey, partitionKey, splitKey } from '../shadow.ts'
 import { hold } from '../violation.ts'
 
-/** Topics are named by their id: one of the same name that comes after another has been deleted is another. */
+/** These versions use topic ids, which distinguish a recreated topic from the deleted one. */
 const commitVersion = 10
 const fetchVersion = 10
 
-/** After these a commit has certainly not happened. Of others nobody knows: it may have been written and not been replicated in time. */
+/**
+ * After these errors a commit may or may not have happened, for example if it was written but not replicated in time. After any other error
+ * it did not.
+ */
 const unknownOutcomes: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_SERVER_ERROR,
   ErrorCode.NOT_COORDINATOR,
@@ -28,7 +31,7 @@ function byTopic(keys: Iterable<PartitionKey>): Map<string, number[]> {
   return topics
 }
 
-/** Commits and fetches the offsets of one group, and keeps the history of what it was told. Partitions are named by their topic's id. */
+/** Commits and fetches one group's offsets, and records the results in the history. Partitions are keyed by topic id. */
 export class OffsetsClient {
   private readonly groupId: string
   private readonly link: Link
@@ -40,7 +43,7 @@ export class OffsetsClient {
     this.world = world
   }
 
-  /** `then` is given the first error that is none of the coordinator's whereabouts, or null when nobody knows. */
+  /** `then` gets NONE or the last partition error, or null if no response arrived. */
   commit(keys: readonly PartitionKey[], signature: Signature, then: (errorCode: number | null) => void): void {
     const { history, judge, scheduler } = this.world
     const incarnation = judge.incarnationOf(this.groupId)
@@ -79,7 +82,7 @@ export class OffsetsClient {
       for (const { partitionIndex, errorCode } of partitions) {
         const key = partitionKey(topicId, partitionIndex)
         const op = ops.get(key)
-        hold(op !== undefined, 'answers', () => `an answer to a commit of ${key} in ${this.groupId} that was not asked for`)
+        hold(op !== undefined, 'answers', () => `the commit response for ${this.groupId} contains ${key}, which was not in the request`)
         if (errorCode === ErrorCode.NONE) onAck(key)
         if (errorCode === ErrorCode.NONE) this.world.history.acknowledged(op, this.groupId, key, this.world.scheduler.now)
         else if (!unknownOutcomes.has(errorCode)) this.world.history.failed(op)
@@ -90,7 +93,7 @@ export class OffsetsClient {
     return error
   }
 
-  /** `then` is called when the offsets are known; after errors of the coordinator it asks again by itself while `wanted` says so. */
+  /** `then` gets the group's error code. Coordinator errors and lost responses are retried while `wanted` returns true. */
   fetch(keys: readonly PartitionKey[], signature: Signature, wanted: () => boolean, then: (errorCode: number) => void): void {
     const { scheduler, history } = this.world
     const start = scheduler.now
@@ -111,7 +114,7 @@ export class OffsetsClient {
     })
   }
 
-  /** Members of the classic protocol do not sign their fetches. */
+  /** Classic members do not send their identity with a fetch. */
   private isOfConsumerProtocol({ epoch }: Signature): boolean {
     return this.signsFetches && epoch >= 0
   }

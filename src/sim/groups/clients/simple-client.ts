@@ -4,8 +4,8 @@ import { OffsetsClient } from './offsets-client.ts'
 import { type PartitionKey, partitionKey, splitKey } from '../shadow.ts'
 
 /**
- * Keeps offsets in a group without joining it: it commits with no generation, reads, and deletes now and then. In groups that have members it is
- * turned away.
+ * Stores offsets in a group without joining it: it commits without a generation, fetches, and occasionally deletes. A group with members
+ * rejects its commits.
  */
 export class SimpleClient {
   readonly groupId: string
