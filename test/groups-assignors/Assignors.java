@@ -1,4 +1,4 @@
-// Assigns groups with Kafka's own assignors. A line in, a line out, in the form of assignors.test.mjs.
+// Runs Kafka's own assignors. Reads one group per line and prints one assignment per line, in the format of assignors.test.mjs.
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.Arrays;
@@ -34,7 +34,7 @@ public class Assignors {
         }
     }
 
-    /** 'a:0.1.2,b:3' */
+    /** Parses 'a:0.1.2,b:3'. */
     static Map<Uuid, Set<Integer>> partitions(String text) {
         Map<Uuid, Set<Integer>> topics = new HashMap<>();
         for (String topic : list(text)) {
@@ -57,7 +57,7 @@ public class Assignors {
             .collect(Collectors.joining(","));
     }
 
-    /** 'name;topic:partitions,…;member|instance|topics|assigned;…' */
+    /** Assigns the group in a line of the form 'name;topic:partitions,…;member|instance|topics|assigned;…'. */
     static String assign(String line) {
         String[] parts = line.split(";", -1);
         ConsumerGroupPartitionAssignor assignor = parts[0].equals("range") ? new RangeAssignor() : new UniformAssignor();

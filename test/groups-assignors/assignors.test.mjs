@@ -1,5 +1,6 @@
-// The assignors of the consumer protocol beside Kafka's own, on random groups: `range` gives the same assignment, `uniform` is as even as Kafka's and
-// moves no more. Each group is assigned, changed, and assigned again, each side going on from what it gave before.
+// Compares the consumer protocol's assignors with Kafka's on random groups. `range` must give the same assignment. `uniform` must be as
+// balanced as Kafka's and move no more partitions. Each group is assigned, changed and assigned again, each side starting from its own
+// first result.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -10,7 +11,7 @@ const seed = Number(process.env.ASSIGNORS_SEED ?? 1)
 const groupsMax = 400
 const skip = without('java')
 
-/** One topic or member more or less, or another subscription. */
+/** Applies one random change: removes or adds a member, adds partitions, or drops a topic from the subscriptions. */
 function changed(prng, group) {
   const { topics, members } = group
   const kind = prng.below(4)
@@ -84,7 +85,7 @@ function moved(before, after) {
   return count
 }
 
-/** The largest difference between an owner and another subscriber of the same topic. */
+/** The largest difference in assignment size between an owner and another subscriber of the same topic. */
 function unevenness({ members }, assignment) {
   let worst = 0
   for (const [owner, topics] of assignment) {
@@ -97,7 +98,7 @@ function unevenness({ members }, assignment) {
   return worst
 }
 
-describe("the assignors and Kafka's", { skip }, () => {
+describe("assignors compared with Kafka's", { skip }, () => {
   let assign
   let first
   let second
@@ -110,7 +111,7 @@ describe("the assignors and Kafka's", { skip }, () => {
     second = first.map((group) => changed(prng, group))
   })
 
-  /** Both rounds of both sides. */
+  /** Runs both rounds on both implementations. */
   function assignBoth(name) {
     const nothing = first.map(() => new Map())
     const run = (groups, assignments) =>
@@ -134,13 +135,13 @@ describe("the assignors and Kafka's", { skip }, () => {
   const plain = (assignment) =>
     Object.fromEntries([...assignment].filter(([, topics]) => topics.size > 0).map(([id, topics]) => [id, textOf(topics)]))
 
-  test('range assigns what Kafka assigns', () => {
+  test('range gives the same assignment as Kafka', () => {
     const { kafkaFirst, oursFirst, kafkaSecond, oursSecond } = assignBoth('range')
     for (const [at, assignment] of oursFirst.entries()) assert.deepEqual(plain(assignment), plain(kafkaFirst[at]), `group ${at}`)
     for (const [at, assignment] of oursSecond.entries()) assert.deepEqual(plain(assignment), plain(kafkaSecond[at]), `group ${at}, changed`)
   })
 
-  test("uniform is as even as Kafka's, and moves no more", () => {
+  test("uniform is as balanced as Kafka's and moves no more partitions", () => {
     const { kafkaFirst, oursFirst, kafkaSecond, oursSecond, oursFromKafka } = assignBoth('uniform')
     let ours = 0
     let kafkas = 0
@@ -151,10 +152,10 @@ describe("the assignors and Kafka's", { skip }, () => {
       assert.ok(unevenness(group, oursFirst[at]) <= Math.max(1, unevenness(group, kafkaFirst[at])), `group ${at}`)
       assert.ok(unevenness(second[at], oursSecond[at]) <= Math.max(1, unevenness(second[at], kafkaSecond[at])), `group ${at}, changed`)
       const [mine, theirs] = [moved(kafkaFirst[at], oursFromKafka[at]), moved(kafkaFirst[at], kafkaSecond[at])]
-      if (group.homogeneous) assert.ok(mine <= theirs, `group ${at}: ${mine} partitions moved, by Kafka ${theirs}`)
+      if (group.homogeneous) assert.ok(mine <= theirs, `group ${at}: Odradek moved ${mine} partitions, Kafka ${theirs}`)
       ours += mine
       kafkas += theirs
     }
-    assert.ok(ours <= kafkas, `${ours} partitions moved, by Kafka ${kafkas}`)
+    assert.ok(ours <= kafkas, `Odradek moved ${ours} partitions, Kafka ${kafkas}`)
   })
 })

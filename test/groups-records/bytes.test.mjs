@@ -1,5 +1,5 @@
-// The bytes of every record of __consumer_offsets in every version, ours against those of Kafka's generated classes and of its serde, both ways.
-// Records are drawn from a seed (WIRE_SEED=n for another one).
+// Compares the encoding of every __consumer_offsets record type and version with Kafka's generated classes and serde, in both directions.
+// The records are random; set WIRE_SEED=n for another seed.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -23,7 +23,10 @@ const hasUnknownTags = (value) =>
   !Buffer.isBuffer(value) &&
   ('unknownTags' in value || Object.values(value).some(hasUnknownTags))
 
-/** As Kafka's JsonConverter classes want it; numbers of int64 between marks, as JSON.stringify cannot print them all. */
+/**
+ * Converts a value to the form that Kafka's JsonConverter classes expect. Numbers are wrapped in marks, because JSON.stringify cannot print
+ * every int64.
+ */
 function json(value) {
   if (Buffer.isBuffer(value)) return value.toString('base64')
   if (Array.isArray(value)) return value.map(json)
@@ -33,8 +36,8 @@ function json(value) {
 }
 const jsonText = (value) => JSON.stringify(json(value)).replace(/"#(-?\d+)#"/g, '$1')
 
-describe('bytes of the records of groups', { skip }, () => {
-  /** Single messages: of keys and of values. */
+describe('encoding of group records', { skip }, () => {
+  /** Individual key and value messages. */
   const messages = []
   /** Whole records. */
   const records = []
@@ -59,9 +62,9 @@ describe('bytes of the records of groups', { skip }, () => {
           const valueBytes = i === 0 ? null : Buffer.concat([int16(version), draw(value, version)])
           const what = `${type} version ${version}`
           records.push({ what, keyName: key.name, key: keyBytes, value: valueBytes })
-          // The same record in the version that we write
+          // The same record in the version that Odradek writes
           const written = encodeGroupRecord(decodeGroupRecord(keyBytes, valueBytes))
-          records.push({ what: `${what}, written anew`, keyName: key.name, key: written.key, value: written.value })
+          records.push({ what: `${what}, re-encoded`, keyName: key.name, key: written.key, value: written.value })
         }
       }
     }
@@ -88,14 +91,14 @@ describe('bytes of the records of groups', { skip }, () => {
     }
   })
 
-  test("Kafka's classes read our bytes and write them again as they were, unknown tags included", () => {
+  test("Kafka's classes round-trip our bytes, including unknown tags", () => {
     for (const { what, hex, answer } of messages) {
       assert.ok(!answer.startsWith('!'), `${what}: ${answer}`)
       assert.equal(answer.split('\t')[1], hex, what)
     }
   })
 
-  test("Kafka's serde reads our records, tombstones too, and writes them again as they were", () => {
+  test("Kafka's serde round-trips our records, including tombstones", () => {
     for (const { what, keyName, key, value, answer } of records) {
       assert.ok(!answer.startsWith('!'), `${what}: ${answer}`)
       const [name, version, keyHex, valueHex] = answer.split('\t')

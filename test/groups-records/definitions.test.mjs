@@ -1,5 +1,5 @@
-// Every schema of a record of __consumer_offsets against Kafka's own definition of it (it lies in Kafka's jar): both are brought into one form, which
-// says of each field its type, versions, nullability, default, tag and ignorability, and the forms have to be equal.
+// Compares every __consumer_offsets record schema with the definition in Kafka's jar. Both are normalized to each field's type, versions,
+// nullability, default, tag and ignorability, and the results must be equal.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { load, ourName } from '../wire/schemas.mjs'
@@ -10,7 +10,7 @@ const { versions } = skip === false ? await load('protocol', 'schema.js') : {}
 const primitives = new Set(['int8', 'int16', 'int32', 'int64', 'uuid', 'string', 'bytes'])
 const implicitDefaults = { string: '', bytes: '', uuid: 'AAAAAAAAAAAAAAAAAAAAAA' }
 
-/** The versions that a message has of those a text names; null: none. */
+/** Intersects a version range, given as text, with the valid versions. Null if the intersection is empty. */
 function clipped(text, valid) {
   if (text === undefined || text === 'none') return null
   const { from, to } = versions(text)
@@ -18,14 +18,14 @@ function clipped(text, valid) {
   return { from: Math.max(from, valid.from), to: Math.min(to, valid.to) }
 }
 
-/** A default as text; 'empty' for arrays and structs. `given` undefined: the implicit one. */
+/** A default value as text; 'empty' for arrays and structs. An undefined `given` selects the implicit default. */
 function defaultText(given, type) {
   if (given === null) return 'null'
   if (!primitives.has(type)) return 'empty'
   return String(given ?? implicitDefaults[type] ?? 0)
 }
 
-/** Kafka's generator knows null by its name as text only: a definition with a bare null there (two of these have it) has the implicit default. */
+/** Kafka's generator recognizes only the string "null". A JSON null, which two definitions have, selects the implicit default. */
 const defaultOf = ({ default: given }) => (given === 'null' ? null : (given ?? undefined))
 
 function formOfOurs(fields, valid) {
@@ -70,7 +70,7 @@ function formOfTheirs(fields, structs, valid) {
   })
 }
 
-test("every record of a group says what Kafka's definition says", { skip }, async (context) => {
+test("every group record schema matches Kafka's definition", { skip }, async (context) => {
   const theirs = definitions()
   for (const { type, key, value } of await recordTypes()) {
     for (const [schema, kind] of [
@@ -95,13 +95,9 @@ test("every record of a group says what Kafka's definition says", { skip }, asyn
   }
 })
 
-test(
-  'the records that are left out are those of share and streams groups, and two that Kafka itself does not write any more',
-  { skip },
-  async () => {
-    const ours = new Set((await recordTypes()).map(({ key }) => key.name))
-    const keys = [...definitions().values()].filter(({ type }) => type === 'coordinator-key').map(({ name }) => name)
-    const left = keys.filter((name) => !ours.has(name) && !/^(Share|Streams)Group/.test(name))
-    assert.deepEqual(new Set(left), new Set(['ConsumerGroupPartitionMetadataKey', 'LegacyOffsetCommitKey']))
-  },
-)
+test('only the records of share and streams groups, and two that Kafka no longer writes, have no schema', { skip }, async () => {
+  const ours = new Set((await recordTypes()).map(({ key }) => key.name))
+  const keys = [...definitions().values()].filter(({ type }) => type === 'coordinator-key').map(({ name }) => name)
+  const left = keys.filter((name) => !ours.has(name) && !/^(Share|Streams)Group/.test(name))
+  assert.deepEqual(new Set(left), new Set(['ConsumerGroupPartitionMetadataKey', 'LegacyOffsetCommitKey']))
+})

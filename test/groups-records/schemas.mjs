@@ -1,4 +1,4 @@
-// The records of __consumer_offsets of the build under test, and Kafka's definitions of them.
+// The __consumer_offsets record schemas of the build under test, and Kafka's definitions of them.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { jarsComplete, jarsFolder, kafkaVersion } from '../rig/peers.mjs'
@@ -7,13 +7,13 @@ import { load } from '../wire/schemas.mjs'
 
 const jar = join(jarsFolder(), `kafka-group-coordinator-${kafkaVersion}.jar`)
 
-/** For a test's `skip` option: false when the jar is there, else the reason. */
+/** For a test's `skip` option: false if the jar exists, otherwise the reason to skip. */
 export function withoutGroupCoordinator() {
   if (jarsComplete() && existsSync(jar)) return false
-  return `needs the jars of Apache Kafka ${kafkaVersion}; run: node scripts/peers.mjs (wants Maven), or name their folder in KAFKA_JARS`
+  return `needs the jars of Apache Kafka ${kafkaVersion}; run node scripts/peers.mjs (requires Maven), or set KAFKA_JARS to their directory`
 }
 
-/** All record types: `{ type, key, value }`, the last two schemas. */
+/** All record types as `{ type, key, value }`, where `key` and `value` are schemas. */
 export async function recordTypes() {
   const { groupRecordTypes } = await load('groups', 'records', 'fact.js')
   return Object.entries(groupRecordTypes).map(([type, { key, value }]) => ({ type, key, value }))
@@ -22,7 +22,7 @@ export async function recordTypes() {
 /** The class that Kafka generates for a message. @param {{ name: string }} schema */
 export const javaClass = ({ name }) => `org.apache.kafka.coordinator.group.generated.${name}`
 
-/** Kafka's definitions by name. They are JSON with comment lines. */
+/** Kafka's definitions by name. The files are JSON with comment lines. */
 export function definitions() {
   const texts = [...textsOfJar(jar, (name) => /^common\/message\/\w+\.json$/.test(name)).values()]
   const parsed = texts.map((text) => JSON.parse(text.replace(/^\s*\/\/.*$/gm, '')))

@@ -1,11 +1,18 @@
-// The books of a workload: who owned which partition when, what was delivered to whom, which commits were asked for and acknowledged, and
-// what follows from it. All times are microseconds of the machine's monotonic clock.
+// The history of a workload (partition ownership, deliveries, commits and their acknowledgements) and the checks on it. All times are
+// microseconds of the machine's monotonic clock.
 import { backwardSteps, linearizable, nothing } from './register.mjs'
 
-/** @typedef {{ member: string, group: string, partition: number, begin: number, end: number, how: 'held' | 'revoked' | 'lost' | 'silenced' | 'paused', generation: number, started?: boolean }} Ownership `end` Infinity: held to the last */
+/**
+ * @typedef {{ member: string, group: string, partition: number, begin: number, end: number, how: 'held' | 'revoked' | 'lost' | 'silenced' |
+ * 'paused', generation: number, started?: boolean }} Ownership
+ * `end` is Infinity while the partition is still owned.
+ */
 /** @typedef {{ member: string, group: string, id: string, begin: number, end: number, generation: number, memberId: string, offsets: Record<string, number>, error?: string, sure: boolean }} Commit */
 
-/** Refusals that say for sure that nothing was written (NOT_COORDINATOR does not: it also comes when a leader is deposed that has written); counted only for requests that are sent once (a client that repeats may have succeeded before). */
+/**
+ * Errors that prove that a commit was not written. NOT_COORDINATOR is excluded, because a leader may be deposed after writing. They count
+ * only for requests that are sent once, because an earlier attempt of a retried request may have succeeded.
+ */
 const refusals = new Set([
   'UNKNOWN_MEMBER_ID',
   'ILLEGAL_GENERATION',
@@ -30,9 +37,9 @@ export class Account {
     this.reads = []
     /** @type {{ member: string, group: string, partition: number, first: number, last: number, at: number }[]} */
     this.deliveries = []
-    /** What should not be, found while listening. @type {string[]} */
+    /** Problems detected while recording events. @type {string[]} */
     this.problems = []
-    /** @type {any[]} */
+    /** Assignment, revocation and loss events. @type {any[]} */
     this.told = []
   }
 
@@ -51,11 +58,11 @@ export class Account {
     return this.members.get(name)?.ended === true
   }
 
-  /** One line of a member's. @param {any} event */
+  /** Records one event reported by a member. @param {any} event */
   take(event) {
     const group = this.members.get(event.member)?.group ?? ''
     const at = this.hands[event.event]
-    if (at === undefined) this.problems.push(`${event.member} says ${JSON.stringify(event)}`)
+    if (at === undefined) this.problems.push(`${event.member} reported ${JSON.stringify(event)}`)
     else at.call(this, { ...event, group })
   }
 
@@ -111,8 +118,9 @@ export class Account {
   }
 
   /**
-   * The first record of an ownership tells what the member read as its committed offset, between being given the partition and getting the
-   * record; nothing committed means the beginning. @param {string} member @param {string} group @param {number} partition @param {number} first @param {number} at
+   * The first record delivered after an assignment shows the committed offset that the member read in between. Offset 0 means that nothing
+   * was committed.
+   * @param {string} member @param {string} group @param {number} partition @param {number} first @param {number} at
    */
   started(member, group, partition, first, at) {
     const owned = this.ownerships.findLast((it) => it.member === member && it.partition === partition)
@@ -130,17 +138,20 @@ export class Account {
     }
   }
 
-  /** The process is no more. @param {string} name @param {number} at */
+  /** The member's process has exited. @param {string} name @param {number} at */
   silenced(name, at) {
     for (const it of this.ownerships) if (it.member === name && it.how === 'held') Object.assign(it, { how: 'silenced', end: at })
   }
 
-  /** The process stands still, for longer than its session: what it owned it owns no more, though it does not know. @param {string} name @param {number} at */
+  /**
+   * The member's process is paused beyond its session, so it loses its partitions without knowing.
+   * @param {string} name @param {number} at
+   */
   paused(name, at) {
     for (const it of this.ownerships) if (it.member === name && it.how === 'held') Object.assign(it, { how: 'paused', end: at })
   }
 
-  /** Who has which partitions now, as the members see it. @param {string} group @returns {Map<string, number[]>} */
+  /** Each member's current partitions, in its own view. @param {string} group @returns {Map<string, number[]>} */
   holding(group) {
     /** @type {Map<string, number[]>} */
     const found = new Map()
@@ -151,17 +162,17 @@ export class Account {
     return found
   }
 
-  /** The acknowledged commits of a group, by their ends. @param {string} group */
+  /** A group's acknowledged commits, in order of acknowledgement. @param {string} group */
   acknowledged(group) {
     return [...this.commits.values()].filter((it) => it.group === group && it.end !== Infinity).sort((a, b) => a.end - b.end)
   }
 
-  /** Whether a member has had a commit acknowledged that it began after an instant. @param {string} member @param {number} micros */
+  /** Whether a commit that the member sent after `micros` was acknowledged. @param {string} member @param {number} micros */
   hasCommittedSince(member, micros) {
     return (this.latest.get(member)?.begin ?? 0) > micros
   }
 
-  /** The highest offset that was acknowledged. @param {string} group @param {number} partition */
+  /** The highest acknowledged offset. @param {string} group @param {number} partition */
   highestCommitted(group, partition) {
     const latest = [...this.latest.values()].filter((it) => it.group === group)
     return Math.max(nothing, ...latest.map(({ offsets }) => offsets[partition] ?? nothing))
@@ -185,7 +196,7 @@ export class Account {
     ]
   }
 
-  /** Everything that is wrong, in words; nothing when all is well. @param {string} group @param {readonly number[]} partitions */
+  /** Describes all violations; empty if there are none. @param {string} group @param {readonly number[]} partitions */
   breaches(group, partitions) {
     return [
       ...this.problems,
@@ -205,11 +216,16 @@ export class Account {
     const verdict = linearizable(history)
     const stuck = verdict.ok
       ? []
-      : [`partition ${partition}: no order of its commits and reads explains ${JSON.stringify(verdict.stuck)} (then at ${verdict.value})`]
+      : [
+          `partition ${partition}: no order of its commits and reads explains ${JSON.stringify(verdict.stuck)} (register value ${verdict.value})`,
+        ]
     return [...stuck, ...backwardSteps(history).map((it) => `partition ${partition}: ${it}`)]
   }
 
-  /** G-5: no two owners at once. One that has lost its membership may not know it yet; what it may still do is G-1's. @param {string} group @param {number} partition */
+  /**
+   * G-5: no partition has two owners at once. A fenced member may not know it yet; G-1 covers what it can still do.
+   * @param {string} group @param {number} partition
+   */
   ownerBreaches(group, partition) {
     const owners = this.ownerships.filter((it) => it.group === group && it.partition === partition).sort((a, b) => a.begin - b.begin)
     return owners.flatMap((one, index) =>
@@ -223,7 +239,10 @@ export class Account {
     )
   }
 
-  /** G-1: of one generation at most one member's commits are accepted, and none of an older one after a newer one's. @param {string} group @param {number} partition */
+  /**
+   * G-1: only one member's commits are accepted per generation, and none from an older generation after one from a newer.
+   * @param {string} group @param {number} partition
+   */
   commitBreaches(group, partition) {
     const commits = this.acknowledged(group).filter(({ offsets, sure }) => sure && partition in offsets)
     /** @type {Map<number, Commit>} */
@@ -246,7 +265,7 @@ export class Account {
     return found
   }
 
-  /** Within one ownership each record once and in order, and its first one not beyond what was committed. @param {string} group @param {number} partition */
+  /** Within one ownership, each record is delivered once and in order. @param {string} group @param {number} partition */
   orderBreaches(group, partition) {
     /** @type {string[]} */
     const found = []
@@ -267,7 +286,7 @@ export class Account {
     return found
   }
 
-  /** G-4: what members learn of their generation or epoch never goes back, while it is the same member. @param {string} group */
+  /** G-4: the generation or epoch of a member id never decreases. @param {string} group */
   generationBreaches(group) {
     /** @type {Map<string, number>} */
     const highest = new Map()
@@ -285,7 +304,10 @@ export class Account {
     return found
   }
 
-  /** Records that nobody got. @param {string} group @param {Record<number, number>} produced how many there are in each partition @returns {string[]} */
+  /**
+   * Describes the records that were never delivered.
+   * @param {string} group @param {Record<number, number>} produced the record count of each partition @returns {string[]}
+   */
   missing(group, produced) {
     return Object.entries(produced).flatMap(([partition, count]) => {
       const got = new Uint8Array(count)
@@ -293,11 +315,11 @@ export class Account {
       const first = got.indexOf(0)
       return first < 0
         ? []
-        : [`partition ${partition}: nobody got record ${first} of ${count} (and ${got.filter((it) => it === 0).length - 1} more)`]
+        : [`partition ${partition}: record ${first} of ${count} was never delivered (and ${got.filter((it) => it === 0).length - 1} more)`]
     })
   }
 
-  /** How often records were delivered beyond once. @param {string} group */
+  /** The number of duplicate deliveries. @param {string} group */
   repeated(group) {
     const all = this.deliveries.filter((it) => it.group === group)
     /** @type {Map<number, Set<number>>} */

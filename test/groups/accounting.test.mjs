@@ -1,6 +1,6 @@
-// A live producer, and members that consume and commit while others join, leave, are killed and are stopped for longer than their session,
-// and while the coordinator is killed: every record is delivered at least once and in order, no partition has two owners at once, and no
-// committed offset is lost or moved back. Both protocols, each member a stock Java consumer in a process of its own.
+// A producer runs while members consume and commit. Other members join, leave, are killed and are paused beyond their session, and the
+// coordinator is killed. Every record must be delivered at least once and in order, no partition may have two owners at once, and no
+// committed offset may be lost or move back. Covers both protocols; each member is an unmodified Java consumer in its own process.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { after, before, describe, test } from 'node:test'
@@ -15,7 +15,7 @@ const partitions = [0, 1, 2, 3, 4, 5]
 const intervalMs = 10
 const sessionMs = 3000
 const watchEveryMs = 100
-/** What a fault takes away is somebody's again within the session, the time of a rebalance and some patience (G-6). */
+/** After a fault, partitions must be reassigned within the session, one rebalance and a margin (G-6). */
 const settleTimeoutMs = 25_000
 
 /** One run of the workload with one protocol. */
@@ -64,7 +64,7 @@ class Workload {
     return found
   }
 
-  /** Waits until these members share all partitions and commit in each of them. @param {...string} names */
+  /** Waits until these members share all partitions and each has committed. @param {...string} names */
   async shared(...names) {
     const began = nowMicros()
     await until(
@@ -80,7 +80,7 @@ class Workload {
     )
   }
 
-  /** Reads what is committed again and again, beside the members. */
+  /** Polls the committed offsets concurrently with the members. */
   watch() {
     this.account.open('watch', this.group)
     this.watching = (async () => {
@@ -94,14 +94,17 @@ class Workload {
     })()
   }
 
-  /** Ends the load and waits until everything is consumed and committed. @returns {Promise<Record<number, number>>} records by partition */
+  /**
+   * Stops the producer and waits until all records are consumed and committed. @returns {Promise<Record<number, number>>} records by
+   * partition
+   */
   async drain() {
     const { sent, acknowledged, errors } = await this.java.run('loadStop')
     assert.deepEqual(errors, {})
     assert.equal(acknowledged, sent)
     const produced = Object.fromEntries(partitions.map((partition) => [partition, sent / partitions.length]))
     await until(
-      'all is consumed and committed',
+      'all records are consumed and committed',
       () => partitions.every((partition) => this.account.highestCommitted(this.group, partition) === produced[partition]),
       { timeoutMs: settleTimeoutMs },
     )
@@ -115,7 +118,7 @@ class Workload {
   }
 }
 
-describe('a consume-and-commit workload is accounted for', { skip: without('java') }, () => {
+describe('a consume-and-commit workload under faults', { skip: without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
   /** @type {Java} */
@@ -130,7 +133,7 @@ describe('a consume-and-commit workload is accounted for', { skip: without('java
   })
 
   for (const protocol of /** @type {const} */ (['classic', 'consumer'])) {
-    test(`members of the ${protocol} protocol join, leave, are killed and are stopped`, async (t) => {
+    test(`members of the ${protocol} protocol join, leave, are killed and are paused`, async (t) => {
       const load = new Workload(cluster, java, protocol)
       try {
         await load.start()
@@ -160,7 +163,7 @@ describe('a consume-and-commit workload is accounted for', { skip: without('java
         const read = await readOffsets(cluster, load.group, load.topic, partitions)
         load.account.take({ event: 'read', member: 'watch', ...read })
         t.diagnostic(
-          `${load.account.deliveries.reduce((sum, { first, last }) => sum + last - first + 1, 0)} deliveries of ${Object.values(produced).reduce((a, b) => a + b)} records (${load.account.repeated(load.group)} again), ${load.account.acknowledged(load.group).length} commits acknowledged`,
+          `${load.account.deliveries.reduce((sum, { first, last }) => sum + last - first + 1, 0)} deliveries of ${Object.values(produced).reduce((a, b) => a + b)} records (${load.account.repeated(load.group)} duplicates), ${load.account.acknowledged(load.group).length} commits acknowledged`,
         )
         assert.deepEqual(load.account.missing(load.group, produced), [])
         assert.deepEqual(load.account.breaches(load.group, partitions), [])

@@ -1,5 +1,5 @@
-// The partition of __consumer_offsets that Apache Kafka wrote is put in place of ours, and ours in place of Kafka's: whoever coordinates from it
-// then tells the same of every group. And Kafka's dump-log reads ours. Needs Kafka's jars and Java.
+// Copies a __consumer_offsets partition from Apache Kafka to Odradek and the other way round. The new coordinator must describe every group
+// as the old one did. Kafka's dump-log must also read our partition. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,7 +25,10 @@ const groupIds = ['classic-live', 'classic-left', 'consumer-live', 'simple', 'go
 /** @param {'kafka' | 'odradek'} kind */
 const start = (kind) => startCluster({ kind, nodes: 1, properties })
 
-/** The reader does not have the topic: its id would be another one, and offsets of another topic are nobody's. @param {Cluster} cluster */
+/**
+ * Only the writer creates the topic. On the reader it would get another id, which would invalidate the offsets.
+ * @param {Cluster} cluster
+ */
 async function makeTopic(cluster) {
   await cluster.ask('createTopics', 7, {
     topics: [{ name: topic, numPartitions: partitions.length, replicationFactor: 1, assignments: [], configs: [] }],
@@ -34,7 +37,7 @@ async function makeTopic(cluster) {
   await cluster.waitInSync(topic)
 }
 
-/** Groups of every kind, in every state that a log can hold. @param {Cluster} cluster */
+/** Creates groups of every type, in every state that a log can hold. @param {Cluster} cluster */
 async function live(cluster) {
   await makeTopic(cluster)
   const classic = { topics: [topic], partitionsOf: { [topic]: partitions.length } }
@@ -62,7 +65,7 @@ async function live(cluster) {
   for (const member of [stays, ...members]) member.close()
 }
 
-/** Without being a member of anything. @param {Cluster} cluster */
+/** Commits as a non-member. @param {Cluster} cluster */
 async function commitAlone(cluster, groupId, offsets) {
   await coordinatorOf(cluster, groupId)
   const list = Object.entries(offsets).map(([partition, committedOffset]) => ({
@@ -77,7 +80,7 @@ async function commitAlone(cluster, groupId, offsets) {
   )
 }
 
-/** What the coordinator says of all groups; topics by name, as their ids are others in another cluster. @param {Cluster} cluster */
+/** The coordinator's description of all groups. Uses topic names, because ids differ between clusters. @param {Cluster} cluster */
 async function told(cluster) {
   const offsets = {}
   for (const group of groupIds) offsets[group] = (await readOffsets(cluster, group, topic, partitions)).offsets
@@ -106,7 +109,7 @@ async function told(cluster) {
   }
 }
 
-/** The files of the one partition of groups, but for what says whose they are. */
+/** Copies the partition's files, except partition.metadata, which holds the topic id. */
 function carry(from, to) {
   for (const name of readdirSync(to)) if (name !== 'partition.metadata') rmSync(join(to, name), { recursive: true })
   for (const name of readdirSync(from)) if (name !== 'partition.metadata') cpSync(join(from, name), join(to, name))
@@ -115,7 +118,7 @@ function carry(from, to) {
 /** @param {Cluster} cluster */
 const filesOf = (cluster) => join(cluster.folder, 'data-1', offsetsFolder)
 
-/** Its process dies, so nothing it wrote about its files is believed at the next start. @param {Cluster} cluster */
+/** Kills the node, so that the next start recovers the log instead of trusting a clean shutdown. @param {Cluster} cluster */
 async function kill(cluster) {
   const [node] = cluster.nodes
   node.kill('SIGKILL')
@@ -123,12 +126,12 @@ async function kill(cluster) {
   return node
 }
 
-describe('the groups of Kafka and ours are the same on disk', { skip: without('java') }, () => {
+describe('group state on disk is compatible with Kafka', { skip: without('java') }, () => {
   for (const [from, to] of [
     ['kafka', 'odradek'],
     ['odradek', 'kafka'],
   ]) {
-    test(`what ${from} wrote is what ${to} coordinates from`, async () => {
+    test(`${to} loads the groups that ${from} wrote`, async () => {
       const writer = await start(from)
       const folder = temporaryFolder('carried')
       let expected
@@ -155,7 +158,7 @@ describe('the groups of Kafka and ours are the same on disk', { skip: without('j
     })
   }
 
-  test("Kafka's dump-log reads every record that we write", async () => {
+  test("Kafka's dump-log reads every record that Odradek writes", async () => {
     const cluster = await start('odradek')
     try {
       await live(cluster)

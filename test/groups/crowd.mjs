@@ -1,19 +1,19 @@
-// Many members in one group, and many groups, of bare members.
+// Large groups and large numbers of groups, with raw protocol clients as members.
 //
-// What is measured:
-//   rebalance of N (classic)    the leader of a stable group joins again, then all others; from the sending of the last JoinGroup to the last SyncGroup answer.
-//                               What lies before the last join (members learn of a rebalance with their next heartbeat) is the clients' part.
-//   growth of N (consumer)      N members join one after the other, as fast as one connection can say it, then all beat every `beatEveryMs`;
-//                               from the sending of the last join to the moment at which every partition has one owner, each member has its share
-//                               and all are in the group's last epoch. Heartbeats are the only messages, so their interval is part of it.
-//   N groups of one member      from the first request to the last group's first commit; then the latency of a commit in each group
+// Measurements:
+//   rebalance of N (classic)    The leader of a stable group rejoins, then all others. Timed from the last JoinGroup request to the last
+//                               SyncGroup response. The time before the last join depends on the clients' heartbeat interval.
+//   growth of N (consumer)      N members join one after the other, then send heartbeats every `beatEveryMs`. Timed from the last join
+//                               until every partition has one owner and all members have their shares at the group's latest epoch. This
+//                               includes the heartbeat interval, because heartbeats are the only messages.
+//   N groups of one member      Timed from the first request to the last group's first commit; then the latency of one commit per group.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../rig/cluster.mjs'
 import { ClassicMember, ConsumerMember, errorName } from '../rig/raw-groups.mjs'
 
 const beatEveryMs = 100
 const rebalanceInProgress = 27
-/** A first classic generation waits for group.initial.rebalance.delay.ms. */
+/** Groups are started concurrently, because each first classic generation waits for group.initial.rebalance.delay.ms. */
 const startingAtOnce = 250
 const convergeTimeoutMs = 120_000
 
@@ -27,14 +27,14 @@ export async function makeTopic(cluster, topic, partitions) {
   await cluster.waitInSync(topic)
 }
 
-/** What a promise gives and how long it took. @template T @param {() => Promise<T>} what */
+/** Returns the result and the duration of `what`. @template T @param {() => Promise<T>} what */
 async function timed(what) {
   const began = performance.now()
   const value = await what()
   return { value, ms: performance.now() - began }
 }
 
-/** A classic group of many. */
+/** A large classic group. */
 export class ClassicCrowd {
   /** @param {Cluster} cluster @param {string} group @param {string} topic @param {number} partitions @param {number} size */
   constructor(cluster, group, topic, partitions, size) {
@@ -49,7 +49,10 @@ export class ClassicCrowd {
     this.partitions = partitions
   }
 
-  /** The leader joins again, which begins a rebalance; when the others know of it they do, all at once. @returns {Promise<{ lastJoinToSyncedMs: number, firstJoinToSyncedMs: number }>} */
+  /**
+   * The leader rejoins to start a rebalance. Once a heartbeat shows it, all other members rejoin at once.
+   * @returns {Promise<{ lastJoinToSyncedMs: number, firstJoinToSyncedMs: number }>}
+   */
   async rebalance() {
     const began = performance.now()
     const leader = this.members.find(({ leads }) => leads)
@@ -68,7 +71,8 @@ export class ClassicCrowd {
     const generations = new Set(this.members.map(({ generation }) => generation))
     if (generations.size !== 1) throw new Error(`members are in generations ${[...generations].join()}`)
     const owned = this.members.flatMap(({ assigned }) => Object.values(assigned).flat())
-    if (owned.length !== this.partitions || new Set(owned).size !== owned.length) throw new Error('the shares are not what the leader gave')
+    if (owned.length !== this.partitions || new Set(owned).size !== owned.length)
+      throw new Error("the members' assignments differ from the leader's assignment")
   }
 
   async beat() {
@@ -82,7 +86,7 @@ export class ClassicCrowd {
   }
 }
 
-/** A consumer group of many. */
+/** A large consumer group. */
 export class ConsumerCrowd {
   /** @param {Cluster} cluster @param {string} group @param {string} topic @param {number} partitions @param {number} size */
   constructor(cluster, group, topic, partitions, size) {
@@ -94,7 +98,9 @@ export class ConsumerCrowd {
     this.group = group
   }
 
-  /** All join; then all beat until each has its share. @returns {Promise<{ lastJoinToStableMs: number, joinsMs: number }>} */
+  /**
+   * All members join, then send heartbeats until each has its share. @returns {Promise<{ lastJoinToStableMs: number, joinsMs: number }>}
+   */
   async grow() {
     const began = performance.now()
     for (const member of this.members) await this.beatOne(member)
@@ -115,7 +121,7 @@ export class ConsumerCrowd {
     if (error !== 0) throw new Error(`heartbeat of ${member.memberId}: ${errorName(error)}`)
   }
 
-  /** Each partition has one owner, all have said so, and all are in one epoch. */
+  /** Whether each partition has one owner, and all members have acknowledged their assignments at the same epoch. */
   get converged() {
     const owned = this.members.flatMap((member) => member.ownedNames)
     const quiet = this.members.every(({ untold }) => !untold)
@@ -130,7 +136,7 @@ export class ConsumerCrowd {
   get told() {
     const owned = this.members.flatMap((member) => member.ownedNames)
     const epochs = this.members.map(({ epoch }) => epoch)
-    return `${owned.length} partitions given, ${new Set(owned).size} of ${this.partitions}; epochs ${Math.min(...epochs)} to ${Math.max(...epochs)}`
+    return `${owned.length} partitions assigned, ${new Set(owned).size} distinct of ${this.partitions}; epochs ${Math.min(...epochs)} to ${Math.max(...epochs)}`
   }
 
   async leave() {
@@ -155,7 +161,7 @@ export class ManyGroups {
     )
   }
 
-  /** All groups come to life. @returns {Promise<number>} ms */
+  /** Starts all groups. @returns {Promise<number>} ms */
   async start() {
     const { ms } = await timed(() => inParts(this.members, startingAtOnce, (member) => this.enter(member)))
     return ms
@@ -185,7 +191,7 @@ export class ManyGroups {
     return ms
   }
 
-  /** One commit in each group, some at a time. @param {number} offset @returns {Promise<number[]>} latencies, ms */
+  /** Commits once in each group, ten at a time. @param {number} offset @returns {Promise<number[]>} latencies, ms */
   async commits(offset) {
     /** @type {number[]} */
     const latencies = []

@@ -1,7 +1,7 @@
-// The same sequences of raw requests to Apache Kafka and to this project, the same errors and shapes back. Kafka's answers lie in
-// kafka-answers.json, so that no Kafka is needed to judge us; they are made by
+// Sends the same sequences of raw requests to Apache Kafka and to Odradek, and expects the same responses. Kafka's responses are stored in
+// kafka-answers.json, so the test needs no Kafka. To record them:
 //   CLUSTER=kafka node test/groups/differential.test.mjs --record
-// and CLUSTER=kafka without --record shows that they can be repeated.
+// CLUSTER=kafka without --record checks that they are reproducible.
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ const known = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
 /** @type {Record<string, Record<string, { request: string, answer: any }[]>>} */
 const recorded = {}
 
-/** One line for a request and its answer, so that a change can be read. @param {typeof recorded} answers */
+/** Formats the file with one line per request and response, so that diffs are readable. @param {typeof recorded} answers */
 function text(answers) {
   const list = (open, close, items) => (items.length === 0 ? open + close : `${open}\n${items.join(',\n')}\n${close}`)
   const subjectsText = Object.entries(answers).map(([subject, sequences]) => {
@@ -37,14 +37,14 @@ function text(answers) {
 }
 
 /**
- * The answers that differ, each with its request: more can be seen from that than from two long lists.
- * @param {readonly any[]} steps @param {{ request: string, answer: any }[]} told @param {{ request: string, answer: any }[]} wanted
+ * Reports only the responses that differ, each with its request, which is easier to read than two long lists.
+ * @param {readonly any[]} steps @param {{ request: string, answer: any }[]} actual @param {{ request: string, answer: any }[]} wanted
  */
 function compare(steps, told, wanted) {
   assert.deepEqual(
     told.map(({ request }) => request),
     wanted.map(({ request }) => request),
-    'the sequence is another one than that which Kafka was asked: record it anew',
+    'the sequence differs from the one recorded against Kafka; record it again',
   )
   const differing = told
     .map((it, index) => ({ ...it, kafka: wanted[index].answer }))
@@ -52,13 +52,13 @@ function compare(steps, told, wanted) {
   const text = differing.map(
     ({ request, answer, kafka }) => `${request}\n  Kafka: ${JSON.stringify(kafka)}\n  ours:  ${JSON.stringify(answer)}`,
   )
-  assert.equal(text.length, 0, `${text.length} answers differ from those of Kafka:\n${text.join('\n')}`)
+  assert.equal(text.length, 0, `${text.length} responses differ from Kafka's:\n${text.join('\n')}`)
 }
 
-/** Steps that are compared: those with an answer. @param {readonly any[]} steps */
+/** The steps that produce a response to compare. @param {readonly any[]} steps */
 const answered = (steps) => steps.filter((step) => step.pauseMs === undefined && step.park !== true)
 
-describe('groups answer as those of Kafka', { skip: underTest === 'kafka' && without('java'), concurrency: 6 }, () => {
+describe("group responses match Kafka's", { skip: underTest === 'kafka' && without('java'), concurrency: 6 }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
   let port = 0
@@ -77,7 +77,7 @@ describe('groups answer as those of Kafka', { skip: underTest === 'kafka' && wit
     if (recording) writeFileSync(file, text(recorded))
   })
 
-  /** The first one to ask for a coordinator has the topic made. */
+  /** The first FindCoordinator request triggers the creation of the offsets topic. */
   async function makeOffsetsTopic() {
     const deadline = performance.now() + 30_000
     for (;;) {

@@ -1,18 +1,18 @@
-// Groups whose coordinator is killed or stopped while their members commit all the time.
+// Kills or pauses a coordinator while the members of its groups commit continuously.
 //
-// Six groups share one partition of __consumer_offsets, so one broker coordinates them all; it is the one that is hit. The witnesses:
-//   java classic, java consumer   two stock Java consumers each, of either protocol, with otherwise stock settings (sessions of 45 s), that
-//                                 poll and then commit their positions (commitSync) at most every 20 ms
-//   raw classic, raw consumer     a bare member each that sends one OffsetCommit at a time, at most every 10 ms, gives up on an answer after
-//                                 `rawTimeoutMs`, and after an error or a closed connection asks the others (never the one that is hit) for the coordinator
-//                                 again, 20 ms later. It shows the broker's part of the time, without a stock client's back-offs.
-// Two more groups turn their generation, or epoch, once before and once after each blow.
+// Six groups share one partition of __consumer_offsets, so the faulted broker coordinates them all. Four have verifying clients:
+//   java classic, java consumer   Two unmodified Java consumers per protocol, with mostly default settings (45 s sessions). They poll and
+//                                 then call commitSync, at most every 20 ms.
+//   raw classic, raw consumer     One raw protocol client per protocol. It sends one OffsetCommit at a time, at most every 10 ms, and times
+//                                 out after `rawTimeoutMs`. 20 ms after an error or a closed connection, it asks another broker (never the
+//                                 faulted one) for the coordinator. It shows the broker's share of the outage, without client backoff.
+// The other two groups advance their generation or epoch once before and once after each fault.
 //
-// What is measured, per member, after a signal at time S: the longest time without an acknowledged commit between S and the end of the round's
-// first part (before the node comes back); the figure is from S to the end of that silence, the worst of a group's members. Commits of which
-// the answer was under way when the coordinator died do not end it. A SIGSTOPped broker answers nothing and closes nothing: there the time
-// after which a client gives up on a request is part of every figure (request.timeout.ms of Java's: 1,000 ms, `rawTimeoutMs`: 250 ms), twice when
-// the client then asks that broker, of all, for the coordinator.
+// The measurement, for a signal at time S: find each member's longest interval without an acknowledged commit between S and the node's
+// return. The figure is the time from S to the end of that interval, for the group's worst member. Responses that were in flight when the
+// coordinator died do not end the interval. A broker under SIGSTOP neither responds nor closes connections, so those figures include the
+// client's request timeout (1,000 ms for Java, 250 ms for raw clients). They include it twice if the client then asks the paused broker for
+// the coordinator.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
@@ -35,7 +35,10 @@ const topic = 'load'
 
 /** @typedef {{ begin: number, end: number }} Span */
 
-/** The longest time without one of the instants between two others. @param {number[]} times ascending @param {number} from @param {number} to @returns {Span} */
+/**
+ * The longest interval between `from` and `to` that contains none of `times`.
+ * @param {number[]} times ascending @param {number} from @param {number} to @returns {Span}
+ */
 export function longestSilence(times, from, to) {
   const within = [from, ...times.filter((time) => time > from && time < to), to]
   let longest = { begin: from, end: from }
@@ -45,7 +48,7 @@ export function longestSilence(times, from, to) {
   return longest
 }
 
-/** A bare member that commits in a loop and keeps books like a Java member. */
+/** A raw protocol client that commits in a loop and reports the same events as a Java member. */
 class RawWitness {
   /** @param {Account} account @param {string} name @param {ClassicMember | ConsumerMember} member */
   constructor(account, name, member) {
@@ -63,11 +66,15 @@ class RawWitness {
 
   async start() {
     if (this.member instanceof ClassicMember) await patiently(() => this.enter())
-    else await until(`${this.name} is in`, async () => (await beatAll(this.member)) && this.member.ownedNames.length === partitions.length)
+    else
+      await until(
+        `${this.name} has joined`,
+        async () => (await beatAll(this.member)) && this.member.ownedNames.length === partitions.length,
+      )
     this.done = this.run()
   }
 
-  /** With the patience that a join needs. */
+  /** Joins with a longer request timeout. */
   async enter() {
     const { link } = this.member
     link.requestTimeoutMs = turnTimeoutMs
@@ -108,7 +115,7 @@ class RawWitness {
     }
   }
 
-  /** What must not come, whatever happens to the coordinator. @param {number} error */
+  /** Records errors that a coordinator failover must never cause. @param {number} error */
   judge(error) {
     const name = errorName(error)
     if (
@@ -143,7 +150,10 @@ async function beatAll(member) {
   return true
 }
 
-/** @typedef {{ signal: string, victim: number, wasController: boolean, gapsMs: Record<string, number>, moved: number }} Round `gapsMs` by kind of witness */
+/**
+ * @typedef {{ signal: string, victim: number, wasController: boolean, gapsMs: Record<string, number>, moved: number }} Round
+ * `gapsMs` is keyed by kind of client.
+ */
 
 export class CoordinatedGroups {
   /** @param {Awaited<ReturnType<typeof startCluster>>} cluster */
@@ -153,7 +163,7 @@ export class CoordinatedGroups {
     this.java = new Java()
     this.members = new MemberProcess(this.account)
     const first = 'failover-java-classic'
-    /** Kind of witness → its group. */
+    /** Group id by kind of client. */
     this.groups = {
       'java classic': first,
       'java consumer': groupBeside('failover-java-consumer', first),
@@ -227,28 +237,28 @@ export class CoordinatedGroups {
     })
   }
 
-  /** A new generation of one group, a new epoch of another: each above the one before. */
+  /** Advances one group's generation and another group's epoch, and checks that both increase. */
   async turn() {
     this.turns += 1
     const before = { generation: this.turning.generation, epoch: this.epochs.epoch }
     await patiently(() => this.turning.enter())
     if (this.turns > 1) this.epochs.subscribe(this.turns % 2 === 0 ? [topic, 'no-such-topic'] : [topic])
-    // at most one assignment per group.consumer.assignment.interval.ms: the new epoch may take a second
+    // The new epoch may take a second, because of group.consumer.assignment.interval.ms
     await patiently(async () => {
       await beatAll(this.epochs)
-      if (this.epochs.epoch < before.epoch) this.problems.push(`after epoch ${before.epoch} came ${this.epochs.epoch}`)
+      if (this.epochs.epoch < before.epoch) this.problems.push(`the epoch decreased from ${before.epoch} to ${this.epochs.epoch}`)
       if (this.epochs.epoch === before.epoch) throw new Error(`still in epoch ${before.epoch}`)
     })
     if (this.turning.generation <= before.generation)
-      this.problems.push(`after generation ${before.generation} came ${this.turning.generation}`)
+      this.problems.push(`generation ${before.generation} was followed by ${this.turning.generation}`)
   }
 
-  /** The members of a kind of witness. @param {string} kind */
+  /** The member names for a kind of client. @param {string} kind */
   names(kind) {
     return [...this.account.members].filter(([, { group }]) => group === this.groups[kind]).map(([name]) => name)
   }
 
-  /** The acknowledgements of each member. @param {string} kind @returns {Map<string, number[]>} */
+  /** Each member's acknowledgement times. @param {string} kind @returns {Map<string, number[]>} */
   acks(kind) {
     /** @type {Map<string, number[]>} */
     const found = new Map(this.names(kind).map((name) => [name, []]))
@@ -256,7 +266,7 @@ export class CoordinatedGroups {
     return found
   }
 
-  /** Waits until every member has had a commit acknowledged that it sent after an instant. @param {number} micros */
+  /** Waits until every member has an acknowledged commit that it sent after `micros`. @param {number} micros */
   async resumed(micros) {
     const names = Object.keys(this.groups).flatMap((kind) => this.names(kind))
     await until('all members commit again', () => names.every((name) => this.account.hasCommittedSince(name, micros)), {
@@ -265,8 +275,9 @@ export class CoordinatedGroups {
   }
 
   /**
-   * One round: hit the coordinator, wait until every member commits again, bring the node back, wait until it is in sync.
-   * @param {'SIGKILL' | 'SIGSTOP' | 'SIGTERM'} signal @param {'controller' | 'other' | 'any'} [role] whether the coordinator is to be the active controller as well
+   * One round: signals the coordinator, waits until every member commits again, brings the node back and waits until it is in the ISR.
+   * @param {'SIGKILL' | 'SIGSTOP' | 'SIGTERM'} signal
+   * @param {'controller' | 'other' | 'any'} [role] whether the coordinator should also be the active controller
    * @returns {Promise<Round>}
    */
   async round(signal, role = 'any') {
@@ -278,9 +289,13 @@ export class CoordinatedGroups {
     const begin = nowMicros()
     this.cluster.signal(node, signal)
     if (signal === 'SIGTERM') await node.waitDown()
-    await until('another broker coordinates', async () => (await coordinatorOf(this.cluster, this.groups['java classic'])).id !== node.id, {
-      everyMs: 50,
-    })
+    await until(
+      'another broker is the coordinator',
+      async () => (await coordinatorOf(this.cluster, this.groups['java classic'])).id !== node.id,
+      {
+        everyMs: 50,
+      },
+    )
     await this.resumed(nowMicros())
     await this.turn()
     await sleep(settleMs)
@@ -297,13 +312,16 @@ export class CoordinatedGroups {
     return { signal, victim: node.id, wasController, gapsMs, moved }
   }
 
-  /** Makes the active controller, or another broker, the coordinator: first among the replicas, and then elected. @param {'controller' | 'other'} role */
+  /**
+   * Moves the coordinator to the active controller or away from it, by reordering the replicas and electing the preferred leader.
+   * @param {'controller' | 'other'} role
+   */
   async place(role) {
     const { cluster } = this
     const name = '__consumer_offsets'
     const number = offsetsPartition(this.groups['java classic'])
     await until(
-      `the coordinator is ${role === 'controller' ? 'the active controller' : 'another than the active controller'}`,
+      `the coordinator is ${role === 'controller' ? 'the active controller' : 'not the active controller'}`,
       async () => {
         const controller = (await cluster.activeController()).id
         const { leader, replicas } = (await cluster.partitions(name))[number]
@@ -333,7 +351,7 @@ export class CoordinatedGroups {
     return Math.max(...[...this.acks(kind).values()].map((times) => longestSilence(times, begin, end).end - begin)) / 1000
   }
 
-  /** Ends the load; what is wrong, in words. @returns {Promise<string[]>} */
+  /** Stops the workload and describes all violations. @returns {Promise<string[]>} */
   async verify() {
     for (const raw of this.raws) await raw.stop()
     await this.members.close()
@@ -346,7 +364,7 @@ export class CoordinatedGroups {
     return [
       ...this.problems,
       ...Object.entries(errors).map(([error, count]) => `${count} × ${error}`),
-      ...this.raws.flatMap(({ name, refused }) => refused.map((error) => `${name} was refused: ${error}`)),
+      ...this.raws.flatMap(({ name, refused }) => refused.map((error) => `${name} got ${error}`)),
       ...new Set(Object.values(this.groups).flatMap((group) => this.account.breaches(group, partitions).map((it) => `${group}: ${it}`))),
     ]
   }
@@ -361,7 +379,7 @@ export class CoordinatedGroups {
   }
 }
 
-/** Again and again while the coordinator is looked for. @param {() => Promise<unknown>} what */
+/** Retries `what` until the coordinator is reachable. @param {() => Promise<unknown>} what */
 async function patiently(what) {
-  await until('the coordinator answers', async () => (await what(), true), { timeoutMs: resumeTimeoutMs, everyMs: rawAgainMs })
+  await until('the coordinator responds', async () => (await what(), true), { timeoutMs: resumeTimeoutMs, everyMs: rawAgainMs })
 }

@@ -1,22 +1,24 @@
-// The broker that coordinates is killed or stopped while members commit without pause: they go on within a moment, keep what they have, and
-// nothing that was acknowledged is lost. A few rounds; `node test/groups/measure.mjs` gives the figures of many.
+// Kills or pauses the coordinator while members commit continuously. Commits must resume quickly, members must keep their partitions, and
+// no acknowledged commit may be lost. This runs a few rounds; `node test/groups/measure.mjs` measures many.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
 import { CoordinatedGroups, longestSilence } from './failing.mjs'
 
-/** Beyond these nothing is slow, it hangs: how long it takes is told here and judged by measure.mjs. Apache Kafka waits for its session timeout. */
+/**
+ * These limits only detect a hang. The test reports durations, and measure.mjs evaluates them. Apache Kafka waits for its session timeout.
+ */
 const limitsMs =
   underTest === 'kafka' ? { SIGKILL: 30_000, SIGSTOP: 40_000, SIGTERM: 10_000 } : { SIGKILL: 8000, SIGSTOP: 12_000, SIGTERM: 8000 }
 
-test('the longest silence between two instants', () => {
+test('longestGap finds the longest interval without an event', () => {
   assert.deepEqual(longestSilence([10, 20, 50, 60, 200], 15, 100), { begin: 60, end: 100 })
   assert.deepEqual(longestSilence([10, 20, 50, 60, 200], 15, 65), { begin: 20, end: 50 })
   assert.deepEqual(longestSilence([], 1, 5), { begin: 1, end: 5 })
 })
 
-describe('failover of the coordinator', { skip: without('java') }, () => {
+describe('coordinator failover', { skip: without('java') }, () => {
   /** @type {CoordinatedGroups} */
   let groups
   before(async () => {
@@ -30,21 +32,20 @@ describe('failover of the coordinator', { skip: without('java') }, () => {
     ['SIGSTOP', 'any'],
     ['SIGTERM', 'any'],
   ])) {
-    const who =
-      role === 'controller' ? 'that is the active controller as well' : role === 'other' ? 'that is not the active controller' : ''
-    test(`a coordinator ${who}${who === '' ? '' : ' '}gets ${signal}: commits go on and members keep what they have`, async (t) => {
+    const who = role === 'controller' ? 'that is also the active controller' : role === 'other' ? 'that is not the active controller' : ''
+    test(`a coordinator ${who}${who === '' ? '' : ' '}gets ${signal}: commits resume and members keep their partitions`, async (t) => {
       const { gapsMs, moved } = await groups.round(signal, role)
       t.diagnostic(
         Object.entries(gapsMs)
           .map(([kind, ms]) => `${kind} ${ms.toFixed(0)} ms`)
           .join(', '),
       )
-      assert.equal(moved, 0, 'partitions were taken away or given')
+      assert.equal(moved, 0, 'partitions were revoked or assigned')
       for (const [kind, ms] of Object.entries(gapsMs)) assert.ok(ms <= limitsMs[signal], `${kind}: ${ms} ms`)
     })
   }
 
-  test('after all that no committed offset is lost, and no generation or epoch has gone back', async () => {
+  test('after all rounds, no committed offset is lost and no generation or epoch has decreased', async () => {
     assert.deepEqual(await groups.verify(), [])
   })
 })

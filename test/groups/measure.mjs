@@ -1,7 +1,7 @@
-// The figures of a coordinator's failover: many rounds of each signal under members that commit without pause.
+// Measures coordinator failover over many rounds of each signal, while members commit continuously.
 //   node test/groups/measure.mjs [--rounds 30] [--signals KILL,STOP] [--json FILE]
-// CLUSTER=kafka measures Apache Kafka in the same way. What exactly is measured stands at the head of failing.mjs. Prints a table; the exit
-// status says whether a commit was lost, an epoch went back or a partition was moved.
+// CLUSTER=kafka measures Apache Kafka in the same way. The header of coordinator-failover.mjs defines the measurement. Prints a table, and
+// exits with status 1 if a commit was lost, an epoch decreased or a partition moved.
 import { writeFileSync } from 'node:fs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { underTest } from '../rig/cluster.mjs'
@@ -19,20 +19,20 @@ function quantile(numbers, share) {
 }
 
 /**
- * Members that commit without pause fill the log of the offsets faster than any real ones, and who takes over reads all of it: after so many rounds
- * (some 25,000 records) a new cluster is begun.
+ * Continuous commits grow the offsets log faster than real workloads do, and a new coordinator loads all of it. So a new cluster is started
+ * after this many rounds (about 25,000 records).
  */
 const roundsOnOneCluster = 10
-/** From when on a round is told in full. */
+/** A round slower than this is printed in full. */
 const limitsMs = { KILL: 1500, STOP: 3500, TERM: 1500 }
 const ms = (value) => value.toFixed(0).padStart(8)
 const rows = []
 const failures = []
 let commits = 0
 process.stdout.write(
-  `${underTest}; Java's clients give up on a request after ${requestTimeoutMs} ms, the bare ones after ${rawTimeoutMs} ms\n${'signal'.padEnd(8)} ${'witness'.padEnd(14)}  rounds      p50      p99      max   (ms until commits go on)\n`,
+  `${underTest}; request timeouts: ${requestTimeoutMs} ms for Java clients, ${rawTimeoutMs} ms for raw clients\n${'signal'.padEnd(8)} ${'client'.padEnd(14)}  rounds      p50      p99      max   (ms until commits resume)\n`,
 )
-/** Every second round hits a coordinator that is the active controller as well. A round that is too slow is told with what the brokers say. */
+/** In every second round, the coordinator is also the active controller. A slow round is printed with the brokers' logs. */
 async function round(groups, number, signal) {
   const it = await groups.round(`SIG${signal}`, number % 2 === 0 ? 'controller' : 'other')
   if (underTest === 'odradek' && Math.max(...Object.values(it.gapsMs)) > limitsMs[signal])
@@ -41,7 +41,7 @@ async function round(groups, number, signal) {
 }
 
 /**
- * Rounds on one cluster, and the verdict on all its commits.
+ * Runs rounds on one cluster, and then verifies all its commits.
  * @param {string} signal @param {number} count
  */
 async function rounds(signal, count) {
@@ -78,8 +78,8 @@ for (const signal of values.signals.split(',').filter((it) => it !== '')) {
   rows.push({ signal, rounds: all })
 }
 process.stdout.write(
-  `${commits} commits acknowledged; ${failures.length === 0 ? 'none lost or moved back, no generation or epoch gone back' : 'see below'}\n`,
+  `${commits} commits acknowledged; ${failures.length === 0 ? 'none was lost or moved back, and no generation or epoch decreased' : 'see below'}\n`,
 )
 if (values.json !== undefined) writeFileSync(values.json, JSON.stringify({ underTest, rows, failures }, null, 2))
-if (failures.length > 0) process.stdout.write(`\nBroken promises:\n${failures.slice(0, 30).join('\n')}\n`)
+if (failures.length > 0) process.stdout.write(`\nViolations:\n${failures.slice(0, 30).join('\n')}\n`)
 process.exit(failures.length > 0 ? 1 : 0)

@@ -1,23 +1,22 @@
-// Committed offsets as a register: is there an order of all operations on one (group, partition) that a single copy of the offset, updated and
-// read one operation at a time, could have gone through, in which each operation lies between its request and its answer?
-// (Linearizability after Herlihy and Wing; the search is that of Wing and Gong with Lowe's memory of states.)
+// Checks that the operations on one committed offset (group, partition) are linearizable: some sequential order, with each operation
+// between its request and its response, must explain all reads. (Herlihy and Wing's definition; Wing and Gong's search with Lowe's
+// memoization.)
 //
 // A history is a list of operations:
 //   { kind: 'write', value, begin, end }            acknowledged
-//   { kind: 'write', value, begin, end: Infinity }  its answer never came or said nothing sure: it may have happened once, at any time after
-//                                                   its beginning, or never
-//   { kind: 'read', value, begin, end }             answered
-// A write that was refused for sure is no part of the history; a read without an answer neither. Times are any one clock's.
+//   { kind: 'write', value, begin, end: Infinity }  unknown outcome: it took effect once, at any time after `begin`, or never
+//   { kind: 'read', value, begin, end }             completed
+// Writes that certainly failed and reads without a response are left out. All times come from one clock.
 
 /** @typedef {{ kind: 'write' | 'read', value: number, begin: number, end: number, by?: string }} Operation */
 
-/** What is read where nothing was written. */
+/** The value of a register that was never written. */
 export const nothing = -1
 
 /**
  * @param {readonly Operation[]} history
- * @returns {{ ok: true } | { ok: false, stuck: readonly Operation[], value: number }} `stuck`: the operations of which none could be next,
- *   at the furthest point that the search came to, and the value there
+ * @returns {{ ok: true } | { ok: false, stuck: readonly Operation[], value: number }} On failure, `stuck` holds the candidate operations
+ *   at the furthest point that the search reached, and `value` the register's value there
  */
 export function linearizable(history, initial = nothing) {
   const sure = history.filter(({ end }) => end !== Infinity).sort((a, b) => a.begin - b.begin || a.end - b.end)
@@ -26,7 +25,9 @@ export function linearizable(history, initial = nothing) {
   return search.run()
 }
 
-/** Where the search is: all sure operations before `low` and those in `ahead` are done, so are the unsure ones in `used`. */
+/**
+ * A search state. The completed operations before `low` and in `ahead` have been applied, and so have the indeterminate writes in `used`.
+ */
 class Place {
   /** @param {number} low @param {readonly number[]} ahead ascending @param {readonly number[]} used ascending @param {number} value */
   constructor(low, ahead, used, value) {
@@ -65,7 +66,7 @@ class Search {
     return { ok: /** @type {const} */ (false), stuck, value: this.furthest.value }
   }
 
-  /** The sure operations that may be next: no other one ended before they began. @param {Place} place */
+  /** The completed operations that may come next: no remaining operation ended before they began. @param {Place} place */
   candidates({ low, ahead }) {
     const found = []
     let ends = Infinity
@@ -77,7 +78,7 @@ class Search {
     return found.filter((index) => this.sure[index].begin <= ends)
   }
 
-  /** A read of the present value can be next without any loss; so all of them are. @param {Place} place */
+  /** Applies all candidate reads of the current value, which never rules out a valid order. @param {Place} place */
   readAll(place) {
     let here = place
     for (;;) {
@@ -103,7 +104,7 @@ class Search {
     return this.candidates(place).flatMap((index) => {
       const { kind, value, end } = this.sure[index]
       if (kind === 'write') return [this.done(place, index, value)]
-      // an unsure write need not have happened before somebody read it
+      // An indeterminate write needs to take effect only when a read returns its value
       const source = this.unsure.findIndex((it, at) => it.value === value && it.begin <= end && !place.used.includes(at))
       if (source < 0) return []
       return [
@@ -119,8 +120,8 @@ class Search {
 }
 
 /**
- * What is wrong with a history in plain words, where consumers only ever go forward: an acknowledged commit below one that was acknowledged
- * before it began, and a read below that. Linearizability does not forbid the first, an owner that kept its place does.
+ * Describes commits and reads below an offset that was acknowledged before they began. Linearizability allows such a commit, but a consumer
+ * that only moves forward never sends one.
  * @param {readonly Operation[]} history @returns {string[]}
  */
 export function backwardSteps(history) {

@@ -1,20 +1,19 @@
-// Runs a sequence of requests (data of sequences/*.mjs) against a cluster of one node and writes down what came back, without what chance,
-// the clock or the machine decide: ids that the broker makes become the names under which the sequence saved them, lists of structs are
-// put in order, hosts and ports are dropped.
+// Runs a sequence of requests (from sequences/*.mjs) against a single-node cluster and returns the normalized responses. Generated ids are
+// replaced with the names under which the sequence saved them, lists are sorted, and hosts and ports are dropped.
 //
-// A step is one of
-//   { call, version, body }   a request and its answer; further keys:
-//       on: 'b'               the connection it goes over (its own for each name; 'a' when absent)
-//       client: 'name'        its client id
-//       save: { m1: 'path' }  remembers a value of the answer (a dotted path); '$m1' in a later body stands for it
-//       until: { path, is | not }   asked again until it is so: for what the broker does by and by. Only the last answer counts
-//       park: true            the answer is not waited for; a later { take: 'b' } does
-//       omit: ['field']       fields of the answer (anywhere in it) that may differ
-//       apart: 'why'          we do not answer as Kafka does, and why; it is asked for what follows
-//   { take: 'b', save }       the answer of the request that is parked on a connection
-//   { pauseMs }               time passes
-// In bodies '@' at the start of a string stands for the sequence's own prefix of group ids, '$name' for a saved value, '#topic' for the id
-// of a topic of the fixture, '#none' for a topic id that does not exist.
+// A step is one of:
+//   { call, version, body }   A request and its response. Optional keys:
+//       on: 'b'                     the connection to use, one per name; 'a' by default
+//       client: 'name'              the client id
+//       save: { m1: 'path' }        saves a response field (a dotted path); later bodies refer to it as '$m1'
+//       until: { path, is | not }   repeats the request until the condition holds; only the last response counts
+//       park: true                  does not wait for the response; a later { take: 'b' } does
+//       omit: ['field']             response fields, at any depth, that may differ
+//       differs: 'why'              the response deliberately differs from Kafka's and is not compared; later steps need the request
+//   { take: 'b', save }       The response to the request that is parked on a connection.
+//   { pauseMs }               Waits.
+// In bodies, a leading '@' stands for the sequence's group id prefix, '$name' for a saved value, '#topic' for the id of a fixture topic,
+// and '#none' for a topic id that does not exist.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { underTest } from '../rig/cluster.mjs'
 import { apis, connect } from '../rig/wire.mjs'
@@ -25,10 +24,10 @@ const untilTimeoutMs = 15_000
 const replyTimeoutMs = 20_000
 export const missingTopicId = 'b2RyYWRlay1taXNzaW5nLQ'
 
-/** Topics that every sequence may use: name → partitions. */
+/** The fixture topics that every sequence may use, with their partition counts. */
 export const topics = { t1: 1, t2: 2, t4: 4, other: 1, 'regex-a': 1, 'regex-b': 1 }
 
-/** What a broker's settings must be for the sequences; the same for both kinds of cluster. */
+/** The broker settings that the sequences need, for both Kafka and Odradek. */
 export const properties = {
   'auto.create.topics.enable': 'false',
   'group.initial.rebalance.delay.ms': 50,
@@ -39,7 +38,7 @@ export const properties = {
   'group.consumer.min.session.timeout.ms': 1000,
   'group.consumer.min.heartbeat.interval.ms': 200,
   'group.consumer.assignment.interval.ms': 0,
-  // an internal setting of Kafka's: it is to compute assignments at once, as we do
+  // An internal Kafka setting that makes it compute assignments synchronously, as Odradek does
   ...(underTest === 'kafka' ? { 'group.consumer.assignor.offload.enable': 'false' } : {}),
   'offsets.topic.num.partitions': 5,
   'offsets.topic.replication.factor': 1,
@@ -66,7 +65,7 @@ class Connections {
 
   async close() {
     for (const wire of this.open.values()) (await wire).close()
-    // what is left unanswered ends with its connection
+    // Pending requests fail when their connection closes
     await Promise.allSettled(this.parked.values())
   }
 }
@@ -85,7 +84,7 @@ class Replay {
     this.saved = new Map()
   }
 
-  /** A body with the names in it replaced. @param {any} value @returns {any} */
+  /** Replaces the placeholders in a request body. @param {any} value @returns {any} */
   resolve(value) {
     if (typeof value === 'string') return this.resolveString(value)
     if (Array.isArray(value)) return value.map((it) => this.resolve(it))
@@ -99,7 +98,7 @@ class Replay {
     if (text === '#none') return missingTopicId
     if (text.startsWith('#')) return this.topicIds[text.slice(1)] ?? text
     if (!text.startsWith('$')) return text
-    if (!this.saved.has(text.slice(1))) throw new Error(`nothing is saved as ${text}`)
+    if (!this.saved.has(text.slice(1))) throw new Error(`no value was saved as ${text}`)
     return this.saved.get(text.slice(1))
   }
 
@@ -124,7 +123,7 @@ class Replay {
   /** @param {string} name */
   take(name) {
     const answer = this.connections.parked.get(name)
-    if (answer === undefined) throw new Error(`nothing is parked on ${name}`)
+    if (answer === undefined) throw new Error(`no request is parked on connection ${name}`)
     this.connections.parked.delete(name)
     return answer
   }
@@ -162,12 +161,12 @@ class Replay {
       names: this.names(),
       omit: new Set(['host', 'port', 'throttleTimeMs', ...(step.omit ?? [])]),
     })
-    // other sequences run beside this one
+    // Other sequences run concurrently, so drop their groups
     if (step.call === 'listGroups') found.groups = found.groups.filter((it) => it.groupId.startsWith('@'))
     return found
   }
 
-  /** What to call a value: pairs, the longest first. @returns {[string, string][]} */
+  /** Pairs of a value and its placeholder, in the order in which they are replaced. @returns {[string, string][]} */
   names() {
     const saved = [...this.saved].filter(([, value]) => typeof value === 'string' && value.length >= 20)
     const ids = Object.entries(this.topicIds)
@@ -182,12 +181,12 @@ class Replay {
 
 const uuid = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 
-/** What an id looks like without what is random in it. @param {string} value */
+/** The shape of an id, without its random part. @param {string} value */
 function form(value) {
   return value.replace(uuid, 'uuid').replace(/^[\w-]{22}$/, 'id of 22')
 }
 
-/** Long names with their length in place of their middle. @param {string} text */
+/** Masks UUIDs, and abbreviates long runs of one character. @param {string} text */
 const short = (text) => text.replace(uuid, 'uuid').replace(/(.)\1{99,}/gu, (run, one) => `${one} × ${run.length}`)
 
 /** @typedef {{ names: [string, string][], omit: Set<string> }} Rules */
@@ -203,7 +202,7 @@ function normalise(value, rules) {
   return Object.fromEntries(kept.map(([key, it]) => [key, key === 'memberId' ? madeId(normalise(it, rules)) : normalise(it, rules)]))
 }
 
-/** An id that Kafka made by the consumer protocol, and that no step saved. @param {any} id */
+/** Masks a member id that the consumer protocol generated and no step saved. @param {any} id */
 const madeId = (id) => (typeof id === 'string' && /^[\w-]{22}$/.test(id) ? 'id of 22' : id)
 
 /** @param {any[]} list @param {Rules} rules */
@@ -217,8 +216,8 @@ function normaliseList(list, rules) {
 
 /**
  * Runs a sequence.
- * @param {number} port @param {Sequence} sequence @param {string} prefix of its group ids @param {Record<string, string>} topicIds
- * @returns {Promise<any[]>} the answer of each step that has one
+ * @param {number} port @param {Sequence} sequence @param {string} prefix for its group ids @param {Record<string, string>} topicIds
+ * @returns {Promise<any[]>} the response of each step that has one
  */
 export async function replay(port, sequence, prefix, topicIds) {
   const run = new Replay(port, prefix, topicIds)
@@ -238,7 +237,7 @@ export async function replay(port, sequence, prefix, topicIds) {
   }
 }
 
-/** Makes the topics of the fixture. @param {number} port @returns {Promise<Record<string, string>>} their ids by name */
+/** Creates the fixture topics. @param {number} port @returns {Promise<Record<string, string>>} their ids by name */
 export async function makeTopics(port) {
   const wire = await connect(port)
   try {
@@ -250,7 +249,7 @@ export async function makeTopics(port) {
   }
 }
 
-/** How a request is told in the file of answers. @param {any} step */
+/** The text that identifies a request in kafka-answers.json. @param {any} step */
 export function describeStep(step) {
   if (step.take !== undefined) return `the answer parked on ${step.take}`
   const name = apis[step.call]?.name ?? step.call

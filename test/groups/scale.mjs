@@ -1,6 +1,6 @@
-// Groups at the sizes that this machine is to bear: a thousand members in one group, a thousand groups, a hundred members that rebalance.
+// Measures groups at scale: 1,000 members in one group, 1,000 groups, and rebalances of 100 members.
 //   node test/groups/scale.mjs [--members 1000] [--groups 1000] [--rebalancing 100] [--rounds 10]
-// CLUSTER=kafka measures Apache Kafka in the same way. What exactly is measured stands at the head of crowd.mjs.
+// CLUSTER=kafka measures Apache Kafka in the same way. The header of large-groups.mjs defines the measurements.
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster, underTest } from '../rig/cluster.mjs'
 import { ClassicCrowd, ConsumerCrowd, makeTopic, ManyGroups } from './crowd.mjs'
@@ -22,7 +22,7 @@ const say = (text) => process.stdout.write(`${text}\n`)
 const spread = (numbers) =>
   `p50 ${quantile(numbers, 0.5).toFixed(1)}, p99 ${quantile(numbers, 0.99).toFixed(1)}, max ${Math.max(...numbers).toFixed(1)} ms`
 
-// a thousand connections take their time, and the first generation is to be one of all members
+// The initial delay lets 1,000 members connect in time for the first generation
 const cluster = await startCluster({
   properties: {
     'group.initial.rebalance.delay.ms': initialDelayMs,
@@ -30,14 +30,14 @@ const cluster = await startCluster({
     'group.consumer.assignment.interval.ms': Number(process.env.ASSIGNMENT_INTERVAL_MS ?? 1000),
   },
 })
-const memory = () => say(`  memory of the brokers: ${cluster.nodes.map((node) => node.rssMiB().toFixed(0)).join(', ')} MiB`)
+const memory = () => say(`  broker memory: ${cluster.nodes.map((node) => node.rssMiB().toFixed(0)).join(', ')} MiB`)
 
 /** @param {number} size @param {number} times */
 async function classic(size, times) {
   const crowd = new ClassicCrowd(cluster, `classic-${size}`, 'crowd', 1000, size)
   const first = await crowd.rebalance()
   say(
-    `${size} classic members in one group: first generation, last join to all synced (it waits ${initialDelayMs} ms for more) ${first.lastJoinToSyncedMs.toFixed(0)} ms`,
+    `${size} classic members in one group: first generation, last join to all synced (with an initial delay of ${initialDelayMs} ms) ${first.lastJoinToSyncedMs.toFixed(0)} ms`,
   )
   const all = []
   for (let i = 0; i < times; i += 1) all.push(await crowd.rebalance())
@@ -46,7 +46,7 @@ async function classic(size, times) {
   )
   const began = performance.now()
   await crowd.beat()
-  say(`  a heartbeat of each: ${(performance.now() - began).toFixed(0)} ms`)
+  say(`  one heartbeat per member: ${(performance.now() - began).toFixed(0)} ms`)
   crowd.close()
 }
 
@@ -63,8 +63,8 @@ async function consumer(size) {
 /** @param {'classic' | 'consumer'} protocol */
 async function many(protocol) {
   const groups = new ManyGroups(cluster, `many-${protocol}`, 'single', Number(values.groups), protocol)
-  say(`${values.groups} ${protocol} groups of one member: all live and committed after ${(await groups.start()).toFixed(0)} ms`)
-  say(`  a commit in each, ten at a time: ${spread(await groups.commits(2))}`)
+  say(`${values.groups} ${protocol} groups of one member: all joined and committed after ${(await groups.start()).toFixed(0)} ms`)
+  say(`  one commit per group, ten at a time: ${spread(await groups.commits(2))}`)
   groups.close()
 }
 

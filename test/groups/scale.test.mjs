@@ -1,11 +1,11 @@
-// A hundred members rebalance, and two hundred groups live beside one another; how long it takes is told, and judged where the machine has nothing else
-// to do: `node test/groups/scale.mjs` does the same with thousands.
+// Rebalances 100 members and runs 200 groups side by side. Durations are reported but not checked, because that needs an idle machine.
+// `node test/groups/scale.mjs` measures larger sizes.
 import { after, before, describe, test } from 'node:test'
 import { startCluster, underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
 import { ClassicCrowd, ConsumerCrowd, makeTopic, ManyGroups } from './crowd.mjs'
 
-describe('groups of many', { skip: underTest === 'kafka' && without('java') }, () => {
+describe('groups at scale', { skip: underTest === 'kafka' && without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
   before(async () => {
@@ -20,7 +20,7 @@ describe('groups of many', { skip: underTest === 'kafka' && without('java') }, (
   })
   after(() => cluster?.stop())
 
-  test('a hundred classic members have their shares soon after the last join', async (t) => {
+  test('100 classic members get their assignments after the last join', async (t) => {
     const crowd = new ClassicCrowd(cluster, 'classic', 'crowd', 200, 100)
     await crowd.rebalance()
     const { lastJoinToSyncedMs } = await crowd.rebalance()
@@ -29,7 +29,7 @@ describe('groups of many', { skip: underTest === 'kafka' && without('java') }, (
     t.diagnostic(`${lastJoinToSyncedMs.toFixed(0)} ms`)
   })
 
-  test('a hundred members of a consumer group have their shares soon after the last has joined', async (t) => {
+  test('100 members of a consumer group get their assignments after the last join', async (t) => {
     const crowd = new ConsumerCrowd(cluster, 'consumer', 'crowd', 200, 100)
     const { lastJoinToStableMs } = await crowd.grow()
     await crowd.leave()
@@ -37,12 +37,12 @@ describe('groups of many', { skip: underTest === 'kafka' && without('java') }, (
   })
 
   for (const protocol of /** @type {const} */ (['classic', 'consumer'])) {
-    test(`two hundred ${protocol} groups of one member live and commit`, async (t) => {
+    test(`200 ${protocol} groups of one member join and commit`, async (t) => {
       const groups = new ManyGroups(cluster, `many-${protocol}`, 'single', 200, protocol)
       const ms = await groups.start()
       const latencies = await groups.commits(2)
       groups.close()
-      t.diagnostic(`all live after ${ms.toFixed(0)} ms; a commit took at most ${Math.max(...latencies).toFixed(1)} ms`)
+      t.diagnostic(`all joined after ${ms.toFixed(0)} ms; a commit took at most ${Math.max(...latencies).toFixed(1)} ms`)
     })
   }
 })

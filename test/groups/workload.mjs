@@ -1,13 +1,13 @@
-// Members of groups in Java processes of their own (test/java/…/GroupWorkload.java), to be closed, killed and stopped while they consume and
-// commit. What they tell goes to an Account.
+// Group members in separate Java processes (test/java/…/GroupWorkload.java), which tests close, kill and pause while they consume and
+// commit. Their events go to a `WorkloadHistory`.
 import { createInterface } from 'node:readline'
 import { log4j, javaClassPath } from '../rig/peers.mjs'
 import { spawnBound, until } from '../rig/processes.mjs'
 
-/** Microseconds of the system's monotonic clock, as Java's System.nanoTime. */
+/** Microseconds of the system's monotonic clock, which Java's System.nanoTime also uses. */
 export const nowMicros = () => Number(process.hrtime.bigint() / 1000n)
 
-/** The smallest settings with which members are lost and found within a test. */
+/** Broker settings with short timeouts, so that sessions expire and groups rebalance within a test. */
 export const briskBroker = {
   'group.initial.rebalance.delay.ms': 200,
   'group.min.session.timeout.ms': 1000,
@@ -17,7 +17,10 @@ export const briskBroker = {
   'group.consumer.heartbeat.interval.ms': 300,
 }
 
-/** A member's settings by protocol: sessions of 3 s as in `briskBroker`. @type {Record<'classic' | 'consumer', Record<string, string>>} */
+/**
+ * Consumer settings by protocol, with 3 s sessions as in `fastBrokerProperties`.
+ * @type {Record<'classic' | 'consumer', Record<string, string>>}
+ */
 export const protocols = {
   classic: {
     'group.protocol': 'classic',
@@ -32,7 +35,7 @@ export const protocols = {
 const jvmStartMs = 120_000
 const jvm = ['java', '-Xmx96m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
 
-/** A process with any number of members. */
+/** A Java process with any number of members. */
 export class MemberProcess {
   /** @param {import('./account.mjs').Account} account */
   constructor(account) {
@@ -43,14 +46,14 @@ export class MemberProcess {
     this.names = []
     this.stderr = ''
     const { stdin, stdout, stderr } = this.child
-    if (stdin === null || stdout === null || stderr === null) throw new Error('no pipes')
+    if (stdin === null || stdout === null || stderr === null) throw new Error('the child process has no stdio pipes')
     this.stdin = stdin
     stdin.on('error', () => {})
     stderr.on('data', (chunk) => {
       this.stderr = (this.stderr + String(chunk)).slice(-20_000)
     })
     createInterface({ input: stdout }).on('line', (line) => {
-      // the last line of a killed process may be cut off
+      // The last line of a killed process may be incomplete
       if (line.endsWith('}')) this.account.take(JSON.parse(line))
     })
     /** @type {Promise<void>} */
@@ -67,21 +70,21 @@ export class MemberProcess {
     this.stdin.write(`${JSON.stringify({ ...options, open: name })}\n`)
   }
 
-  /** Until all members ask for their groups: a busy machine takes its time to start a JVM, which is not the group's. */
+  /** Waits until all members have started, so that slow JVM start-up does not count against the group's timeouts. */
   begun() {
-    return until(`${this.names.join(', ')} have begun`, () => this.names.every((name) => this.account.hasBegun(name)), {
+    return until(`${this.names.join(', ')} have started`, () => this.names.every((name) => this.account.hasBegun(name)), {
       timeoutMs: jvmStartMs,
     })
   }
 
-  /** The members leave their groups in order. */
+  /** Closes the members, which leave their groups. */
   async close(timeoutMs = 30_000) {
     for (const name of this.names) this.stdin.write(`${JSON.stringify({ close: name })}\n`)
     await until(`${this.names.join(', ')} have left`, () => this.names.every((name) => this.account.hasEnded(name)), { timeoutMs })
     await this.end()
   }
 
-  /** SIGKILL: the members are gone without a word. */
+  /** SIGKILL: the members exit without leaving their groups. */
   async kill() {
     const at = nowMicros()
     this.child.kill('SIGKILL')

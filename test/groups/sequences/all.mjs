@@ -17,7 +17,7 @@ export const subjects = {
   'finding coordinators': findingCoordinators,
   joining,
   syncing,
-  'beating and leaving': beatingAndLeaving,
+  'heartbeats and leaving': beatingAndLeaving,
   'static members': staticMembers,
   committing,
   'fetching offsets': fetchingOffsets,

@@ -2,7 +2,7 @@ import { beat, describe, enter, join, leave, longest, stable, sync, versions } f
 
 export const beatingAndLeaving = [
   {
-    name: 'heartbeats, by every version',
+    name: 'Heartbeat in every version',
     steps: [
       ...enter('m1'),
       ...versions(0, 4).map((version) => beat({}, { version })),
@@ -13,7 +13,7 @@ export const beatingAndLeaving = [
     ],
   },
   {
-    name: 'heartbeats that are refused',
+    name: 'rejected heartbeats',
     steps: [
       beat({ groupId: '@-none', generationId: 1, memberId: 'who' }),
       beat({ groupId: '', generationId: 1, memberId: 'who' }),
@@ -38,7 +38,7 @@ export const beatingAndLeaving = [
     ],
   },
   {
-    name: 'leaving, by every version',
+    name: 'LeaveGroup in every version',
     steps: [
       ...versions(0, 2).flatMap((version) => [
         ...stable({ groupId: `@-${version}` }).map((step) => ({ ...step, body: { ...step.body, groupId: `@-${version}` } })),
@@ -53,7 +53,7 @@ export const beatingAndLeaving = [
     ],
   },
   {
-    name: 'leaves that are refused',
+    name: 'rejected LeaveGroup requests',
     steps: [
       leave([{ memberId: 'who' }], { groupId: '@-none' }),
       leave([], { groupId: '@-none' }),

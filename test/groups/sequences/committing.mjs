@@ -22,7 +22,7 @@ const asMember = { memberId: '$m1', generationIdOrMemberEpoch: '$generation' }
 
 export const committing = [
   {
-    name: 'a simple consumer commits and reads back, by every version',
+    name: 'a simple consumer commits and fetches in every version',
     steps: [
       ...versions(2, 9).flatMap((version) => [commit({ groupId: `@-${version}` }, { version }), fetch({ groupId: `@-${version}` })]),
       commit({ groupId: '@-10', topics: offsetsById({ 0: 10, 1: 11 }) }, { version: 10 }),
@@ -31,7 +31,7 @@ export const committing = [
     ],
   },
   {
-    name: 'commits of partitions and topics that are not there',
+    name: 'commits for unknown partitions and topics',
     steps: [
       commit({ topics: offsetsOf({ 0: 1, 7: 1 }) }),
       commit({ topics: offsetsOf({ 0: 1 }, 'nowhere') }),
@@ -49,13 +49,13 @@ export const committing = [
       commit({ topics: [{ name: 't4', partitions: [] }] }),
       commit(
         { topics: [...offsetsOf({ 0: 20 }), ...offsetsOf({ 0: 21 })] },
-        { apart: 'a topic that is named twice has one entry in our answer' },
+        { apart: 'Odradek returns one entry for a topic that is named twice' },
       ),
       fetch(),
     ],
   },
   {
-    name: 'odd offsets and epochs',
+    name: 'unusual offsets and leader epochs',
     steps: [
       commit({ topics: offsetsOf({ 0: -1 }) }),
       fetch(),
@@ -70,7 +70,7 @@ export const committing = [
     ],
   },
   {
-    name: 'metadata at its limit and above it',
+    name: 'metadata at and above the size limit',
     steps: [
       commit({ topics: offsetsOf({ 0: 1 }, 't4', { committedMetadata: 'm'.repeat(4096) }) }),
       commit({ topics: offsetsOf({ 1: 1 }, 't4', { committedMetadata: 'm'.repeat(4097) }) }),
@@ -87,7 +87,7 @@ export const committing = [
     ],
   },
   {
-    name: 'commits to group ids that are odd',
+    name: 'commits to unusual group ids',
     steps: [
       commit({ groupId: '' }),
       commit({ groupId: longest }),
@@ -99,7 +99,7 @@ export const committing = [
     ],
   },
   {
-    name: 'commits of members of a classic group',
+    name: 'commits by members of a classic group',
     steps: [
       commit({ groupId: '@-none', memberId: 'who', generationIdOrMemberEpoch: 1 }),
       commit({ groupId: '@-none', memberId: 'who', generationIdOrMemberEpoch: 1 }, { version: 8 }),
@@ -138,7 +138,7 @@ export const committing = [
     ],
   },
   {
-    name: 'a commit is a sign of life',
+    name: 'a commit renews the session',
     steps: [
       ...stable({ sessionTimeoutMs: 1000 }),
       { pauseMs: 600 },
@@ -152,7 +152,7 @@ export const committing = [
     ],
   },
   {
-    name: 'commits of members of a consumer group',
+    name: 'commits by members of a consumer group',
     steps: [
       ...consumer(),
       commit({ memberId: 'member-1', generationIdOrMemberEpoch: '$epoch' }),
@@ -175,7 +175,10 @@ export const committing = [
       fetch({ topics: null, memberId: 'member-1' }),
       fetch({ topics: null, memberId: 'who', memberEpoch: '$epoch' }),
       fetch({ topics: null, memberId: '', memberEpoch: -1 }),
-      fetch({ topics: null, memberId: null, memberEpoch: 4 }, { apart: 'Kafka fails with UNKNOWN_SERVER_ERROR, we say UNKNOWN_MEMBER_ID' }),
+      fetch(
+        { topics: null, memberId: null, memberEpoch: 4 },
+        { apart: 'Kafka fails with UNKNOWN_SERVER_ERROR; Odradek returns UNKNOWN_MEMBER_ID' },
+      ),
       cbeat({ memberEpoch: -1 }),
       commit({ memberId: 'member-1', generationIdOrMemberEpoch: '$epoch' }),
       commit(),
@@ -183,7 +186,7 @@ export const committing = [
     ],
   },
   {
-    name: 'a commit with an epoch before the present one is good for partitions that were assigned before it',
+    name: 'a commit with an older epoch is accepted for partitions that the member already owned',
     steps: [
       ...consumer(),
       cjoin({ memberId: 'member-2' }, { on: 'b', save: { epoch2: 'memberEpoch' } }),

@@ -1,11 +1,11 @@
 import { cbeat, cdescribe, cjoin, consumer, longest, owned } from './steps.mjs'
 
-/** Asked again until the member has an assignment. */
+/** Repeats the heartbeat until the member has an assignment. */
 const assigned = { until: { path: 'assignment', not: null } }
 
 export const consumerMembers = [
   {
-    name: 'heartbeats with bad fields',
+    name: 'heartbeats with invalid fields',
     steps: [
       cjoin({ groupId: '' }),
       cjoin({ groupId: ' ' }),
@@ -37,7 +37,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'fields are judged in an order',
+    name: 'the order of field validation',
     steps: [
       cjoin({
         groupId: '',
@@ -58,7 +58,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'no assignor may be named that is not there, at any time',
+    name: 'an unknown assignor is rejected in any heartbeat',
     steps: [
       cjoin({ serverAssignor: 'uniform' }, { save: { epoch: 'memberEpoch' } }),
       cbeat({ serverAssignor: 'nonsense' }),
@@ -68,7 +68,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a member joins, beats, changes its subscription and leaves',
+    name: 'a member joins, sends heartbeats, changes its subscription and leaves',
     steps: [
       ...consumer(),
       cbeat(),
@@ -89,7 +89,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'unknown members, stale epochs and future ones',
+    name: 'unknown members, and stale and future epochs',
     steps: [
       cbeat({ memberEpoch: 1 }),
       ...consumer(),
@@ -111,11 +111,11 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a member joins again with its own id and epoch 0',
+    name: 'a member rejoins with its own id and epoch 0',
     steps: [...consumer(), cjoin(), cjoin({ subscribedTopicNames: ['t1'] }, { save: { epoch: 'memberEpoch' } }), cdescribe()],
   },
   {
-    name: 'partitions move when their owner has let go of them',
+    name: 'partitions move after their owner revokes them',
     steps: [
       ...consumer(),
       cjoin({ memberId: 'member-2' }, { on: 'b', save: { epoch2: 'memberEpoch' } }),
@@ -135,7 +135,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'the range assignor, and the one most members ask for',
+    name: 'the range assignor, and selection of the most preferred assignor',
     steps: [
       cjoin({ serverAssignor: 'range', subscribedTopicNames: ['t4', 't2', 't1'] }, { save: { epoch: 'memberEpoch' } }),
       cbeat({ topicPartitions: owned({ t4: [0, 1, 2, 3], t2: [0, 1], t1: [0] }) }),
@@ -146,7 +146,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a consumer group that is full',
+    name: 'a full consumer group',
     steps: [
       cjoin({ memberId: 'member-1' }),
       cjoin({ memberId: 'member-2' }),
@@ -178,7 +178,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a member whose session ends is put out',
+    name: 'a member is removed when its session expires',
     steps: [
       {
         call: 'incrementalAlterConfigs',
@@ -209,7 +209,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a member that does not let go in its time is put out',
+    name: 'a member that does not revoke in time is removed',
     steps: [
       ...consumer({ rebalanceTimeoutMs: 700 }),
       cjoin({ memberId: 'member-2' }, { on: 'b', save: { epoch2: 'memberEpoch' } }),
@@ -221,7 +221,7 @@ export const consumerMembers = [
     ],
   },
   {
-    name: 'a rack and names at the length limits',
+    name: 'rack ids and names at the length limits',
     steps: [
       cjoin({ groupId: '@-1', memberId: longest }),
       cjoin({ groupId: '@-2', rackId: longest }),

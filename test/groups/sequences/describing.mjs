@@ -20,7 +20,7 @@ import {
 
 export const describing = [
   {
-    name: 'groups that are not there are described and deleted',
+    name: 'describing and deleting unknown groups',
     steps: [
       ...versions(0, 6).map((version) => describe(['@-none'], { version })),
       describe(['@-none', '']),
@@ -73,7 +73,7 @@ export const describing = [
     ],
   },
   {
-    name: 'a group that only commits',
+    name: 'a simple group',
     steps: [commit(), describe(), list(), cdescribe(), remove(), describe(), fetch({ topics: null })],
   },
   {
@@ -101,7 +101,7 @@ export const describing = [
     ],
   },
   {
-    name: 'two members of a consumer group while one has yet to let go',
+    name: 'two members of a consumer group during a revocation',
     steps: [
       ...consumer(),
       cjoin(
@@ -117,7 +117,7 @@ export const describing = [
     ],
   },
   {
-    name: 'what may be done to a group is told when it is asked for',
+    name: 'authorized operations are returned on request',
     steps: [
       ...enter('m1'),
       describe(['@', '@-none'], { version: 6, body: { groups: ['@', '@-none'], includeAuthorizedOperations: true } }),
@@ -131,7 +131,7 @@ export const describing = [
     steps: [commit(), describe(['@', '@']), cdescribe(['@', '@']), remove(['@', '@'])],
   },
   {
-    name: 'a deleted group begins again with its first generation',
+    name: 'a deleted group restarts at its first generation',
     steps: [...stable(), leave([{ memberId: '$m1' }]), ...enter('m1'), leave([{ memberId: '$m1' }]), remove(), ...enter('m1')],
   },
 ]

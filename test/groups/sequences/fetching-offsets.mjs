@@ -11,7 +11,7 @@ const partitions = (name, ...numbers) => ({ name, partitions: numbers.map((parti
 
 export const fetchingOffsets = [
   {
-    name: 'offsets of one group, by every version to 7',
+    name: 'offsets of one group in versions 1 to 7',
     steps: [
       commit(),
       ...versions(1, 7).map((version) => old(version)),
@@ -25,7 +25,7 @@ export const fetchingOffsets = [
     ],
   },
   {
-    name: 'offsets of several groups, by every version from 8',
+    name: 'offsets of several groups in versions 8 to 10',
     steps: [
       commit(),
       commit({ groupId: '@-b', topics: offsetsOf({ 0: 7 }, 't1') }),
@@ -83,7 +83,7 @@ export const fetchingOffsets = [
     ],
   },
   {
-    name: 'a classic member asks with its id and generation',
+    name: 'a classic member fetches with its id and generation',
     steps: [
       ...stable(),
       commit({ memberId: '$m1', generationIdOrMemberEpoch: '$generation' }),
@@ -93,7 +93,7 @@ export const fetchingOffsets = [
     ],
   },
   {
-    name: 'offsets are deleted',
+    name: 'deleting offsets',
     steps: [
       commit({ topics: offsetsOf({ 0: 1, 1: 1, 2: 1 }) }),
       wipe({ topics: [partitions('t4', 0, 3, 9)] }),

@@ -1,19 +1,19 @@
 import { longest, versions } from './steps.mjs'
 
 const find = (version, body, step = {}) => ({ call: 'findCoordinator', version, body, ...step })
-/** We say what is wrong with a type. */
+/** Odradek's message for an invalid key type differs from Kafka's. */
 const ownWords = { omit: ['errorMessage'] }
 
 export const findingCoordinators = [
   {
-    name: 'the coordinator of a group, by every version',
+    name: 'FindCoordinator for a group in every version',
     steps: [
       ...versions(0, 3).map((version) => find(version, { key: '@' })),
       ...versions(4, 6).map((version) => find(version, { coordinatorKeys: ['@', '@-b'] })),
     ],
   },
   {
-    name: 'keys that are odd',
+    name: 'unusual keys',
     steps: [
       find(0, { key: '' }),
       find(3, { key: '' }),

@@ -32,7 +32,7 @@ const interval = 'consumer.heartbeat.interval.ms'
 
 export const groupConfigs = [
   {
-    name: 'settings of a group are set, read and taken back',
+    name: 'setting, describing and deleting group configs',
     steps: [
       describeConfigs(),
       alter([[session, '46000']]),
@@ -48,7 +48,7 @@ export const groupConfigs = [
     ],
   },
   {
-    name: 'settings of a group that are refused',
+    name: 'rejected group configs',
     steps: [
       alter([['no.such.config', '1']]),
       alter([['retention.ms', '1']]),

@@ -1,23 +1,23 @@
 import { assignment, beat, both, describe, enter, join, leave, longest, range, subscription, sync, versions } from './steps.mjs'
 
 const brief = { rebalanceTimeoutMs: 1000 }
-/** When the leader does not come back Kafka takes any of the others. */
+/** If the leader does not rejoin, Kafka elects an arbitrary other member. */
 const anyLeader = ['leader', 'members']
 
 export const joining = [
   {
-    name: 'a member without an id is told one from version 4 on, and is let in at once before',
+    name: 'a member without an id gets MEMBER_ID_REQUIRED from version 4, and joins at once before',
     steps: versions(0, 9).flatMap((version) => [join({ groupId: `@-${version}` }, { version, save: { m1: 'memberId' } })]),
   },
   {
-    name: 'a member comes again with the id it was told, by every version',
+    name: 'a member rejoins with its assigned id in every version',
     steps: versions(4, 9).flatMap((version) => [
       join({ groupId: `@-${version}` }, { version, save: { m1: 'memberId' } }),
       join({ groupId: `@-${version}`, memberId: '$m1' }, { version, save: { generation: 'generationId' } }),
     ]),
   },
   {
-    name: 'joins that are refused outright',
+    name: 'invalid JoinGroup requests',
     steps: [
       join({ groupId: '' }),
       join({ sessionTimeoutMs: 999 }),
@@ -42,7 +42,7 @@ export const joining = [
     ],
   },
   {
-    name: 'session timeouts at their limits are taken',
+    name: 'session timeouts at the limits are accepted',
     steps: [
       join({ groupId: '@-low', sessionTimeoutMs: 1000 }),
       join({ groupId: '@-high', sessionTimeoutMs: 60_000 }),
@@ -64,7 +64,7 @@ export const joining = [
     ],
   },
   {
-    name: 'protocols that nobody has in common with the group',
+    name: 'protocols that the group does not support',
     steps: [
       ...enter('m1', { protocols: both() }),
       join({ protocols: [{ name: 'other', metadata: Buffer.alloc(0) }] }),
@@ -76,7 +76,7 @@ export const joining = [
     ],
   },
   {
-    name: 'the protocol that most members like best is chosen; the leader alone is told of the others',
+    name: 'the most preferred protocol is selected, and only the leader gets the member list',
     steps: [
       ...enter('m1', { protocols: both() }),
       sync({ assignments: [{ memberId: '$m1', assignment: assignment({ t4: [0, 1, 2, 3] }) }] }),
@@ -88,16 +88,16 @@ export const joining = [
     ],
   },
   {
-    name: 'a metadata that is no subscription is none of our business',
+    name: 'metadata that is not a subscription is passed through',
     steps: [
-      // not longer: a metadata that announces more topics than it has bytes leaves Kafka's join unanswered for ever
+      // Keep this short: Kafka never responds if the metadata declares more topics than it has bytes
       ...enter('m1', { protocols: [{ name: 'range', metadata: Buffer.from('no') }] }),
       sync({ assignments: [{ memberId: '$m1', assignment: Buffer.from('as well') }] }),
       describe(),
     ],
   },
   {
-    name: 'a subscription of every version is taken',
+    name: 'subscriptions of every version are accepted',
     steps: versions(0, 4).flatMap((version) =>
       enter('m1', {
         groupId: `@-${version}`,
@@ -106,7 +106,7 @@ export const joining = [
     ),
   },
   {
-    name: 'a group that is full takes nobody else',
+    name: 'a full group rejects new members',
     steps: [
       ...enter('m1', brief),
       sync(),
@@ -125,7 +125,7 @@ export const joining = [
     ],
   },
   {
-    name: 'while a group prepares, its places are for those who came first',
+    name: 'in PreparingRebalance, a full group admits the members that join first',
     steps: [
       ...enter('m1', brief),
       sync(),
@@ -141,8 +141,8 @@ export const joining = [
     ],
   },
   {
-    // what becomes of the first one is left open: Kafka never answers it
-    name: 'a second join takes the place of the first one of the same member',
+    // The first join is not compared, because Kafka never responds to it
+    name: "a member's second join replaces its first",
     steps: [
       ...enter('m1'),
       sync(),
@@ -154,7 +154,7 @@ export const joining = [
     ],
   },
   {
-    name: 'a follower that comes again with what it had is told the same; the leader begins a rebalance',
+    name: 'an unchanged follower gets the current generation, and the leader starts a rebalance',
     steps: [
       ...enter('m1'),
       join({ memberId: '$m1' }, { save: { generation: 'generationId' } }),
@@ -177,7 +177,7 @@ export const joining = [
     ],
   },
   {
-    name: 'a member that was told its id and does not come is forgotten after its session',
+    name: 'a pending member id expires after its session',
     steps: [
       join({ sessionTimeoutMs: 1000 }, { save: { m1: 'memberId' } }),
       { pauseMs: 1300 },
@@ -188,7 +188,7 @@ export const joining = [
     ],
   },
   {
-    name: 'who does not come back in time is no member of the next generation',
+    name: 'a member that does not rejoin in time is not in the next generation',
     steps: [
       ...enter('m1', { rebalanceTimeoutMs: 500 }),
       sync(),
@@ -201,7 +201,7 @@ export const joining = [
     ],
   },
   {
-    name: 'a member whose session ends is put out',
+    name: 'a member is removed when its session expires',
     steps: [
       ...enter('m1', { sessionTimeoutMs: 1000 }),
       sync(),

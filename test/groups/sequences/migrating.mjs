@@ -21,12 +21,12 @@ import {
 
 const shared = [{ memberId: '$m1', assignment: assignment({ t4: [0, 1, 2, 3] }) }]
 
-/** Which partitions a classic member is given goes by the hash of its id, which chance made. */
+/** A classic member's partitions depend on the hash of its random id. */
 const whoHasWhat = ['assignment', 'targetAssignment']
 
 export const migrating = [
   {
-    name: 'an empty classic group becomes a consumer group, and one again',
+    name: 'an empty classic group becomes a consumer group, and a classic group again',
     steps: [
       ...stable(),
       commit({ memberId: '$m1', generationIdOrMemberEpoch: '$generation' }),
@@ -38,7 +38,7 @@ export const migrating = [
       cbeat({ memberEpoch: -1 }),
       list(),
       join({}, { save: { m2: 'memberId' } }),
-      // Kafka tells the id before the group has become another
+      // Kafka returns the member id before it has converted the group
       { pauseMs: 150 },
       list(),
       join({ memberId: '$m2' }, { save: { generation: 'generationId' } }),
@@ -47,11 +47,11 @@ export const migrating = [
     ],
   },
   {
-    name: 'a group that only commits becomes a consumer group',
+    name: 'a simple group becomes a consumer group',
     steps: [commit(), ...consumer(), list(), fetch({ topics: null })],
   },
   {
-    name: 'a consumer joins a classic group; the classic member goes on',
+    name: 'a consumer-protocol member joins a classic group, and the classic member continues',
     steps: [
       ...enter('m1', { protocols: range() }),
       sync({ assignments: shared }),
@@ -113,7 +113,7 @@ export const migrating = [
     ],
   },
   {
-    name: 'a classic group whose members are no consumers does not become a consumer group',
+    name: 'a classic group whose members are not consumers is not upgraded',
     steps: [
       ...enter('m1', { protocolType: 'connect', protocols: [{ name: 'default', metadata: Buffer.from('x') }] }),
       sync({ protocolType: 'connect', protocolName: 'default' }),
@@ -131,7 +131,7 @@ export const migrating = [
     ],
   },
   {
-    name: 'a classic group that is too big does not become a consumer group',
+    name: 'a classic group that is too large is not upgraded',
     steps: [
       ...enter('m1'),
       join({}, { on: 'b', save: { m2: 'memberId' } }),
@@ -146,7 +146,7 @@ export const migrating = [
     ],
   },
   {
-    name: 'requests of the other kind of group',
+    name: 'requests for the other group type',
     steps: [
       ...consumer(),
       beat({ generationId: '$epoch', memberId: 'member-1' }),
@@ -161,7 +161,7 @@ export const migrating = [
     ],
   },
   {
-    name: 'a static classic member is replaced by a consumer of the same name',
+    name: 'a consumer-protocol member replaces a static classic member with the same instance id',
     steps: [
       join({ groupInstanceId: 'one' }, { save: { m1: 'memberId', generation: 'generationId' } }),
       sync({ groupInstanceId: 'one', assignments: shared }),

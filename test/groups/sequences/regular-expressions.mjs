@@ -1,13 +1,13 @@
 import { cbeat, cdescribe, cjoin } from './steps.mjs'
 
-/** Kafka looks for matching topics beside the request and tells of them, in another epoch, with a later heartbeat; we do it at once. */
+/** Kafka resolves a regex asynchronously and returns the result in a later heartbeat and epoch. Odradek resolves it at once. */
 const byAndBy = ['memberEpoch', 'groupEpoch', 'assignmentEpoch']
 const atFirst = [...byAndBy, 'assignment']
 
 const withRegex = (subscribedTopicRegex, rest = {}, step = {}) =>
   cjoin({ subscribedTopicNames: null, subscribedTopicRegex, ...rest }, { omit: atFirst, save: { epoch: 'memberEpoch' }, ...step })
 
-/** A heartbeat that says everything again, and is told its whole assignment again. */
+/** A full heartbeat, whose response contains the whole assignment. */
 const again = (subscribedTopicRegex, rest = {}, step = {}) =>
   cbeat(
     { rebalanceTimeoutMs: 10_000, subscribedTopicNames: null, subscribedTopicRegex, topicPartitions: [], ...rest },
@@ -34,9 +34,9 @@ const invalid = [
   ],
   ...['a*+', 'a*?+', 'a{2}*', '[[:alpha:', '\\x{110000}', '\\x', '\\u0041', '\\c', '\\e', '\\i', '(?#comment)'],
 ]
-/** The same error in other words. */
+/** These get the same error code as in Kafka, with a different message. */
 const ownWords = new Set([')', '\\x{110000}'])
-/** With how many of the two topics regex-a and regex-b each matches. */
+/** Valid regexes, each with the number of topics that it matches among regex-a and regex-b. */
 const valid = {
   'regex-.*': 2,
   '(?i)REGEX-A': 1,
@@ -68,7 +68,7 @@ const valid = {
   'regex-[\\D]': 2,
   'r{1}e{0,1000}gex-(a{,3}|b)': 1,
 }
-/** That match none of the topics. */
+/** Valid regexes that match no topic. */
 const idle = [
   'egex',
   '',
@@ -89,16 +89,16 @@ const idle = [
 
 export const regularExpressions = [
   {
-    name: 'regular expressions that are none',
+    name: 'invalid regular expressions',
     steps: [
       ...invalid.map((regex, index) =>
         withRegex(regex, { groupId: `@-${index}` }, ownWords.has(regex) ? { omit: [...atFirst, 'errorMessage'] } : {}),
       ),
-      withRegex('((a{100}){100}){100}', {}, { apart: 'we refuse what would take a million steps to match' }),
+      withRegex('((a{100}){100}){100}', {}, { apart: 'Odradek rejects a regex that expands to a million steps' }),
     ],
   },
   {
-    name: 'regular expressions that are some, and what they match',
+    name: 'valid regular expressions and their matches',
     steps: Object.entries(valid).flatMap(([regex, count], index) => [
       withRegex(regex, { groupId: `@-${index}` }),
       again(regex, { groupId: `@-${index}` }, { until: { path: 'assignment.topicPartitions.length', is: count } }),
@@ -119,7 +119,7 @@ export const regularExpressions = [
     ],
   },
   {
-    name: 'names and a regular expression together, and one for the other',
+    name: 'combining topic names with a regular expression, and removing it',
     steps: [
       withRegex('regex-a', { subscribedTopicNames: ['t1'] }),
       again('regex-a', { subscribedTopicNames: ['t1'] }, { until: { path: 'assignment.topicPartitions.length', is: 2 } }),
@@ -130,7 +130,7 @@ export const regularExpressions = [
     ],
   },
   {
-    name: 'an empty expression is no expression',
+    name: 'an empty regular expression means no regex subscription',
     steps: [
       cjoin({ subscribedTopicNames: null, subscribedTopicRegex: '' }),
       cjoin({ groupId: '@-2', subscribedTopicNames: [], subscribedTopicRegex: '' }),

@@ -9,13 +9,13 @@ const first = [
 
 export const staticMembers = [
   {
-    name: 'a static member is let in at once, by every version',
+    name: 'a static member joins with one request in every version',
     steps: versions(5, 9).map((version) =>
       join({ groupId: `@-${version}`, groupInstanceId: 'one' }, { version, save: { m1: 'memberId' } }),
     ),
   },
   {
-    name: 'a static member that begins again keeps its share, and the one before it is fenced',
+    name: 'a restarted static member keeps its assignment, and its old id is fenced',
     steps: [
       ...first,
       join({ groupInstanceId: 'one' }, { save: { m2: 'memberId', generation: 'generationId' } }),
@@ -38,7 +38,7 @@ export const staticMembers = [
     ],
   },
   {
-    name: 'a static leader that begins again is told to skip the assignment from version 9 on',
+    name: 'a restarted static leader must skip the assignment from version 9',
     steps: versions(7, 9).flatMap((version) => [
       join({ groupId: `@-${version}`, groupInstanceId: 'one' }, { version, save: { m1: 'memberId', generation: 'generationId' } }),
       sync({ groupId: `@-${version}`, groupInstanceId: 'one', assignments: share }),
@@ -46,7 +46,7 @@ export const staticMembers = [
     ]),
   },
   {
-    name: 'a static member that begins again with another protocol set begins a rebalance',
+    name: 'a static member that restarts with other protocols starts a rebalance',
     steps: [
       ...first,
       join({ groupInstanceId: 'one', protocols: both() }, { save: { m2: 'memberId', generation: 'generationId' } }),
@@ -62,7 +62,7 @@ export const staticMembers = [
     ],
   },
   {
-    name: 'two static members; one begins again while the other is there',
+    name: 'one of two static members restarts',
     steps: [
       ...first,
       join({ groupInstanceId: 'two' }, { on: 'b', park: true }),
@@ -83,7 +83,7 @@ export const staticMembers = [
     ],
   },
   {
-    name: 'a static member that begins again while it waits to join fences the one that waits',
+    name: 'a static member that restarts fences its own pending join',
     steps: [
       ...first,
       join({ groupInstanceId: 'two' }, { on: 'b', park: true }),
@@ -94,7 +94,7 @@ export const staticMembers = [
     ],
   },
   {
-    name: 'an unknown static member with an id is not let in',
+    name: 'an unknown static member with a member id is rejected',
     steps: [
       join({ memberId: 'who', groupInstanceId: 'one' }),
       ...first,

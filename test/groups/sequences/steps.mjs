@@ -1,9 +1,9 @@
-// The words in which sequences are written: each makes one step (see ../replay.mjs) with what the step does not say filled in.
+// Builders for the steps of a sequence (see ../replay.mjs). Each fills in defaults for the fields that the caller omits.
 import { assignment, subscription } from '../../rig/group-bytes.mjs'
 
 export { assignment, subscription }
 
-/** A name as long as a string16 can be. */
+/** The longest name that a string16 can hold. */
 export const longest = 'n'.repeat(32_767)
 
 /** @param {string[]} [topics] */
@@ -28,7 +28,11 @@ export const join = (body = {}, step = {}) => ({
   ...step,
 })
 
-/** The two requests by which a dynamic member gets in: it is told its id, and comes again with it. @param {string} name of its id @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] of the second */
+/**
+ * The two JoinGroup requests of a new dynamic member: the first obtains its id, and the second uses it.
+ * @param {string} name under which the id is saved @param {Record<string, unknown>} [body]
+ * @param {Record<string, unknown>} [step] for the second request
+ */
 export const enter = (name, body = {}, step = {}) => [
   join({ ...body }, { save: { [name]: 'memberId' } }),
   join({ ...body, memberId: `$${name}` }, { save: { generation: 'generationId' }, ...step }),
@@ -66,13 +70,15 @@ export const leave = (members, body = {}, step = {}) => ({
   ...step,
 })
 
-/** A stable classic group of one member `m1` that owns all of t4. @param {Record<string, unknown>} [body] of its joins */
+/** A stable classic group of one member `m1` that owns all of t4. @param {Record<string, unknown>} [body] for its joins */
 export const stable = (body = {}) => [
   ...enter('m1', body),
   sync({ assignments: [{ memberId: '$m1', assignment: assignment({ t4: [0, 1, 2, 3] }) }] }),
 ]
 
-/** @param {Record<string, number>} offsets by partition @param {string} [name] @param {Record<string, unknown>} [rest] of each partition */
+/**
+ * @param {Record<string, number>} offsets by partition @param {string} [name] @param {Record<string, unknown>} [rest] for each partition
+ */
 export const offsetsOf = (offsets, name = 't4', rest = {}) => [
   {
     name,
@@ -85,7 +91,7 @@ export const offsetsOf = (offsets, name = 't4', rest = {}) => [
   },
 ]
 
-/** The same by topic ids. @param {Record<string, number>} offsets @param {string} [id] */
+/** Like `offsetsOf`, with a topic id. @param {Record<string, number>} offsets @param {string} [id] */
 export const offsetsById = (offsets, id = '#t4') => offsetsOf(offsets).map(({ partitions }) => ({ topicId: id, partitions }))
 
 /** @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] */
@@ -104,7 +110,7 @@ export const fetch = (group = {}, step = {}, body = {}) => ({
   ...step,
 })
 
-/** A consumer group's heartbeat that joins. @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] */
+/** A joining ConsumerGroupHeartbeat. @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] */
 export const cjoin = (body = {}, step = {}) => ({
   call: 'consumerGroupHeartbeat',
   version: 1,
@@ -120,7 +126,7 @@ export const cjoin = (body = {}, step = {}) => ({
   ...step,
 })
 
-/** A later heartbeat. @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] */
+/** A later ConsumerGroupHeartbeat. @param {Record<string, unknown>} [body] @param {Record<string, unknown>} [step] */
 export const cbeat = (body = {}, step = {}) => ({
   call: 'consumerGroupHeartbeat',
   version: 1,
@@ -128,10 +134,13 @@ export const cbeat = (body = {}, step = {}) => ({
   ...step,
 })
 
-/** What a consumer group's member owns. @param {Record<string, number[]>} partitions by topic */
+/** The owned partitions for a ConsumerGroupHeartbeat. @param {Record<string, number[]>} partitions by topic */
 export const owned = (partitions) => Object.entries(partitions).map(([topic, numbers]) => ({ topicId: `#${topic}`, partitions: numbers }))
 
-/** A consumer group of one member that owns all of t4. @param {Record<string, unknown>} [body] @param {string} [name] of its epoch */
+/**
+ * A consumer group of one member that owns all of t4.
+ * @param {Record<string, unknown>} [body] @param {string} [name] under which its epoch is saved
+ */
 export const consumer = (body = {}, name = 'epoch') => [
   cjoin(body, { save: { [name]: 'memberEpoch' } }),
   cbeat({ ...pick(body, 'memberId', 'groupId', 'instanceId'), memberEpoch: `$${name}`, topicPartitions: owned({ t4: [0, 1, 2, 3] }) }),

@@ -4,7 +4,7 @@ const share = [{ memberId: '$m1', assignment: assignment({ t4: [0, 1] }) }]
 
 export const syncing = [
   {
-    name: 'the leader gives and gets its share, by every version',
+    name: 'the leader sends and receives its assignment in every version',
     steps: versions(0, 5).flatMap((version) => [
       ...enter('m1', { groupId: `@-${version}` }),
       sync({ groupId: `@-${version}`, assignments: share }, { version }),
@@ -13,7 +13,7 @@ export const syncing = [
     ]),
   },
   {
-    name: 'syncs that are refused',
+    name: 'rejected SyncGroup requests',
     steps: [
       sync({ groupId: '@-none', generationId: 1, memberId: 'who' }),
       sync({ groupId: '', generationId: 1, memberId: 'who' }),
@@ -33,7 +33,7 @@ export const syncing = [
     ],
   },
   {
-    name: 'a follower waits for the leader; a rebalance sends it back',
+    name: 'a follower waits for the leader, and a rebalance makes it rejoin',
     steps: [
       ...stable(),
       join({}, { on: 'b', save: { m2: 'memberId' } }),
@@ -57,11 +57,11 @@ export const syncing = [
     ],
   },
   {
-    name: 'who does not sync in time is put out',
+    name: 'a member that does not sync in time is removed',
     steps: [...enter('m1', { rebalanceTimeoutMs: 700 }), { pauseMs: 1200 }, beat(), sync(), describe()],
   },
   {
-    name: 'leaving while the shares are awaited sends the others back',
+    name: 'a leave in CompletingRebalance makes the other members rejoin',
     steps: [
       ...enter('m1'),
       join({}, { on: 'b', save: { m2: 'memberId' } }),
