@@ -7,7 +7,7 @@ import { root } from './prepare.mjs'
 const integration = [
   /^test\/compat\/(?!javascript-clients|groups-javascript)/,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|log|quorum|storage|wire|zookeeper)\//,
-  /^test\/groups\/(accounting|carried-over|failover|scale)\./,
+  /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-terminal|signals)\./,
   /^dist\/(broker\/.*replica-moves|log\/compaction\/crash|log\/crash-points\/change-of-directory|sim\/campaign\/campaign)\.test/,
 ]

@@ -4,7 +4,7 @@ import type { Decision, Ticket } from '../base/machine.ts'
 import type { Millis, Offset } from '../base/units.ts'
 import type { HostedLedger } from '../state-machine/state-machine-host.ts'
 import { activateClassicGroups } from './classic/activation.ts'
-import { classicDue } from './classic/deadlines.ts'
+import { onClassicDeadline } from './classic/deadlines.ts'
 import { describeGroups } from './classic/describe.ts'
 import { heartbeat } from './classic/heartbeat.ts'
 import { joinGroup } from './classic/join.ts'
@@ -14,14 +14,14 @@ import { syncGroup } from './classic/sync.ts'
 import type { ApiCommand, GroupCommand, GroupReply } from './commands.ts'
 import { activateConsumerGroups } from './consumer/activation.ts'
 import { heartbeatOfClassicMember, joinAsClassicMember, leaveAsClassicMember, syncAsClassicMember } from './consumer/classic/requests.ts'
-import { consumerDue } from './consumer/deadlines.ts'
+import { onConsumerDeadline } from './consumer/deadlines.ts'
 import { consumerGroupDescribe } from './consumer/describe.ts'
 import { consumerGroupHeartbeat } from './consumer/heartbeat.ts'
 import { replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
+import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
 import { deleteOffsetsOfTopics } from './offsets/deleted-topics.ts'
-import { offsetsDue } from './offsets/due.ts'
 import { expireOffsets } from './offsets/expiry.ts'
 import { listGroups } from './offsets/list-groups.ts'
 import { offsetCommit } from './offsets/offset-commit.ts'
@@ -30,13 +30,13 @@ import { offsetFetch } from './offsets/offset-fetch.ts'
 import { OffsetStore } from './offsets/offset-store.ts'
 import { replayOffset } from './offsets/replay.ts'
 import type { GroupFact } from './records/fact.ts'
-import type { Due, GroupsState, GroupsWorld } from './state.ts'
-import { Turn } from './turn.ts'
+import { ResultBuilder } from './result-builder.ts'
+import type { GroupDeadline, GroupsState, GroupsWorld } from './state.ts'
 
 /** A wake-up later than this is not timer jitter: the node itself was paused and could not read heartbeats. */
 const lateWakeMsMin: Millis = 1_000
 /** Members whose requests were rejected retry within this time: twice the largest `group.consumer.heartbeat.interval.ms`. */
-const heardWithinMs: Millis = 30_000
+const postponeMaxMs: Millis = 30_000
 
 /**
  * The groups and offsets of one `__consumer_offsets` partition, built by replaying that partition.
@@ -52,77 +52,86 @@ const heardWithinMs: Millis = 30_000
 export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, GroupReply> {
   private readonly state: GroupsState
 
-  constructor(world: GroupsWorld) {
-    this.state = { world, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<Due>() }
+  constructor(deps: GroupsWorld) {
+    this.state = { deps, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<GroupDeadline>() }
   }
 
   expectOffset(_next: Offset): void {
     // Group records do not depend on their log offset
   }
 
-  replay(fact: GroupFact): void {
+  replay(record: GroupFact): void {
     const { state } = this
-    switch (fact.type) {
+    switch (record.type) {
       case 'offsetCommit':
       case 'pendingOffset':
-        return replayOffset(state, fact)
+        return replayOffset(state, record)
       case 'endTransaction':
-        return state.offsets.endTransaction(fact)
+        return state.offsets.endTransaction(record)
       case 'groupMetadata':
-        return replayGroupMetadata(state, fact)
+        return replayGroupMetadata(state, record)
       default:
-        return replayConsumerGroup(state, fact)
+        return replayConsumerGroup(state, record)
     }
   }
 
   decide(now: Millis, ticket: Ticket, command: GroupCommand): Decision<GroupFact, GroupReply> {
-    const turn = new Turn(now)
+    const result = new ResultBuilder(now)
     const { state } = this
     switch (command.api) {
       case 'activate':
-        activateClassicGroups(state, turn)
-        activateConsumerGroups(state, turn)
+        activateClassicGroups(state, result)
+        activateConsumerGroups(state, result)
         break
       case 'topicsChanged':
         onTopicsChanged(state, command.names)
-        deleteOffsetsOfTopics(state, turn, command.names)
+        deleteOffsetsOfTopics(state, result, command.names)
         break
       case 'postpone':
-        state.deadlines.putOff(now + Math.min(command.byMs, heardWithinMs))
+        state.deadlines.putOff(now + Math.min(command.byMs, postponeMaxMs))
         break
       case 'expire':
-        expireOffsets(state, turn, command.wallTime)
+        expireOffsets(state, result, command.wallTime)
         break
       default:
-        this.answer(turn, ticket, command)
-        return turn
+        this.handleRequest(result, ticket, command)
+        return result
     }
-    turn.answer(ticket, { api: command.api, response: null })
-    return turn
+    result.respond(ticket, { api: command.api, response: null })
+    return result
   }
 
-  private answer(turn: Turn, ticket: Ticket, command: ApiCommand): void {
+  private handleRequest(result: ResultBuilder, ticket: Ticket, command: ApiCommand): void {
     const { state } = this
     switch (command.api) {
       case 'joinGroup':
-        return (this.takesClassicMembers(command.request.groupId) ? joinAsClassicMember : joinGroup)(state, turn, { ...command, ticket })
+        return (this.isActiveConsumerGroup(command.request.groupId) ? joinAsClassicMember : joinGroup)(state, result, {
+          ...command,
+          ticket,
+        })
       case 'syncGroup':
-        return (this.takesClassicMembers(command.request.groupId) ? syncAsClassicMember : syncGroup)(state, turn, { ...command, ticket })
+        return (this.isActiveConsumerGroup(command.request.groupId) ? syncAsClassicMember : syncGroup)(state, result, {
+          ...command,
+          ticket,
+        })
       case 'heartbeat':
-        return (this.takesClassicMembers(command.request.groupId) ? heartbeatOfClassicMember : heartbeat)(state, turn, {
+        return (this.isActiveConsumerGroup(command.request.groupId) ? heartbeatOfClassicMember : heartbeat)(state, result, {
           ...command,
           ticket,
         })
       case 'leaveGroup':
-        return (this.takesClassicMembers(command.request.groupId) ? leaveAsClassicMember : leaveGroup)(state, turn, { ...command, ticket })
+        return (this.isActiveConsumerGroup(command.request.groupId) ? leaveAsClassicMember : leaveGroup)(state, result, {
+          ...command,
+          ticket,
+        })
       case 'consumerGroupHeartbeat':
-        return consumerGroupHeartbeat(state, turn, { ...command, ticket })
+        return consumerGroupHeartbeat(state, result, { ...command, ticket })
       default:
-        return answerOthers(state, turn, ticket, command)
+        return handleOtherRequest(state, result, ticket, command)
     }
   }
 
-  private takesClassicMembers(groupId: string): boolean {
+  private isActiveConsumerGroup(groupId: string): boolean {
     const group = this.state.groups.get(groupId)
     return group?.type === 'consumer' && !group.isEmpty
   }
@@ -132,52 +141,57 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
   }
 
   wake(now: Millis): Decision<GroupFact, GroupReply> {
-    const turn = new Turn(now)
+    const result = new ResultBuilder(now)
     const { deadlines } = this.state
     const late = now - deadlines.wakeAt()
-    if (late < 0) return turn
+    if (late < 0) return result
     // Add time to read the requests that arrived during the pause
     if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)
-    const due = deadlines.take(now)
-    if (due !== null) this.due(turn, due)
-    return turn
+    const deadline = deadlines.take(now)
+    if (deadline !== null) this.deadline(result, deadline)
+    return result
   }
 
-  private due(turn: Turn, due: Due): void {
-    switch (due.kind) {
+  private deadline(result: ResultBuilder, deadline: GroupDeadline): void {
+    switch (deadline.kind) {
       case 'classicSession':
       case 'classicPendingJoin':
       case 'classicInitialJoin':
       case 'classicRebalance':
       case 'classicPendingSync':
-        return classicDue(this.state, turn, due)
+        return onClassicDeadline(this.state, result, deadline)
       case 'offsetsExpiry':
       case 'offsetsOfDeletedTopics':
-        return offsetsDue(this.state, turn, due)
+        return onOffsetsDeadline(this.state, result, deadline)
       default:
-        return consumerDue(this.state, turn, due)
+        return onConsumerDeadline(this.state, result, deadline)
     }
   }
 }
 
 type Handled = 'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat'
 
-function answerOthers(state: GroupsState, turn: Turn, ticket: Ticket, command: Exclude<ApiCommand, { readonly api: Handled }>): void {
+function handleOtherRequest(
+  state: GroupsState,
+  result: ResultBuilder,
+  ticket: Ticket,
+  command: Exclude<ApiCommand, { readonly api: Handled }>,
+): void {
   switch (command.api) {
     case 'offsetCommit':
-      return offsetCommit(state, turn, { ...command, ticket })
+      return offsetCommit(state, result, { ...command, ticket })
     case 'offsetFetch':
-      return offsetFetch(state, turn, { ...command, ticket })
+      return offsetFetch(state, result, { ...command, ticket })
     case 'offsetDelete':
-      return offsetDelete(state, turn, { ...command, ticket })
+      return offsetDelete(state, result, { ...command, ticket })
     case 'deleteGroups':
-      return deleteGroups(state, turn, { ...command, ticket })
+      return deleteGroups(state, result, { ...command, ticket })
     case 'listGroups':
-      return listGroups(state, turn, { ...command, ticket })
+      return listGroups(state, result, { ...command, ticket })
     case 'describeGroups':
-      return describeGroups(state, turn, { ...command, ticket })
+      return describeGroups(state, result, { ...command, ticket })
     case 'consumerGroupDescribe':
-      return consumerGroupDescribe(state, turn, { ...command, ticket })
+      return consumerGroupDescribe(state, result, { ...command, ticket })
     default:
       return unreachable(command)
   }

@@ -54,7 +54,7 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
       return { api: 'offsetCommit', response: { topics } }
     }
     case 'offsetFetch': {
-      const groups = command.request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode: repeatedByAll(errorCode) }))
+      const groups = command.request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode: retriableFetchError(errorCode) }))
       return { api: 'offsetFetch', response: { groups } }
     }
     case 'offsetDelete':
@@ -96,6 +96,6 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
  * Maps the error to one after which every client retries OffsetFetch. On COORDINATOR_NOT_AVAILABLE, Java's classic consumer before 3.9
  * throws from `poll`, and librdkafka finds the coordinator again but never repeats the fetch, so its partitions stay unread.
  */
-function repeatedByAll(errorCode: ErrorCode): ErrorCode {
+function retriableFetchError(errorCode: ErrorCode): ErrorCode {
   return errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : errorCode
 }

@@ -1,10 +1,10 @@
 import type { Deadlines } from '../base/deadlines.ts'
 import type { Entropy } from '../base/ports.ts'
 import type { Timestamp, Uuid } from '../base/units.ts'
-import type { ClassicDue } from './classic/due.ts'
-import type { ConsumerDue } from './consumer/due.ts'
+import type { ClassicDeadline } from './classic/deadlines.ts'
+import type { ConsumerDeadline } from './consumer/deadlines.ts'
 import type { Group } from './group.ts'
-import type { OffsetsDue } from './offsets/due.ts'
+import type { OffsetsDeadline } from './offsets/deadlines.ts'
 import type { OffsetStore } from './offsets/offset-store.ts'
 import type { ConsumerGroupConfig, GroupSettings } from './settings.ts'
 
@@ -34,15 +34,15 @@ export interface GroupsWorld {
   wallTime(): Timestamp
 }
 
-export type Due = ClassicDue | ConsumerDue | OffsetsDue
+export type GroupDeadline = ClassicDeadline | ConsumerDeadline | OffsetsDeadline
 
 /**
  * The state shared by all group handlers. `groups` and `offsets` are built from the log, and only `replay` changes their persisted parts.
  * Group objects also hold in-memory state, such as rebalance progress and pending responses. `deadlines` is in memory only.
  */
 export interface GroupsState {
-  readonly world: GroupsWorld
+  readonly deps: GroupsWorld
   readonly groups: Map<string, Group>
   readonly offsets: OffsetStore
-  readonly deadlines: Deadlines<Due>
+  readonly deadlines: Deadlines<GroupDeadline>
 }

@@ -52,7 +52,7 @@ describe('encoding of group records', { skip }, () => {
       const message = randomMessage(prng, schema, version)
       const bytes = encode(schema, version, message)
       const line = [javaClass(schema), version, bytes.toString('hex'), hasUnknownTags(message) ? '-' : jsonText(message)].join('\t')
-      messages.push({ what: `${schema.name} version ${version}`, hex: bytes.toString('hex'), line, said: !hasUnknownTags(message) })
+      messages.push({ what: `${schema.name} version ${version}`, hex: bytes.toString('hex'), line, hasJson: !hasUnknownTags(message) })
       return bytes
     }
     for (const { type, key, value } of await recordTypes()) {
@@ -69,13 +69,13 @@ describe('encoding of group records', { skip }, () => {
       }
     }
     const ask = (program, asked) => {
-      const answers = runJava(
+      const outputs = runJava(
         program,
         [],
         asked.map((it) => it.line),
       )
-      assert.equal(answers.length, asked.length)
-      answers.forEach((answer, i) => (asked[i].answer = answer))
+      assert.equal(outputs.length, asked.length)
+      outputs.forEach((output, i) => (asked[i].output = output))
     }
     for (const record of records) record.line = `${record.key.toString('hex')}\t${record.value?.toString('hex') ?? '-'}`
     ask('JsonBytes', messages)
@@ -83,25 +83,25 @@ describe('encoding of group records', { skip }, () => {
   })
 
   test("Kafka's classes write the same bytes for the same message", () => {
-    const compared = messages.filter((it) => it.said)
+    const compared = messages.filter((it) => it.hasJson)
     assert.ok(compared.length > 500)
-    for (const { what, hex, answer, line } of compared) {
-      assert.ok(!answer.startsWith('!'), `${what}: ${answer} for ${line}`)
-      assert.equal(hex, answer.split('\t')[0], `${what}: ${line}`)
+    for (const { what, hex, output, line } of compared) {
+      assert.ok(!output.startsWith('!'), `${what}: ${output} for ${line}`)
+      assert.equal(hex, output.split('\t')[0], `${what}: ${line}`)
     }
   })
 
   test("Kafka's classes round-trip our bytes, including unknown tags", () => {
-    for (const { what, hex, answer } of messages) {
-      assert.ok(!answer.startsWith('!'), `${what}: ${answer}`)
-      assert.equal(answer.split('\t')[1], hex, what)
+    for (const { what, hex, output } of messages) {
+      assert.ok(!output.startsWith('!'), `${what}: ${output}`)
+      assert.equal(output.split('\t')[1], hex, what)
     }
   })
 
   test("Kafka's serde round-trips our records, including tombstones", () => {
-    for (const { what, keyName, key, value, answer } of records) {
-      assert.ok(!answer.startsWith('!'), `${what}: ${answer}`)
-      const [name, version, keyHex, valueHex] = answer.split('\t')
+    for (const { what, keyName, key, value, output } of records) {
+      assert.ok(!output.startsWith('!'), `${what}: ${output}`)
+      const [name, version, keyHex, valueHex] = output.split('\t')
       assert.equal(name, keyName, what)
       assert.equal(version, value === null ? '-' : String(value.readInt16BE(0)), what)
       assert.equal(keyHex, key.toString('hex'), what)

@@ -7,9 +7,9 @@ import { after, before, describe, test } from 'node:test'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { Account } from './account.mjs'
+import { WorkloadHistory } from './workload-history.mjs'
 import { coordinatorOf, readOffsets } from '../rig/raw-groups.mjs'
-import { briskBroker, MemberProcess, nowMicros, protocols } from './workload.mjs'
+import { fastBrokerProperties, MemberProcess, nowMicros, protocols } from './workload.mjs'
 
 const partitions = [0, 1, 2, 3, 4, 5]
 const intervalMs = 10
@@ -27,7 +27,7 @@ class Workload {
     this.protocol = protocol
     this.topic = `accounted-${protocol}`
     this.group = `accounting-${protocol}`
-    this.account = new Account()
+    this.history = new WorkloadHistory()
     /** @type {Map<string, MemberProcess>} */
     this.processes = new Map()
     this.watching = Promise.resolve()
@@ -44,7 +44,7 @@ class Workload {
   /** @param {...string} names */
   async join(...names) {
     for (const name of names) {
-      const process = new MemberProcess(this.account)
+      const process = new MemberProcess(this.history)
       this.processes.set(name, process)
       process.open(name, {
         group: this.group,
@@ -68,13 +68,13 @@ class Workload {
   async shared(...names) {
     const began = nowMicros()
     await until(
-      `${names.join(', ')} share the partitions of ${this.topic} and commit (now ${JSON.stringify([...this.account.holding(this.group)])})`,
+      `${names.join(', ')} share the partitions of ${this.topic} and commit (now ${JSON.stringify([...this.history.currentOwners(this.group)])})`,
       () => {
-        const holding = this.account.holding(this.group)
+        const holding = this.history.currentOwners(this.group)
         const all = [...holding.values()].flat()
         if (all.length !== partitions.length || new Set(all).size !== all.length) return false
         if ([...holding.keys()].some((name) => !names.includes(name)) || holding.size !== names.length) return false
-        return names.every((name) => this.account.hasCommittedSince(name, began))
+        return names.every((name) => this.history.hasCommittedSince(name, began))
       },
       { timeoutMs: settleTimeoutMs },
     )
@@ -82,11 +82,11 @@ class Workload {
 
   /** Polls the committed offsets concurrently with the members. */
   watch() {
-    this.account.open('watch', this.group)
+    this.history.open('watch', this.group)
     this.watching = (async () => {
       while (!this.stopped) {
         await readOffsets(this.cluster, this.group, this.topic, partitions).then(
-          (read) => this.account.take({ event: 'read', member: 'watch', ...read }),
+          (read) => this.history.take({ event: 'read', member: 'watch', ...read }),
           () => {},
         )
         await sleep(watchEveryMs)
@@ -105,7 +105,7 @@ class Workload {
     const produced = Object.fromEntries(partitions.map((partition) => [partition, sent / partitions.length]))
     await until(
       'all records are consumed and committed',
-      () => partitions.every((partition) => this.account.highestCommitted(this.group, partition) === produced[partition]),
+      () => partitions.every((partition) => this.history.highestCommitted(this.group, partition) === produced[partition]),
       { timeoutMs: settleTimeoutMs },
     )
     return produced
@@ -124,7 +124,7 @@ describe('a consume-and-commit workload under faults', { skip: without('java') }
   /** @type {Java} */
   let java
   before(async () => {
-    cluster = await startCluster({ properties: { ...briskBroker, 'offsets.topic.num.partitions': 5 } })
+    cluster = await startCluster({ properties: { ...fastBrokerProperties, 'offsets.topic.num.partitions': 5 } })
     java = new Java()
   })
   after(async () => {
@@ -161,15 +161,15 @@ describe('a consume-and-commit workload under faults', { skip: without('java') }
         const produced = await load.drain()
         for (const name of ['carl', 'dora', 'emil']) await load.process(name).close()
         const read = await readOffsets(cluster, load.group, load.topic, partitions)
-        load.account.take({ event: 'read', member: 'watch', ...read })
+        load.history.take({ event: 'read', member: 'watch', ...read })
         t.diagnostic(
-          `${load.account.deliveries.reduce((sum, { first, last }) => sum + last - first + 1, 0)} deliveries of ${Object.values(produced).reduce((a, b) => a + b)} records (${load.account.repeated(load.group)} duplicates), ${load.account.acknowledged(load.group).length} commits acknowledged`,
+          `${load.history.deliveries.reduce((sum, { first, last }) => sum + last - first + 1, 0)} deliveries of ${Object.values(produced).reduce((a, b) => a + b)} records (${load.history.repeated(load.group)} duplicates), ${load.history.acknowledged(load.group).length} commits acknowledged`,
         )
-        assert.deepEqual(load.account.missing(load.group, produced), [])
-        assert.deepEqual(load.account.breaches(load.group, partitions), [])
+        assert.deepEqual(load.history.missing(load.group, produced), [])
+        assert.deepEqual(load.history.violations(load.group, partitions), [])
         assert.deepEqual(read.offsets, produced)
       } catch (error) {
-        t.diagnostic(JSON.stringify(load.account.told.slice(-30)))
+        t.diagnostic(JSON.stringify(load.history.assignmentEvents.slice(-30)))
         t.diagnostic([...load.processes].map(([name, { stderr }]) => `${name}: ${stderr.slice(-800)}`).join('\n'))
         throw error
       } finally {

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { startCluster, underTest } from '../rig/cluster.mjs'
 import { root, without } from '../rig/peers.mjs'
 import { ask } from '../rig/wire.mjs'
-import { describeStep, makeTopics, properties, replay } from './replay.mjs'
+import { describeStep, createTopics, properties, replay } from './replay.mjs'
 import { subjects } from './sequences/all.mjs'
 
 const file = join(root, 'test', 'groups', 'kafka-answers.json')
@@ -19,16 +19,16 @@ const known = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
 /** @type {Record<string, Record<string, { request: string, answer: any }[]>>} */
 const recorded = {}
 
-/** Formats the file with one line per request and response, so that diffs are readable. @param {typeof recorded} answers */
-function text(answers) {
+/** Formats the file with one line per request and response, so that diffs are readable. @param {typeof recorded} responses */
+function text(responses) {
   const list = (open, close, items) => (items.length === 0 ? open + close : `${open}\n${items.join(',\n')}\n${close}`)
-  const subjectsText = Object.entries(answers).map(([subject, sequences]) => {
+  const subjectsText = Object.entries(responses).map(([subject, sequences]) => {
     const all = Object.entries(sequences).map(
-      ([name, told]) =>
+      ([name, actual]) =>
         `${JSON.stringify(name)}: ${list(
           '[',
           ']',
-          told.map((it) => JSON.stringify(it)),
+          actual.map((it) => JSON.stringify(it)),
         )}`,
     )
     return `${JSON.stringify(subject)}: ${list('{', '}', all)}`
@@ -40,15 +40,15 @@ function text(answers) {
  * Reports only the responses that differ, each with its request, which is easier to read than two long lists.
  * @param {readonly any[]} steps @param {{ request: string, answer: any }[]} actual @param {{ request: string, answer: any }[]} wanted
  */
-function compare(steps, told, wanted) {
+function compare(steps, actual, wanted) {
   assert.deepEqual(
-    told.map(({ request }) => request),
+    actual.map(({ request }) => request),
     wanted.map(({ request }) => request),
     'the sequence differs from the one recorded against Kafka; record it again',
   )
-  const differing = told
+  const differing = actual
     .map((it, index) => ({ ...it, kafka: wanted[index].answer }))
-    .filter(({ answer, kafka }, index) => steps[index].apart === undefined && !isDeepStrictEqual(answer, kafka))
+    .filter(({ answer, kafka }, index) => steps[index].differs === undefined && !isDeepStrictEqual(answer, kafka))
   const text = differing.map(
     ({ request, answer, kafka }) => `${request}\n  Kafka: ${JSON.stringify(kafka)}\n  ours:  ${JSON.stringify(answer)}`,
   )
@@ -56,7 +56,7 @@ function compare(steps, told, wanted) {
 }
 
 /** The steps that produce a response to compare. @param {readonly any[]} steps */
-const answered = (steps) => steps.filter((step) => step.pauseMs === undefined && step.park !== true)
+const comparedSteps = (steps) => steps.filter((step) => step.pauseMs === undefined && step.park !== true)
 
 describe("group responses match Kafka's", { skip: underTest === 'kafka' && without('java'), concurrency: 6 }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -68,9 +68,9 @@ describe("group responses match Kafka's", { skip: underTest === 'kafka' && witho
   before(async () => {
     cluster = await startCluster({ nodes: 1, properties })
     port = cluster.nodes[0]?.port ?? 0
-    topicIds = await makeTopics(port)
+    topicIds = await createTopics(port)
     await cluster.waitInSync(...Object.keys(topicIds))
-    await makeOffsetsTopic()
+    await createOffsetsTopic()
   })
   after(async () => {
     await cluster?.stop()
@@ -78,14 +78,14 @@ describe("group responses match Kafka's", { skip: underTest === 'kafka' && witho
   })
 
   /** The first FindCoordinator request triggers the creation of the offsets topic. */
-  async function makeOffsetsTopic() {
+  async function createOffsetsTopic() {
     const deadline = performance.now() + 30_000
     for (;;) {
-      const answer = await ask(port, 'findCoordinator', 6, { coordinatorKeys: ['warm', 'warmer', 'a', 'b', 'c', 'd', 'e', 'f'] })
+      const response = await ask(port, 'findCoordinator', 6, { coordinatorKeys: ['warm', 'warmer', 'a', 'b', 'c', 'd', 'e', 'f'] })
       const listed = await ask(port, 'offsetFetch', 9, {
         groups: ['a', 'b', 'c', 'd', 'e', 'f'].map((groupId) => ({ groupId, topics: null })),
       })
-      if (answer.coordinators.every((it) => it.errorCode === 0) && listed.groups.every((it) => it.errorCode === 0)) return
+      if (response.coordinators.every((it) => it.errorCode === 0) && listed.groups.every((it) => it.errorCode === 0)) return
       if (performance.now() > deadline) throw new Error('no coordinator within 30 s')
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
@@ -96,13 +96,13 @@ describe("group responses match Kafka's", { skip: underTest === 'kafka' && witho
     for (const sequence of sequences) {
       const prefix = `differential-${(number += 1)}-group`
       test(`${subject}: ${sequence.name}`, async () => {
-        const answers = await replay(port, sequence, prefix, topicIds)
-        const steps = answered(sequence.steps)
-        const told = steps.map((step, index) => ({ request: describeStep(step), answer: answers[index] }))
+        const responses = await replay(port, sequence, prefix, topicIds)
+        const steps = comparedSteps(sequence.steps)
+        const actual = steps.map((step, index) => ({ request: describeStep(step), answer: responses[index] }))
         if (recording) {
           recorded[subject] ??= Object.fromEntries(sequences.map(({ name }) => [name, []]))
-          recorded[subject][sequence.name] = told
-        } else compare(steps, told, known[subject]?.[sequence.name] ?? [])
+          recorded[subject][sequence.name] = actual
+        } else compare(steps, actual, known[subject]?.[sequence.name] ?? [])
       })
     }
   }

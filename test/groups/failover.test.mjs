@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
-import { CoordinatedGroups, longestSilence } from './failing.mjs'
+import { CoordinatedGroups, longestGap } from './coordinator-failover.mjs'
 
 /**
  * These limits only detect a hang. The test reports durations, and measure.mjs evaluates them. Apache Kafka waits for its session timeout.
@@ -13,9 +13,9 @@ const limitsMs =
   underTest === 'kafka' ? { SIGKILL: 30_000, SIGSTOP: 40_000, SIGTERM: 10_000 } : { SIGKILL: 8000, SIGSTOP: 12_000, SIGTERM: 8000 }
 
 test('longestGap finds the longest interval without an event', () => {
-  assert.deepEqual(longestSilence([10, 20, 50, 60, 200], 15, 100), { begin: 60, end: 100 })
-  assert.deepEqual(longestSilence([10, 20, 50, 60, 200], 15, 65), { begin: 20, end: 50 })
-  assert.deepEqual(longestSilence([], 1, 5), { begin: 1, end: 5 })
+  assert.deepEqual(longestGap([10, 20, 50, 60, 200], 15, 100), { begin: 60, end: 100 })
+  assert.deepEqual(longestGap([10, 20, 50, 60, 200], 15, 65), { begin: 20, end: 50 })
+  assert.deepEqual(longestGap([], 1, 5), { begin: 1, end: 5 })
 })
 
 describe('coordinator failover', { skip: without('java') }, () => {

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { underTest } from '../rig/cluster.mjs'
-import { CoordinatedGroups, rawTimeoutMs, requestTimeoutMs } from './failing.mjs'
+import { CoordinatedGroups, rawTimeoutMs, requestTimeoutMs } from './coordinator-failover.mjs'
 
 const values = optionsOf({
   rounds: { type: 'string', default: '30' },
@@ -50,7 +50,7 @@ async function rounds(signal, count) {
     const done = []
     for (let i = 0; i < count; i += 1) done.push(await round(groups, i, signal))
     failures.push(...(await groups.verify()))
-    commits += Object.values(groups.groups).reduce((sum, group) => sum + groups.account.acknowledged(group).length, 0)
+    commits += Object.values(groups.groups).reduce((sum, group) => sum + groups.history.acknowledged(group).length, 0)
     return done
   } catch (error) {
     process.stdout.write(`SIG${signal}: ${error instanceof Error ? error.stack : String(error)}\n${groups.cluster.logTails()}\n`)

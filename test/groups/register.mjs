@@ -19,16 +19,16 @@ export const nothing = -1
  *   at the furthest point that the search reached, and `value` the register's value there
  */
 export function linearizable(history, initial = nothing) {
-  const sure = history.filter(({ end }) => end !== Infinity).sort((a, b) => a.begin - b.begin || a.end - b.end)
-  const unsure = history.filter(({ kind, end }) => end === Infinity && kind === 'write').sort((a, b) => a.begin - b.begin)
-  const search = new Search(sure, unsure, initial)
+  const completed = history.filter(({ end }) => end !== Infinity).sort((a, b) => a.begin - b.begin || a.end - b.end)
+  const indeterminate = history.filter(({ kind, end }) => end === Infinity && kind === 'write').sort((a, b) => a.begin - b.begin)
+  const search = new Search(completed, indeterminate, initial)
   return search.run()
 }
 
 /**
  * A search state. The completed operations before `low` and in `ahead` have been applied, and so have the indeterminate writes in `used`.
  */
-class Place {
+class SearchState {
   /** @param {number} low @param {readonly number[]} ahead ascending @param {readonly number[]} used ascending @param {number} value */
   constructor(low, ahead, used, value) {
     this.low = low
@@ -43,52 +43,54 @@ class Place {
 }
 
 class Search {
-  /** @param {Operation[]} sure @param {Operation[]} unsure @param {number} initial */
-  constructor(sure, unsure, initial) {
-    this.sure = sure
-    this.unsure = unsure
-    /** @type {Place[]} */
-    this.open = [new Place(0, [], [], initial)]
+  /** @param {Operation[]} completed @param {Operation[]} indeterminate @param {number} initial */
+  constructor(completed, indeterminate, initial) {
+    this.completed = completed
+    this.indeterminate = indeterminate
+    /** @type {SearchState[]} */
+    this.open = [new SearchState(0, [], [], initial)]
     this.seen = new Set()
     this.furthest = this.open[0]
   }
 
   run() {
-    for (let place = this.open.pop(); place !== undefined; place = this.open.pop()) {
-      const here = this.readAll(place)
-      if (here.low >= this.sure.length) return { ok: /** @type {const} */ (true) }
+    for (let state = this.open.pop(); state !== undefined; state = this.open.pop()) {
+      const here = this.readAll(state)
+      if (here.low >= this.completed.length) return { ok: /** @type {const} */ (true) }
       if (here.low + here.ahead.length > this.furthest.low + this.furthest.ahead.length) this.furthest = here
       if (this.seen.has(here.key)) continue
       this.seen.add(here.key)
       this.open.push(...this.next(here))
     }
-    const stuck = this.candidates(this.furthest).map((index) => this.sure[index])
+    const stuck = this.candidates(this.furthest).map((index) => this.completed[index])
     return { ok: /** @type {const} */ (false), stuck, value: this.furthest.value }
   }
 
-  /** The completed operations that may come next: no remaining operation ended before they began. @param {Place} place */
+  /** The completed operations that may come next: no remaining operation ended before they began. @param {SearchState} state */
   candidates({ low, ahead }) {
     const found = []
     let ends = Infinity
-    for (let index = low; index < this.sure.length && this.sure[index].begin <= ends; index += 1) {
+    for (let index = low; index < this.completed.length && this.completed[index].begin <= ends; index += 1) {
       if (ahead.includes(index)) continue
       found.push(index)
-      ends = Math.min(ends, this.sure[index].end)
+      ends = Math.min(ends, this.completed[index].end)
     }
-    return found.filter((index) => this.sure[index].begin <= ends)
+    return found.filter((index) => this.completed[index].begin <= ends)
   }
 
-  /** Applies all candidate reads of the current value, which never rules out a valid order. @param {Place} place */
-  readAll(place) {
-    let here = place
+  /** Applies all candidate reads of the current value, which never rules out a valid order. @param {SearchState} state */
+  readAll(state) {
+    let here = state
     for (;;) {
-      const read = this.candidates(here).find((index) => this.sure[index].kind === 'read' && this.sure[index].value === here.value)
+      const read = this.candidates(here).find(
+        (index) => this.completed[index].kind === 'read' && this.completed[index].value === here.value,
+      )
       if (read === undefined) return here
       here = this.done(here, read, here.value)
     }
   }
 
-  /** @param {Place} place @param {number} index @param {number} value @param {readonly number[]} [used] */
+  /** @param {SearchState} state @param {number} index @param {number} value @param {readonly number[]} [used] */
   done({ low, ahead, used: before }, index, value, used = before) {
     const all = [...ahead, index].sort((a, b) => a - b)
     let first = low
@@ -96,23 +98,23 @@ class Search {
       all.shift()
       first += 1
     }
-    return new Place(first, all, used, value)
+    return new SearchState(first, all, used, value)
   }
 
-  /** @param {Place} place @returns {Place[]} */
-  next(place) {
-    return this.candidates(place).flatMap((index) => {
-      const { kind, value, end } = this.sure[index]
-      if (kind === 'write') return [this.done(place, index, value)]
+  /** @param {SearchState} state @returns {SearchState[]} */
+  next(state) {
+    return this.candidates(state).flatMap((index) => {
+      const { kind, value, end } = this.completed[index]
+      if (kind === 'write') return [this.done(state, index, value)]
       // An indeterminate write needs to take effect only when a read returns its value
-      const source = this.unsure.findIndex((it, at) => it.value === value && it.begin <= end && !place.used.includes(at))
+      const source = this.indeterminate.findIndex((it, at) => it.value === value && it.begin <= end && !state.used.includes(at))
       if (source < 0) return []
       return [
         this.done(
-          place,
+          state,
           index,
           value,
-          [...place.used, source].sort((a, b) => a - b),
+          [...state.used, source].sort((a, b) => a - b),
         ),
       ]
     })
@@ -136,10 +138,10 @@ export function backwardSteps(history) {
       if (highest === undefined || ends[at].value > highest.value) highest = ends[at]
     }
     if (highest !== undefined && operation.value < highest.value)
-      found.push(`a ${operation.kind} of ${operation.value}${said(operation)} after ${highest.value}${said(highest)} was acknowledged`)
+      found.push(`a ${operation.kind} of ${operation.value}${origin(operation)} after ${highest.value}${origin(highest)} was acknowledged`)
   }
   return found
 }
 
 /** @param {Operation} operation */
-const said = ({ by, begin }) => ` (${by === undefined ? '' : `${by}, `}at ${begin})`
+const origin = ({ by, begin }) => ` (${by === undefined ? '' : `${by}, `}at ${begin})`

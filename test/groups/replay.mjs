@@ -19,7 +19,7 @@ import { underTest } from '../rig/cluster.mjs'
 import { apis, connect } from '../rig/wire.mjs'
 
 const parkMs = 60
-const againEveryMs = 40
+const retryEveryMs = 40
 const untilTimeoutMs = 15_000
 const replyTimeoutMs = 20_000
 export const missingTopicId = 'b2RyYWRlay1taXNzaW5nLQ'
@@ -109,23 +109,23 @@ class Replay {
       return undefined
     }
     if (step.park === true) {
-      const answer = this.ask(step)
-      answer.catch(() => {})
-      this.connections.parked.set(step.on, answer)
+      const response = this.ask(step)
+      response.catch(() => {})
+      this.connections.parked.set(step.on, response)
       await sleep(parkMs)
       return undefined
     }
-    const answer = await (step.take === undefined ? this.askUntil(step) : this.take(step.take))
-    for (const [name, path] of Object.entries(step.save ?? {})) this.saved.set(name, at(answer, path))
-    return this.normal(answer, step)
+    const response = await (step.take === undefined ? this.askUntil(step) : this.take(step.take))
+    for (const [name, path] of Object.entries(step.save ?? {})) this.saved.set(name, at(response, path))
+    return this.normal(response, step)
   }
 
   /** @param {string} name */
   take(name) {
-    const answer = this.connections.parked.get(name)
-    if (answer === undefined) throw new Error(`no request is parked on connection ${name}`)
+    const response = this.connections.parked.get(name)
+    if (response === undefined) throw new Error(`no request is parked on connection ${name}`)
     this.connections.parked.delete(name)
-    return answer
+    return response
   }
 
   /** @param {any} step */
@@ -146,18 +146,18 @@ class Replay {
     const { until } = step
     const deadline = performance.now() + untilTimeoutMs
     for (;;) {
-      const answer = await this.ask(step)
-      if (until === undefined) return answer
-      const value = JSON.stringify(at(answer, until.path) ?? null)
-      if ('is' in until ? value === JSON.stringify(until.is) : value !== JSON.stringify(until.not)) return answer
-      if (performance.now() > deadline) return { ...answer, 'not within the time': until }
-      await sleep(againEveryMs)
+      const response = await this.ask(step)
+      if (until === undefined) return response
+      const value = JSON.stringify(at(response, until.path) ?? null)
+      if ('is' in until ? value === JSON.stringify(until.is) : value !== JSON.stringify(until.not)) return response
+      if (performance.now() > deadline) return { ...response, 'not within the time': until }
+      await sleep(retryEveryMs)
     }
   }
 
-  /** @param {any} answer @param {any} step */
-  normal(answer, step) {
-    const found = normalise(answer, {
+  /** @param {any} response @param {any} step */
+  normal(response, step) {
+    const found = normalise(response, {
       names: this.names(),
       omit: new Set(['host', 'port', 'throttleTimeMs', ...(step.omit ?? [])]),
     })
@@ -199,11 +199,13 @@ function normalise(value, rules) {
   if (Array.isArray(value)) return normaliseList(value, rules)
   if (value === null || typeof value !== 'object') return value
   const kept = Object.entries(value).filter(([key, it]) => !rules.omit.has(key) && it !== undefined)
-  return Object.fromEntries(kept.map(([key, it]) => [key, key === 'memberId' ? madeId(normalise(it, rules)) : normalise(it, rules)]))
+  return Object.fromEntries(
+    kept.map(([key, it]) => [key, key === 'memberId' ? maskGeneratedId(normalise(it, rules)) : normalise(it, rules)]),
+  )
 }
 
 /** Masks a member id that the consumer protocol generated and no step saved. @param {any} id */
-const madeId = (id) => (typeof id === 'string' && /^[\w-]{22}$/.test(id) ? 'id of 22' : id)
+const maskGeneratedId = (id) => (typeof id === 'string' && /^[\w-]{22}$/.test(id) ? 'id of 22' : id)
 
 /** @param {any[]} list @param {Rules} rules */
 function normaliseList(list, rules) {
@@ -221,29 +223,29 @@ function normaliseList(list, rules) {
  */
 export async function replay(port, sequence, prefix, topicIds) {
   const run = new Replay(port, prefix, topicIds)
-  const answers = []
+  const responses = []
   try {
     for (const [index, step] of sequence.steps.entries()) {
       try {
-        const answer = await run.step(step)
-        if (answer !== undefined) answers.push(answer)
+        const response = await run.step(step)
+        if (response !== undefined) responses.push(response)
       } catch (error) {
         throw new Error(`${sequence.name}, step ${index + 1} (${step.call ?? ''}): ${String(error)}`, { cause: error })
       }
     }
-    return answers
+    return responses
   } finally {
     await run.connections.close()
   }
 }
 
 /** Creates the fixture topics. @param {number} port @returns {Promise<Record<string, string>>} their ids by name */
-export async function makeTopics(port) {
+export async function createTopics(port) {
   const wire = await connect(port)
   try {
     const wanted = Object.entries(topics).map(([name, numPartitions]) => ({ name, numPartitions, replicationFactor: 1 }))
-    const made = await wire.call('createTopics', 7, { topics: wanted, timeoutMs: 10_000 })
-    return Object.fromEntries(made.topics.map(({ name, topicId }) => [name, topicId]))
+    const created = await wire.call('createTopics', 7, { topics: wanted, timeoutMs: 10_000 })
+    return Object.fromEntries(created.topics.map(({ name, topicId }) => [name, topicId]))
   } finally {
     wire.close()
   }

@@ -3,7 +3,7 @@
 // CLUSTER=kafka measures Apache Kafka in the same way. The header of large-groups.mjs defines the measurements.
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster, underTest } from '../rig/cluster.mjs'
-import { ClassicCrowd, ConsumerCrowd, makeTopic, ManyGroups } from './crowd.mjs'
+import { LargeClassicGroup, LargeConsumerGroup, createTopic, ManyGroups } from './large-groups.mjs'
 
 const values = optionsOf({
   members: { type: 'string', default: '1000' },
@@ -18,7 +18,7 @@ const rounds = Number(values.rounds)
 
 const quantile = (numbers, share) =>
   numbers.toSorted((a, b) => a - b)[Math.min(numbers.length - 1, Math.ceil(share * numbers.length) - 1)] ?? NaN
-const say = (text) => process.stdout.write(`${text}\n`)
+const print = (text) => process.stdout.write(`${text}\n`)
 const spread = (numbers) =>
   `p50 ${quantile(numbers, 0.5).toFixed(1)}, p99 ${quantile(numbers, 0.99).toFixed(1)}, max ${Math.max(...numbers).toFixed(1)} ms`
 
@@ -30,49 +30,49 @@ const cluster = await startCluster({
     'group.consumer.assignment.interval.ms': Number(process.env.ASSIGNMENT_INTERVAL_MS ?? 1000),
   },
 })
-const memory = () => say(`  broker memory: ${cluster.nodes.map((node) => node.rssMiB().toFixed(0)).join(', ')} MiB`)
+const memory = () => print(`  broker memory: ${cluster.nodes.map((node) => node.rssMiB().toFixed(0)).join(', ')} MiB`)
 
 /** @param {number} size @param {number} times */
 async function classic(size, times) {
-  const crowd = new ClassicCrowd(cluster, `classic-${size}`, 'crowd', 1000, size)
-  const first = await crowd.rebalance()
-  say(
+  const group = new LargeClassicGroup(cluster, `classic-${size}`, 'crowd', 1000, size)
+  const first = await group.rebalance()
+  print(
     `${size} classic members in one group: first generation, last join to all synced (with an initial delay of ${initialDelayMs} ms) ${first.lastJoinToSyncedMs.toFixed(0)} ms`,
   )
   const all = []
-  for (let i = 0; i < times; i += 1) all.push(await crowd.rebalance())
-  say(
+  for (let i = 0; i < times; i += 1) all.push(await group.rebalance())
+  print(
     `  rebalances, last join to all synced: ${spread(all.map((it) => it.lastJoinToSyncedMs))}; first join to all synced: ${spread(all.map((it) => it.firstJoinToSyncedMs))}`,
   )
   const began = performance.now()
-  await crowd.beat()
-  say(`  one heartbeat per member: ${(performance.now() - began).toFixed(0)} ms`)
-  crowd.close()
+  await group.beat()
+  print(`  one heartbeat per member: ${(performance.now() - began).toFixed(0)} ms`)
+  group.close()
 }
 
 /** @param {number} size */
 async function consumer(size) {
-  const crowd = new ConsumerCrowd(cluster, `consumer-${size}`, 'crowd', 1000, size)
-  const { lastJoinToStableMs, joinsMs } = await crowd.grow()
-  say(
+  const group = new LargeConsumerGroup(cluster, `consumer-${size}`, 'crowd', 1000, size)
+  const { lastJoinToStableMs, joinsMs } = await group.grow()
+  print(
     `${size} members in one consumer group: last join to stable ${lastJoinToStableMs.toFixed(0)} ms (joins took ${joinsMs.toFixed(0)} ms)`,
   )
-  await crowd.leave()
+  await group.leave()
 }
 
 /** @param {'classic' | 'consumer'} protocol */
 async function many(protocol) {
   const groups = new ManyGroups(cluster, `many-${protocol}`, 'single', Number(values.groups), protocol)
-  say(`${values.groups} ${protocol} groups of one member: all joined and committed after ${(await groups.start()).toFixed(0)} ms`)
-  say(`  one commit per group, ten at a time: ${spread(await groups.commits(2))}`)
+  print(`${values.groups} ${protocol} groups of one member: all joined and committed after ${(await groups.start()).toFixed(0)} ms`)
+  print(`  one commit per group, ten at a time: ${spread(await groups.commits(2))}`)
   groups.close()
 }
 
 try {
-  say(underTest)
-  await makeTopic(cluster, 'crowd', 1000)
-  await makeTopic(cluster, 'single', 1)
-  const warm = new ClassicCrowd(cluster, 'warm', 'crowd', 1000, 1)
+  print(underTest)
+  await createTopic(cluster, 'crowd', 1000)
+  await createTopic(cluster, 'single', 1)
+  const warm = new LargeClassicGroup(cluster, 'warm', 'crowd', 1000, 1)
   await warm.rebalance()
   warm.close()
   await cluster.waitInSync('__consumer_offsets')

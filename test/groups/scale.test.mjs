@@ -3,7 +3,7 @@
 import { after, before, describe, test } from 'node:test'
 import { startCluster, underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
-import { ClassicCrowd, ConsumerCrowd, makeTopic, ManyGroups } from './crowd.mjs'
+import { LargeClassicGroup, LargeConsumerGroup, createTopic, ManyGroups } from './large-groups.mjs'
 
 describe('groups at scale', { skip: underTest === 'kafka' && without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -15,24 +15,24 @@ describe('groups at scale', { skip: underTest === 'kafka' && without('java') }, 
       'offsets.topic.num.partitions': 5,
     }
     cluster = await startCluster({ properties })
-    await makeTopic(cluster, 'crowd', 200)
-    await makeTopic(cluster, 'single', 1)
+    await createTopic(cluster, 'crowd', 200)
+    await createTopic(cluster, 'single', 1)
   })
   after(() => cluster?.stop())
 
   test('100 classic members get their assignments after the last join', async (t) => {
-    const crowd = new ClassicCrowd(cluster, 'classic', 'crowd', 200, 100)
-    await crowd.rebalance()
-    const { lastJoinToSyncedMs } = await crowd.rebalance()
-    await crowd.beat()
-    crowd.close()
+    const group = new LargeClassicGroup(cluster, 'classic', 'crowd', 200, 100)
+    await group.rebalance()
+    const { lastJoinToSyncedMs } = await group.rebalance()
+    await group.beat()
+    group.close()
     t.diagnostic(`${lastJoinToSyncedMs.toFixed(0)} ms`)
   })
 
   test('100 members of a consumer group get their assignments after the last join', async (t) => {
-    const crowd = new ConsumerCrowd(cluster, 'consumer', 'crowd', 200, 100)
-    const { lastJoinToStableMs } = await crowd.grow()
-    await crowd.leave()
+    const group = new LargeConsumerGroup(cluster, 'consumer', 'crowd', 200, 100)
+    const { lastJoinToStableMs } = await group.grow()
+    await group.leave()
     t.diagnostic(`${lastJoinToStableMs.toFixed(0)} ms`)
   })
 

@@ -8,7 +8,7 @@ import { spawnBound, until } from '../rig/processes.mjs'
 export const nowMicros = () => Number(process.hrtime.bigint() / 1000n)
 
 /** Broker settings with short timeouts, so that sessions expire and groups rebalance within a test. */
-export const briskBroker = {
+export const fastBrokerProperties = {
   'group.initial.rebalance.delay.ms': 200,
   'group.min.session.timeout.ms': 1000,
   'group.consumer.min.session.timeout.ms': 1000,
@@ -37,9 +37,9 @@ const jvm = ['java', '-Xmx96m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '
 
 /** A Java process with any number of members. */
 export class MemberProcess {
-  /** @param {import('./account.mjs').Account} account */
-  constructor(account) {
-    this.account = account
+  /** @param {import('./workload-history.mjs').WorkloadHistory} history */
+  constructor(history) {
+    this.history = history
     const argv = [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', javaClassPath(), 'odradek.peer.GroupWorkload']
     this.child = spawnBound(argv, { stdio: ['pipe', 'pipe', 'pipe'] })
     /** @type {string[]} */
@@ -54,7 +54,7 @@ export class MemberProcess {
     })
     createInterface({ input: stdout }).on('line', (line) => {
       // The last line of a killed process may be incomplete
-      if (line.endsWith('}')) this.account.take(JSON.parse(line))
+      if (line.endsWith('}')) this.history.take(JSON.parse(line))
     })
     /** @type {Promise<void>} */
     this.gone = new Promise((resolve) => this.child.once('close', () => resolve()))
@@ -66,13 +66,13 @@ export class MemberProcess {
    */
   open(name, options) {
     this.names.push(name)
-    this.account.open(name, options.group)
+    this.history.open(name, options.group)
     this.stdin.write(`${JSON.stringify({ ...options, open: name })}\n`)
   }
 
   /** Waits until all members have started, so that slow JVM start-up does not count against the group's timeouts. */
   begun() {
-    return until(`${this.names.join(', ')} have started`, () => this.names.every((name) => this.account.hasBegun(name)), {
+    return until(`${this.names.join(', ')} have started`, () => this.names.every((name) => this.history.hasBegun(name)), {
       timeoutMs: jvmStartMs,
     })
   }
@@ -80,7 +80,7 @@ export class MemberProcess {
   /** Closes the members, which leave their groups. */
   async close(timeoutMs = 30_000) {
     for (const name of this.names) this.stdin.write(`${JSON.stringify({ close: name })}\n`)
-    await until(`${this.names.join(', ')} have left`, () => this.names.every((name) => this.account.hasEnded(name)), { timeoutMs })
+    await until(`${this.names.join(', ')} have left`, () => this.names.every((name) => this.history.hasEnded(name)), { timeoutMs })
     await this.end()
   }
 
@@ -89,14 +89,14 @@ export class MemberProcess {
     const at = nowMicros()
     this.child.kill('SIGKILL')
     await this.gone
-    for (const name of this.names) this.account.silenced(name, at)
+    for (const name of this.names) this.history.exited(name, at)
   }
 
   /** SIGSTOP. */
   pause() {
     const at = nowMicros()
     this.child.kill('SIGSTOP')
-    for (const name of this.names) this.account.paused(name, at)
+    for (const name of this.names) this.history.paused(name, at)
   }
 
   /** SIGCONT. */

@@ -31,15 +31,15 @@ function sizeOf(assigned: MemberAssignment | undefined): number {
 }
 
 /** The input for the next round: each member's current assignment is the one just computed. */
-function settledInto({ members, partitionCounts }: AssignmentInput, assignment: GroupAssignment): AssignmentInput {
+function withAssignment({ members, partitionCounts }: AssignmentInput, assignment: GroupAssignment): AssignmentInput {
   return {
     partitionCounts,
     members: new Map([...members].map(([id, member]) => [id, { ...member, assigned: assignment.get(id) ?? new Map() }])),
   }
 }
 
-function without({ members, partitionCounts }: AssignmentInput, gone: string): AssignmentInput {
-  return { partitionCounts, members: new Map([...members].filter(([id]) => id !== gone)) }
+function without({ members, partitionCounts }: AssignmentInput, removed: string): AssignmentInput {
+  return { partitionCounts, members: new Map([...members].filter(([id]) => id !== removed)) }
 }
 
 /** Counts the partitions in `after` that are new to their owner. */
@@ -114,7 +114,7 @@ describe('any assignor', () => {
         for (let step = 0; step < 4; step++) {
           const assignment = assign(name, group)
           checkComplete(group, assignment)
-          group = settledInto(group, assignment)
+          group = withAssignment(group, assignment)
           const [first] = group.members.keys()
           if (step === 1 && first !== undefined && group.members.size > 1) group = without(group, first)
           if (step === 2) group = addMember(group, 'member-new', new Set(group.partitionCounts.keys()))
@@ -125,28 +125,28 @@ describe('any assignor', () => {
     test(`${name}: the order of members and topics in the input does not matter`, () => {
       for (let seed = 0; seed < 50; seed++) {
         const group = randomInput(new Prng(seed), seed % 2 === 0)
-        const turned: AssignmentInput = {
+        const reversed: AssignmentInput = {
           members: new Map(
             [...group.members].reverse().map(([id, member]) => [id, { ...member, topicIds: new Set([...member.topicIds].reverse()) }]),
           ),
           partitionCounts: new Map([...group.partitionCounts].reverse()),
         }
-        assert.deepEqual(plain(assign(name, turned)), plain(assign(name, group)))
+        assert.deepEqual(plain(assign(name, reversed)), plain(assign(name, group)))
       }
     })
 
     test(`${name}: returns the same object for an unchanged assignment`, () => {
       for (let seed = 0; seed < 50; seed++) {
         const group = randomInput(new Prng(seed), seed % 2 === 0)
-        const settled = settledInto(group, assign(name, group))
-        for (const [id, assigned] of assign(name, settled)) assert.equal(assigned, settled.members.get(id)?.assigned)
+        const current = withAssignment(group, assign(name, group))
+        for (const [id, assigned] of assign(name, current)) assert.equal(assigned, current.members.get(id)?.assigned)
       }
     })
 
     test(`${name}: handles no members, no topics and deleted topics`, () => {
       assert.deepEqual(plain(assign(name, input({}, { a: 3 }))), {})
       assert.deepEqual(plain(assign(name, input({ m: { topics: [] } }, { a: 3 }))), { m: {} })
-      assert.deepEqual(plain(assign(name, input({ m: { topics: ['gone'], assigned: { gone: [0, 1] } } }, {}))), { m: {} })
+      assert.deepEqual(plain(assign(name, input({ m: { topics: ['gone'], assigned: { removed: [0, 1] } } }, {}))), { m: {} })
       const left = input({ m: { topics: ['b'], assigned: { a: [0] } }, n: { topics: ['b'], assigned: { b: [0, 1] } } }, { a: 1, b: 2 })
       checkComplete(left, assign(name, left))
     })
@@ -170,19 +170,19 @@ describe('uniform, all members subscribed to the same topics', () => {
   test('only the partitions of a leaving member move', () => {
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), true)
-      const settled = settledInto(group, assign('uniform', group))
-      const [gone] = settled.members.keys()
-      if (gone === undefined || settled.members.size === 1) continue
-      const rest = without(settled, gone)
-      assert.equal(gained(rest, assign('uniform', rest)), sizeOf(settled.members.get(gone)?.assigned))
+      const current = withAssignment(group, assign('uniform', group))
+      const [removed] = current.members.keys()
+      if (removed === undefined || current.members.size === 1) continue
+      const remaining = without(current, removed)
+      assert.equal(gained(remaining, assign('uniform', remaining)), sizeOf(current.members.get(removed)?.assigned))
     }
   })
 
   test('a new member takes only its share, and no partition moves between the other members', () => {
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), true)
-      const settled = settledInto(group, assign('uniform', group))
-      const joined = addMember(settled, 'member-new', new Set(settled.partitionCounts.keys()))
+      const current = withAssignment(group, assign('uniform', group))
+      const joined = addMember(current, 'member-new', new Set(current.partitionCounts.keys()))
       const after = assign('uniform', joined)
       assert.equal(gained(joined, after), sizeOf(after.get('member-new')))
     }
@@ -220,7 +220,7 @@ describe('uniform, members subscribed to different topics', () => {
         const assignment = assign('uniform', group)
         checkEven(group, assignment)
         group = addMember(
-          settledInto(group, assignment),
+          withAssignment(group, assignment),
           `new${step}`,
           new Set([...group.partitionCounts.keys()].filter(() => prng.below(2) === 0)),
         )
@@ -238,12 +238,12 @@ describe('uniform, members subscribed to different topics', () => {
     let had = 0
     for (let seed = 0; seed < 200; seed++) {
       const group = randomInput(new Prng(seed), false)
-      const settled = settledInto(group, assign('uniform', group))
-      const [gone] = settled.members.keys()
-      if (gone === undefined) continue
-      const rest = without(settled, gone)
-      moved += gained(rest, assign('uniform', rest))
-      had += sizeOf(settled.members.get(gone)?.assigned)
+      const current = withAssignment(group, assign('uniform', group))
+      const [removed] = current.members.keys()
+      if (removed === undefined) continue
+      const remaining = without(current, removed)
+      moved += gained(remaining, assign('uniform', remaining))
+      had += sizeOf(current.members.get(removed)?.assigned)
     }
     assert.ok(moved < had * 1.5, `${moved} partitions moved; the leaving members owned ${had}`)
   })

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { addTo } from '../../base/grouped.ts'
 import { Heap } from '../../base/heap.ts'
-import { nobody, type OwnedTopic, type PartitionOwners, unowned } from './partition-owners.ts'
+import { noOwner, type OwnedTopic, type PartitionOwners, unowned } from './partition-owners.ts'
 
 /** Maximum number of balancing passes over all topics (UniformHeterogeneousAssignmentBuilder.MAX_ITERATION_COUNT). */
 const roundsMax = 16
@@ -15,18 +15,18 @@ const differenceMin = 2
  * no owner has two partitions more than another subscriber of the same topic.
  */
 export function balanceHeterogeneous(owners: PartitionOwners): void {
-  const topics = owners.topics.toSorted(mostPressing)
+  const topics = owners.topics.toSorted(byPartitionsPerSubscriber)
   const before = new Map(topics.map((topic) => [topic, topic.owners.slice()]))
-  for (const topic of topics) giveRest(owners, topic)
+  for (const topic of topics) assignUnowned(owners, topic)
   const shared = topics.filter(({ subscribers }) => subscribers.length > 1)
   for (let round = 0; round < roundsMax; round++) {
     let moved = 0
-    for (const topic of shared) moved += evenOut(owners, topic, before.get(topic) ?? topic.owners)
+    for (const topic of shared) moved += balanceTopic(owners, topic, before.get(topic) ?? topic.owners)
     if (moved === 0) return
   }
 }
 
-function mostPressing(a: OwnedTopic, b: OwnedTopic): number {
+function byPartitionsPerSubscriber(a: OwnedTopic, b: OwnedTopic): number {
   const byShare = b.owners.length / b.subscribers.length - a.owners.length / a.subscribers.length
   return byShare || a.subscribers.length - b.subscribers.length || (a.topicId < b.topicId ? -1 : 1)
 }
@@ -49,14 +49,14 @@ function mostFirst(owners: PartitionOwners, members: Iterable<number>): Heap<Ent
   return heap
 }
 
-function giveRest(owners: PartitionOwners, topic: OwnedTopic): void {
+function assignUnowned(owners: PartitionOwners, topic: OwnedTopic): void {
   const partitions = unowned(topic)
   if (partitions.length === 0) return
   const least = leastFirst(owners, topic.subscribers)
   for (const partition of partitions) {
     const next = least.pop()
     assert(next !== undefined, 'topic has no subscriber')
-    owners.give(topic, partition, next.member)
+    owners.assignTo(topic, partition, next.member)
     least.push({ member: next.member, size: next.size + 1 })
   }
 }
@@ -66,7 +66,7 @@ function giveRest(owners: PartitionOwners, topic: OwnedTopic): void {
  * still has at least as many as the receiver, the minimum only grows and the maximum only shrinks. So the two heaps need not be kept in
  * sync.
  */
-function evenOut(owners: PartitionOwners, topic: OwnedTopic, before: Int32Array): number {
+function balanceTopic(owners: PartitionOwners, topic: OwnedTopic, before: Int32Array): number {
   if (isEven(owners, topic)) return 0
   const held = heldBy(topic, before)
   const most = mostFirst(owners, held.keys())
@@ -78,7 +78,7 @@ function evenOut(owners: PartitionOwners, topic: OwnedTopic, before: Int32Array)
     const partitions = held.get(giver.member)
     const partition = partitions?.pop()
     assert(partitions !== undefined && partition !== undefined, 'the most loaded owner has no partition of this topic')
-    owners.give(topic, partition, taker.member)
+    owners.assignTo(topic, partition, taker.member)
     least.push({ member: taker.member, size: taker.size + 1 })
     if (partitions.length > 0) most.push({ member: giver.member, size: giver.size - 1 })
   }
@@ -95,7 +95,7 @@ function heldBy(topic: OwnedTopic, before: Int32Array): Map<number, number[]> {
   const held = new Map<number, number[]>()
   for (const kept of [true, false]) {
     for (const [partition, owner] of topic.owners.entries()) {
-      assert(owner !== nobody, 'partition has no owner')
+      assert(owner !== noOwner, 'partition has no owner')
       if ((before[partition] === owner) !== kept) continue
       addTo(held, owner, partition)
     }

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { nobody, type PartitionOwners, unowned } from './partition-owners.ts'
+import { noOwner, type PartitionOwners, unowned } from './partition-owners.ts'
 
 /**
  * Balances a group whose members all subscribe to the same topics: each gets the floor or the ceiling of the mean. Members that already
@@ -10,7 +10,7 @@ export function balanceHomogeneous(owners: PartitionOwners): void {
   if (owners.members.length === 0) return
   const quotas = quotasOf(owners)
   takeExcess(owners, quotas)
-  giveRest(owners, quotas)
+  assignUnowned(owners, quotas)
 }
 
 /** Each member's quota, by member index: the floor of the mean, or one more. */
@@ -33,25 +33,25 @@ function quotasOf(owners: PartitionOwners): Int32Array {
 function takeExcess(owners: PartitionOwners, quotas: Int32Array): void {
   for (const topic of owners.topics.toReversed()) {
     for (let partition = topic.owners.length - 1; partition >= 0; partition--) {
-      const owner = topic.owners[partition] ?? nobody
-      if (owner !== nobody && owners.size(owner) > (quotas[owner] ?? 0)) owners.takeAway(topic, partition)
+      const owner = topic.owners[partition] ?? noOwner
+      if (owner !== noOwner && owners.size(owner) > (quotas[owner] ?? 0)) owners.unassign(topic, partition)
     }
   }
 }
 
-function giveRest(owners: PartitionOwners, quotas: Int32Array): void {
-  const lacking = [...quotas.keys()].filter((index) => owners.size(index) < (quotas[index] ?? 0))
-  let turn = 0
+function assignUnowned(owners: PartitionOwners, quotas: Int32Array): void {
+  const belowQuota = [...quotas.keys()].filter((index) => owners.size(index) < (quotas[index] ?? 0))
+  let cursor = 0
   for (const topic of owners.topics) {
     for (const partition of unowned(topic)) {
-      const at = turn % lacking.length
-      const member = lacking[at]
+      const at = cursor % belowQuota.length
+      const member = belowQuota[at]
       assert(member !== undefined, 'a partition is unassigned although every member has reached its quota')
-      owners.give(topic, partition, member)
-      if (owners.size(member) < (quotas[member] ?? 0)) turn = at + 1
+      owners.assignTo(topic, partition, member)
+      if (owners.size(member) < (quotas[member] ?? 0)) cursor = at + 1
       else {
-        lacking.splice(at, 1)
-        turn = at
+        belowQuota.splice(at, 1)
+        cursor = at
       }
     }
   }

@@ -4,7 +4,7 @@ import type { Uuid } from '../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
 
 /** Owners are indexes into the sorted member list; this value marks an unassigned partition. */
-export const nobody = -1
+export const noOwner = -1
 
 export interface IndexedMember {
   readonly memberId: string
@@ -48,7 +48,7 @@ export class PartitionOwners {
         continue
       }
       const partitions = partitionCounts.get(topicId) ?? 0
-      if (partitions > 0) this.byId.set(topicId, { topicId, subscribers: [index], owners: new Int32Array(partitions).fill(nobody) })
+      if (partitions > 0) this.byId.set(topicId, { topicId, subscribers: [index], owners: new Int32Array(partitions).fill(noOwner) })
     }
   }
 
@@ -61,7 +61,7 @@ export class PartitionOwners {
       for (const [topicId, partitions] of member.assigned) {
         const topic = member.topicIds.has(topicId) ? this.byId.get(topicId) : undefined
         if (topic === undefined) continue
-        for (const partition of partitions) if (topic.owners[partition] === nobody) this.give(topic, partition, index)
+        for (const partition of partitions) if (topic.owners[partition] === noOwner) this.assignTo(topic, partition, index)
       }
     }
   }
@@ -71,41 +71,41 @@ export class PartitionOwners {
   }
 
   /** Moves the partition to member `to` from its current owner, if any. */
-  give(topic: OwnedTopic, partition: number, to: number): void {
-    this.takeAway(topic, partition)
+  assignTo(topic: OwnedTopic, partition: number, to: number): void {
+    this.unassign(topic, partition)
     topic.owners[partition] = to
     this.sizes[to] = this.size(to) + 1
   }
 
-  takeAway(topic: OwnedTopic, partition: number): void {
+  unassign(topic: OwnedTopic, partition: number): void {
     const owner = topic.owners[partition]
     assert(owner !== undefined, `partition ${partition} is out of range for a topic with ${topic.owners.length} partitions`)
-    if (owner === nobody) return
-    topic.owners[partition] = nobody
+    if (owner === noOwner) return
+    topic.owners[partition] = noOwner
     this.sizes[owner] = this.size(owner) - 1
   }
 
   toAssignment(): GroupAssignment {
-    const made = this.members.map(() => new Map<Uuid, number[]>())
+    const assignments = this.members.map(() => new Map<Uuid, number[]>())
     for (const topic of this.topics) {
       for (const [partition, owner] of topic.owners.entries()) {
-        if (owner === nobody) continue
-        const of = made[owner]
+        if (owner === noOwner) continue
+        const of = assignments[owner]
         assert(of !== undefined, 'partition owner is not a member')
         addTo(of, topic.topicId, partition)
       }
     }
-    return new Map(this.members.map(({ memberId, member }, index) => [memberId, settled(member.assigned, made[index])]))
+    return new Map(this.members.map(({ memberId, member }, index) => [memberId, reuseIfUnchanged(member.assigned, assignments[index])]))
   }
 }
 
 /** The topic's unassigned partitions. */
 export function unowned(topic: OwnedTopic): number[] {
-  return [...topic.owners.keys()].filter((partition) => topic.owners[partition] === nobody)
+  return [...topic.owners.keys()].filter((partition) => topic.owners[partition] === noOwner)
 }
 
 /** Returns `before` if the assignment is unchanged, because callers detect changes by identity. */
-export function settled(before: MemberAssignment, after: MemberAssignment = new Map()): MemberAssignment {
+export function reuseIfUnchanged(before: MemberAssignment, after: MemberAssignment = new Map()): MemberAssignment {
   return isSame(before, after) ? before : after
 }
 

@@ -1,6 +1,6 @@
 import type { Uuid } from '../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
-import { settled } from './partition-owners.ts'
+import { reuseIfUnchanged } from './partition-owners.ts'
 
 /** Progress of dividing one topic into ranges. */
 interface Ranges {
@@ -21,7 +21,7 @@ export function assignRanges(input: AssignmentInput): GroupAssignment {
   const bySubscription = rangesBySubscription(input)
   const sorted = [...input.members].sort(inOrder)
   return new Map(
-    sorted.map(([memberId, { topicIds, assigned }]) => [memberId, settled(assigned, nextOf(bySubscription.get(topicIds) ?? []))]),
+    sorted.map(([memberId, { topicIds, assigned }]) => [memberId, reuseIfUnchanged(assigned, nextOf(bySubscription.get(topicIds) ?? []))]),
   )
 }
 

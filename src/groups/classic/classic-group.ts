@@ -104,7 +104,7 @@ export class ClassicGroup implements AnyGroup {
     return this.isEmpty && this.protocolType === '' && this.members.pendingJoin.size === 0
   }
 
-  get isOfConsumers(): boolean {
+  get usesConsumerProtocolType(): boolean {
     return this.protocolType === consumerProtocolType
   }
 
@@ -186,29 +186,29 @@ export class ClassicGroup implements AnyGroup {
    * Applies a GroupMetadata record, either just produced or read from the log. Members that match the record are kept, because they also
    * hold the protocols that were not selected, which the record omits.
    */
-  takeOver(metadata: GroupMetadata, fromLog: boolean): void {
+  applyMetadata(metadata: GroupMetadata, fromLog: boolean): void {
     const isCreation = fromLog && this.current === 'PreparingRebalance' && !this.inLog && metadata.generation === 0
     if (fromLog) this.inLog = true
     this.last = metadata
     this.topics = undefined
     // The creation record is replayed after the first join, so keep the member that is waiting for its first generation
     if (isCreation) return
-    this.members.replaceAll(metadata.members.map((member) => this.memberOf(metadata, member)))
+    this.members.replaceAll(metadata.members.map((member) => this.memberFromRecord(metadata, member)))
     this.protocolType = metadata.protocolType
     this.leaderId = metadata.leader ?? metadata.members[0]?.memberId ?? null
     this.initialJoin = null
     this.newMemberAdded = false
-    this.settle()
+    this.deriveState()
   }
 
-  private settle(): void {
+  private deriveState(): void {
     const { members, last } = this
     if (members.size === 0) this.current = 'Empty'
     else this.current = last.leader === null ? 'CompletingRebalance' : 'Stable'
     if (this.current === 'CompletingRebalance') for (const { memberId } of members.all()) members.pendingSync.add(memberId)
   }
 
-  private memberOf({ protocol }: GroupMetadata, saved: GroupMetadata['members'][number]): ClassicMember {
+  private memberFromRecord({ protocol }: GroupMetadata, saved: GroupMetadata['members'][number]): ClassicMember {
     // Records written before Kafka 0.10.1 have no rebalance timeout
     const rebalanceTimeoutMs = saved.rebalanceTimeout === -1 ? saved.sessionTimeout : saved.rebalanceTimeout
     const known = this.members.get(saved.memberId)
@@ -223,9 +223,9 @@ export class ClassicGroup implements AnyGroup {
   }
 
   /** Resets the in-memory state to the last record and drops all pending responses. */
-  restart(): void {
-    this.members.forgetWaiting()
-    this.takeOver(this.last, false)
+  resetToLastRecord(): void {
+    this.members.clearPending()
+    this.applyMetadata(this.last, false)
   }
 
   commitError(caller: OffsetsCaller, _target: OffsetsTarget | null): ErrorCode {
@@ -238,12 +238,12 @@ export class ClassicGroup implements AnyGroup {
 
   offsetDeleteError(): ErrorCode {
     if (this.current === 'Dead') return ErrorCode.GROUP_ID_NOT_FOUND
-    return this.isEmpty || this.isOfConsumers ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
+    return this.isEmpty || this.usesConsumerProtocolType ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
   }
 
   /** A group of consumers with unknown subscriptions counts as subscribed to every topic (ClassicGroup.isSubscribedToTopic). */
   isSubscribedTo(topic: string): boolean {
-    return this.subscribedTopics?.has(topic) ?? this.isOfConsumers
+    return this.subscribedTopics?.has(topic) ?? this.usesConsumerProtocolType
   }
 
   deleteError(): ErrorCode {
@@ -258,4 +258,12 @@ export class ClassicGroup implements AnyGroup {
   get expiryBasis(): ExpiryBasis {
     return expiryBasis(this)
   }
+}
+
+/**
+ * Creates a simple group: one that has only offsets, committed without a generation. It has no record of its own, and exists as long as its
+ * offsets do. The first JoinGroup makes it a regular group.
+ */
+export function createSimpleGroup(groupId: string): ClassicGroup {
+  return new ClassicGroup(groupId)
 }

@@ -8,7 +8,7 @@ export interface MemberProtocol {
 }
 
 /** A JoinGroup or SyncGroup request whose response is deferred. */
-export interface Waiting {
+export interface PendingResponse {
   readonly ticket: Ticket
   readonly version: number
 }
@@ -40,8 +40,8 @@ export class ClassicMember {
   protocols: readonly MemberProtocol[]
   assignment: Buffer
   /** Only `ClassicMembers` may change this, because it counts pending joins. */
-  awaitingJoin: Waiting | null = null
-  awaitingSync: Waiting | null = null
+  awaitingJoin: PendingResponse | null = null
+  awaitingSync: PendingResponse | null = null
   /** True until the first JoinGroup response. The client may not know its member id yet, so it cannot send heartbeats. */
   isNew = false
 
@@ -57,7 +57,7 @@ export class ClassicMember {
   }
 
   /** Returns a copy with another member id and no pending responses. */
-  underId(memberId: string): ClassicMember {
+  withId(memberId: string): ClassicMember {
     const { groupInstanceId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs, protocols, assignment } = this
     return new ClassicMember({
       memberId,

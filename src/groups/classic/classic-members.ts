@@ -1,11 +1,11 @@
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { ClassicMember, MemberProtocol, Waiting } from './classic-member.ts'
+import type { ClassicMember, MemberProtocol, PendingResponse } from './classic-member.ts'
 import { ProtocolVotes } from './protocol-votes.ts'
 
 /** The member settings that each JoinGroup request carries. */
-export interface JoinTerms {
+export interface JoinSettings {
   readonly protocols: readonly MemberProtocol[]
   readonly rebalanceTimeoutMs: Millis
   readonly sessionTimeoutMs: Millis
@@ -96,16 +96,16 @@ export class ClassicMembers {
   }
 
   /** Applies the settings of the member's latest JoinGroup. */
-  update(member: ClassicMember, terms: JoinTerms): void {
+  update(member: ClassicMember, settings: JoinSettings): void {
     this.votes.remove(member)
-    member.protocols = terms.protocols
-    member.rebalanceTimeoutMs = terms.rebalanceTimeoutMs
-    member.sessionTimeoutMs = terms.sessionTimeoutMs
+    member.protocols = settings.protocols
+    member.rebalanceTimeoutMs = settings.rebalanceTimeoutMs
+    member.sessionTimeoutMs = settings.sessionTimeoutMs
     this.votes.add(member)
   }
 
   /** Returns the member's previous pending join, if any. The caller must respond to it. */
-  awaitJoin(member: ClassicMember, waiting: Waiting): Waiting | null {
+  awaitJoin(member: ClassicMember, waiting: PendingResponse): PendingResponse | null {
     const before = this.releaseJoin(member)
     member.awaitingJoin = waiting
     this.awaiting += 1
@@ -113,7 +113,7 @@ export class ClassicMembers {
   }
 
   /** Removes and returns the member's pending join. The caller must respond to it. */
-  releaseJoin(member: ClassicMember): Waiting | null {
+  releaseJoin(member: ClassicMember): PendingResponse | null {
     const waiting = member.awaitingJoin
     if (waiting === null) return null
     member.awaitingJoin = null
@@ -129,7 +129,7 @@ export class ClassicMembers {
   replaceStatic(old: ClassicMember, newMemberId: string): ClassicMember {
     const hadToSync = this.pendingSync.has(old.memberId)
     this.remove(old.memberId)
-    const member = old.underId(newMemberId)
+    const member = old.withId(newMemberId)
     this.add(member)
     if (hadToSync) this.pendingSync.add(newMemberId)
     return member
@@ -147,7 +147,7 @@ export class ClassicMembers {
   }
 
   /** Drops pending responses and pending ids, whose tickets are no longer valid. */
-  forgetWaiting(): void {
+  clearPending(): void {
     for (const member of this.byId.values()) {
       member.awaitingJoin = null
       member.awaitingSync = null

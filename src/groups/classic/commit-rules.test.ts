@@ -1,12 +1,13 @@
-import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { OffsetsCaller } from '../group.ts'
 import { writeSubscription } from '../subscriptions/consumer-protocol.ts'
-import { ClassicClient, Coordinator, settle, stableGroup } from './fixture.test.ts'
-import { createSimpleGroup } from './simple-group.ts'
+import { createSimpleGroup } from './classic-group.ts'
+import { ClassicClient, Coordinator, stabilize, stableGroup } from './fixture.test.ts'
 
-const nobody: OffsetsCaller = { memberId: '', groupInstanceId: null, generationIdOrMemberEpoch: -1, version: 9 }
+import assert from 'node:assert/strict'
+
+const nonMember: OffsetsCaller = { memberId: '', groupInstanceId: null, generationIdOrMemberEpoch: -1, version: 9 }
 
 function subscribed(coordinator: Coordinator, ...topics: readonly string[]): ClassicClient {
   const client = new ClassicClient(coordinator)
@@ -19,13 +20,13 @@ test('Only members of the current generation may commit while the group has memb
   const [leader] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined)
   const group = coordinator.group()
-  const caller = { ...nobody, memberId: leader.memberId, generationIdOrMemberEpoch: 1 }
+  const caller = { ...nonMember, memberId: leader.memberId, generationIdOrMemberEpoch: 1 }
   assert.equal(group.commitError(caller, null), ErrorCode.NONE)
   assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: 0 }, null), ErrorCode.ILLEGAL_GENERATION)
   assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: -1 }, null), ErrorCode.ILLEGAL_GENERATION)
   assert.equal(group.commitError({ ...caller, memberId: 'stranger' }, null), ErrorCode.UNKNOWN_MEMBER_ID)
   assert.equal(group.commitError({ ...caller, groupInstanceId: 'one' }, null), ErrorCode.UNKNOWN_MEMBER_ID)
-  assert.equal(group.commitError(nobody, null), ErrorCode.UNKNOWN_MEMBER_ID)
+  assert.equal(group.commitError(nonMember, null), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
 test('A member may commit in PreparingRebalance, but not between its join and its sync', () => {
@@ -35,19 +36,19 @@ test('A member may commit in PreparingRebalance, but not between its join and it
   assert.ok(leader !== undefined && follower !== undefined)
   const group = coordinator.group()
   const rejoin = leader.join()
-  const caller = { ...nobody, memberId: follower.memberId, generationIdOrMemberEpoch: 1 }
+  const caller = { ...nonMember, memberId: follower.memberId, generationIdOrMemberEpoch: 1 }
   assert.equal(group.commitError(caller, null), ErrorCode.NONE)
-  follower.take(follower.join())
-  leader.take(rejoin)
+  follower.applyJoinResponse(follower.join())
+  leader.applyJoinResponse(rejoin)
   assert.equal(group.commitError(caller, null), ErrorCode.ILLEGAL_GENERATION)
   assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: 2 }, null), ErrorCode.REBALANCE_IN_PROGRESS)
 })
 
 test('Any client may commit without a generation while the group is empty', () => {
   const simple = createSimpleGroup('offsets only')
-  assert.equal(simple.commitError(nobody, null), ErrorCode.NONE)
-  assert.equal(simple.commitError({ ...nobody, memberId: 'm' }, null), ErrorCode.NONE)
-  assert.equal(simple.commitError({ ...nobody, memberId: 'm', generationIdOrMemberEpoch: 1 }, null), ErrorCode.UNKNOWN_MEMBER_ID)
+  assert.equal(simple.commitError(nonMember, null), ErrorCode.NONE)
+  assert.equal(simple.commitError({ ...nonMember, memberId: 'm' }, null), ErrorCode.NONE)
+  assert.equal(simple.commitError({ ...nonMember, memberId: 'm', generationIdOrMemberEpoch: 1 }, null), ErrorCode.UNKNOWN_MEMBER_ID)
   assert.deepEqual([simple.isSimple, simple.stateName, simple.protocolType, simple.deleteError()], [true, 'Empty', '', ErrorCode.NONE])
   assert.deepEqual(simple.expiryBasis, { kind: 'commit' })
 })
@@ -63,7 +64,7 @@ test('A simple group becomes a regular group with its first member, and its gene
 test('A group of consumers knows the topics that its generation subscribes to', () => {
   const coordinator = new Coordinator()
   const clients = [subscribed(coordinator, 'a', 'b'), subscribed(coordinator, 'b', 'c')]
-  settle(clients, () => coordinator.pass(6_000))
+  stabilize(clients, () => coordinator.advance(6_000))
   const group = coordinator.group()
   assert.deepEqual([...(group.subscribedTopics ?? [])].toSorted(), ['a', 'b', 'c'])
   assert.deepEqual([group.isSubscribedTo('a'), group.isSubscribedTo('d')], [true, false])
@@ -84,7 +85,7 @@ test('A consumer with unparsable metadata counts as subscribed to every topic, a
 test('A non-empty group of another protocol type subscribes to no topics, and its offsets neither expire nor can be deleted', () => {
   const coordinator = new Coordinator()
   const worker = Object.assign(new ClassicClient(coordinator), { protocolType: 'connect' })
-  settle([worker], () => coordinator.pass(6_000))
+  stabilize([worker], () => coordinator.advance(6_000))
   const group = coordinator.group()
   assert.equal(group.isSubscribedTo('anything'), false)
   assert.deepEqual(group.expiryBasis, { kind: 'never' })
@@ -94,7 +95,7 @@ test('A non-empty group of another protocol type subscribes to no topics, and it
 test('Offset retention counts from the time the group became empty', () => {
   const coordinator = new Coordinator()
   const client = subscribed(coordinator, 'a')
-  settle([client], () => coordinator.pass(6_000))
+  stabilize([client], () => coordinator.advance(6_000))
   client.leave()
   const group = coordinator.group()
   assert.deepEqual(group.expiryBasis, { kind: 'emptySince', at: coordinator.wall })
@@ -107,7 +108,7 @@ test('DescribeGroups always returns assignments, and returns member metadata onl
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const describe = () => {
-    const reply = coordinator.reply(coordinator.ask('describeGroups', 6, { groups: ['g'], includeAuthorizedOperations: false }))
+    const reply = coordinator.reply(coordinator.send('describeGroups', 6, { groups: ['g'], includeAuthorizedOperations: false }))
     assert.equal(reply.api, 'describeGroups')
     const [group] = reply.response.groups
     assert.ok(group !== undefined)
@@ -119,14 +120,14 @@ test('DescribeGroups always returns assignments, and returns member metadata onl
   const rejoin = leader.join()
   assert.deepEqual(describe(), [0, 'PreparingRebalance', 'consumer', '', ['', assigned[0]], ['', assigned[1]]])
   follower.join()
-  leader.take(rejoin)
+  leader.applyJoinResponse(rejoin)
   assert.deepEqual(describe(), [0, 'CompletingRebalance', 'consumer', '', ['', assigned[0]], ['', assigned[1]]])
 })
 
 test('DescribeGroups reports an unknown group as Dead, and from version 6 also as GROUP_ID_NOT_FOUND', () => {
   const coordinator = new Coordinator()
   const describe = (version: number) => {
-    const reply = coordinator.reply(coordinator.ask('describeGroups', version, { groups: ['absent'], includeAuthorizedOperations: false }))
+    const reply = coordinator.reply(coordinator.send('describeGroups', version, { groups: ['absent'], includeAuthorizedOperations: false }))
     assert.equal(reply.api, 'describeGroups')
     return reply.response.groups[0]
   }

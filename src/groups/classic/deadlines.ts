@@ -1,61 +1,68 @@
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import type { ClassicDue } from './due.ts'
 import { completeJoin, endInitialDelay, prepareRebalance, rebalanceOrCompleteJoin, removeMember } from './rebalance.ts'
 
+/** The deadlines of a classic group. */
+export type ClassicDeadline =
+  | { readonly kind: 'classicSession'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'classicPendingJoin'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'classicInitialJoin'; readonly groupId: string }
+  | { readonly kind: 'classicRebalance'; readonly groupId: string }
+  | { readonly kind: 'classicPendingSync'; readonly groupId: string }
+
 /** Handles an expired deadline. The group may have changed since the deadline was set, so an obsolete deadline is ignored. */
-export function classicDue(state: GroupsState, turn: Turn, due: ClassicDue): void {
-  const group = state.groups.get(due.groupId)
+export function onClassicDeadline(state: GroupsState, result: ResultBuilder, deadline: ClassicDeadline): void {
+  const group = state.groups.get(deadline.groupId)
   if (group?.type !== 'classic') return
-  switch (due.kind) {
+  switch (deadline.kind) {
     case 'classicSession':
     case 'classicPendingJoin':
-      return expire(state, turn, group, due.memberId)
+      return expire(state, result, group, deadline.memberId)
     case 'classicInitialJoin':
-      if (group.state === 'PreparingRebalance') endInitialDelay(state, turn, group)
+      if (group.state === 'PreparingRebalance') endInitialDelay(state, result, group)
       return
     case 'classicRebalance':
-      return endJoinPhase(state, turn, group)
+      return endJoinPhase(state, result, group)
     case 'classicPendingSync':
-      return endSyncPhase(state, turn, group)
+      return endSyncPhase(state, result, group)
   }
 }
 
-function expire(state: GroupsState, turn: Turn, group: ClassicGroup, memberId: string): void {
+function expire(state: GroupsState, result: ResultBuilder, group: ClassicGroup, memberId: string): void {
   const member = group.members.get(memberId)
   if (member === undefined) {
     if (!group.members.pendingJoin.has(memberId)) return
     group.remove(memberId)
-    return completeIfAllJoined(state, turn, group)
+    return completeIfAllJoined(state, result, group)
   }
   if (member.needsNoHeartbeat) return
-  removeMember(state, turn, group, member)
-  if (group.state === 'PreparingRebalance') completeIfAllJoined(state, turn, group)
-  else rebalanceOrCompleteJoin(state, turn, group)
+  removeMember(state, result, group, member)
+  if (group.state === 'PreparingRebalance') completeIfAllJoined(state, result, group)
+  else rebalanceOrCompleteJoin(state, result, group)
 }
 
 /**
  * Ignores the initial delay, because the removed member may have been the last one awaited
  * (GroupMetadataManager.removeMemberAndUpdateClassicGroup).
  */
-function completeIfAllJoined(state: GroupsState, turn: Turn, group: ClassicGroup): void {
-  if (group.state === 'PreparingRebalance' && group.members.allJoined) completeJoin(state, turn, group)
+function completeIfAllJoined(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
+  if (group.state === 'PreparingRebalance' && group.members.allJoined) completeJoin(state, result, group)
 }
 
 /** Outside PreparingRebalance, this deadline comes from `scheduleRebalance` and starts a rebalance. */
-function endJoinPhase(state: GroupsState, turn: Turn, group: ClassicGroup): void {
-  if (group.state === 'PreparingRebalance') completeJoin(state, turn, group)
-  else if (!group.isEmpty) prepareRebalance(state, turn, group)
+function endJoinPhase(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
+  if (group.state === 'PreparingRebalance') completeJoin(state, result, group)
+  else if (!group.isEmpty) prepareRebalance(state, result, group)
 }
 
 /** Removes the members of the generation that did not send SyncGroup in time, whether or not the leader has synced. */
-function endSyncPhase(state: GroupsState, turn: Turn, group: ClassicGroup): void {
+function endSyncPhase(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
   const { members } = group
   if ((group.state !== 'CompletingRebalance' && group.state !== 'Stable') || members.pendingSync.size === 0) return
   for (const memberId of members.pendingSync) {
     const member = members.get(memberId)
-    if (member !== undefined) removeMember(state, turn, group, member)
+    if (member !== undefined) removeMember(state, result, group, member)
   }
-  prepareRebalance(state, turn, group)
+  prepareRebalance(state, result, group)
 }

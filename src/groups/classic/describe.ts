@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupResponse } from '../commands.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { noBytes } from './classic-member.ts'
 
@@ -14,7 +14,11 @@ const versionOfNotFound = 6
  * DescribeGroups 0 to 6. Member metadata is returned only for a stable group, because the protocol is not final before that.
  * `includeAuthorizedOperations` is not handled here.
  */
-export function describeGroups(state: GroupsState, turn: Turn, { ticket, request, context }: Asked<'describeGroups'>): void {
+export function describeGroups(
+  state: GroupsState,
+  result: ResultBuilder,
+  { ticket, request, context }: TicketedCommand<'describeGroups'>,
+): void {
   const groups = request.groups.map((groupId) => {
     const group = state.groups.get(groupId)
     if (group?.type === 'classic') return describe(group)
@@ -24,7 +28,7 @@ export function describeGroups(state: GroupsState, turn: Turn, { ticket, request
       group === undefined ? `Group ${groupId} not found.` : `Group ${groupId} is not a classic group.`,
     )
   })
-  turn.answer(ticket, { api: 'describeGroups', response: { groups } })
+  result.respond(ticket, { api: 'describeGroups', response: { groups } })
 }
 
 function notFound(groupId: string, version: number, errorMessage: string): Described {

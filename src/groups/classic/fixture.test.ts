@@ -10,13 +10,13 @@ import type { GroupApi, GroupReply, GroupRequest, GroupResponse } from '../comma
 import { OffsetStore } from '../offsets/offset-store.ts'
 import type { GroupRecord, GroupRecordOf } from '../records/fact.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
+import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
 import type { GroupSettings } from '../settings.ts'
-import type { Due, GroupsState } from '../state.ts'
-import { type Asked, Turn } from '../turn.ts'
+import type { GroupDeadline, GroupsState } from '../state.ts'
 import { activateClassicGroups } from './activation.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { MemberProtocol } from './classic-member.ts'
-import { classicDue } from './deadlines.ts'
+import { onClassicDeadline } from './deadlines.ts'
 import { describeGroups } from './describe.ts'
 import { heartbeat } from './heartbeat.ts'
 import { joinGroup } from './join.ts'
@@ -47,7 +47,7 @@ export const defaults: GroupSettings = {
 export class Coordinator {
   readonly log: MetadataRecord[] = []
   readonly state: GroupsState
-  readonly answers = new Map<Ticket, GroupReply>()
+  readonly replies = new Map<Ticket, GroupReply>()
   now: Millis = 1_000
   wall: Timestamp = 1_700_000_000_000
   /** When set, appends fail and their responses become NOT_COORDINATOR. */
@@ -66,7 +66,7 @@ export class Coordinator {
     this.now = before?.now ?? this.now
     this.wall = before?.wall ?? this.wall
     this.state = {
-      world: {
+      deps: {
         settings: { ...defaults, ...settings },
         consumerConfig: () => ({ sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000, assignmentIntervalMs: 1_000 }),
         topics: { byName: () => undefined, byId: () => undefined, names: () => [] },
@@ -75,10 +75,10 @@ export class Coordinator {
       },
       groups: new Map(),
       offsets: new OffsetStore(),
-      deadlines: new Deadlines<Due>(),
+      deadlines: new Deadlines<GroupDeadline>(),
     }
     for (const record of log) this.replay(record)
-    if (log.length > 0) this.decide((turn) => activateClassicGroups(this.state, turn))
+    if (log.length > 0) this.decide((result) => activateClassicGroups(this.state, result))
   }
 
   group(groupId = 'g'): ClassicGroup {
@@ -92,34 +92,34 @@ export class Coordinator {
     replayGroupMetadata(this.state, record)
   }
 
-  decide(run: (turn: Turn) => void): void {
-    const turn = new Turn(this.now)
-    run(turn)
-    if (this.failing && turn.records.length > 0) {
-      this.refused += turn.answers.length
-      for (const { to, reply } of turn.answers)
-        this.answers.set(to, { ...reply, response: { errorCode: ErrorCode.NOT_COORDINATOR } } as GroupReply)
+  decide(run: (result: ResultBuilder) => void): void {
+    const result = new ResultBuilder(this.now)
+    run(result)
+    if (this.failing && result.records.length > 0) {
+      this.refused += result.answers.length
+      for (const { to, reply } of result.answers)
+        this.replies.set(to, { ...reply, response: { errorCode: ErrorCode.NOT_COORDINATOR } } as GroupReply)
       return
     }
-    for (const record of turn.records) this.replay(readBack(record))
-    for (const { to, reply } of turn.answers) {
-      assert.ok(!this.answers.has(to), `ticket ${to} got two responses`)
-      this.sayable(to, reply)
-      this.answers.set(to, reply)
+    for (const record of result.records) this.replay(readBack(record))
+    for (const { to, reply } of result.answers) {
+      assert.ok(!this.replies.has(to), `ticket ${to} got two responses`)
+      this.checkEncodable(to, reply)
+      this.replies.set(to, reply)
     }
   }
 
-  ask<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>, clientId = 'client'): Ticket {
+  send<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>, clientId = 'client'): Ticket {
     this.lastTicket += 1
     const ticket = this.lastTicket
     this.versions.set(ticket, version)
-    const asked = { api, request, context: { version, clientId, clientHost: '/10.0.0.1' }, ticket }
-    this.decide((turn) => this.dispatch(turn, asked))
+    const command = { api, request, context: { version, clientId, clientHost: '/10.0.0.1' }, ticket }
+    this.decide((result) => this.dispatch(result, command))
     return ticket
   }
 
   /** Checks that the response can be encoded in the request's version. */
-  private sayable(to: Ticket, reply: GroupReply): void {
+  private checkEncodable(to: Ticket, reply: GroupReply): void {
     const version = this.versions.get(to) ?? assert.fail(`unknown ticket ${to}`)
     if (reply.api === 'joinGroup') encode(apis.joinGroup.response, version, reply.response)
     if (reply.api === 'syncGroup') encode(apis.syncGroup.response, version, reply.response)
@@ -128,14 +128,14 @@ export class Coordinator {
     if (reply.api === 'describeGroups') encode(apis.describeGroups.response, version, reply.response)
   }
 
-  private dispatch(turn: Turn, asked: Asked<GroupApi>): void {
+  private dispatch(result: ResultBuilder, command: TicketedCommand<GroupApi>): void {
     const entries = { joinGroup, syncGroup, heartbeat, leaveGroup, describeGroups }
-    const entry = entries[asked.api as keyof typeof entries]
-    entry(this.state, turn, asked as never)
+    const entry = entries[command.api as keyof typeof entries]
+    entry(this.state, result, command as never)
   }
 
   /** Advances the clock and runs each deadline at its time. */
-  pass(ms: Millis): void {
+  advance(ms: Millis): void {
     const until = this.now + ms
     for (let count = 0; count < 10_000; count += 1) {
       const at = this.state.deadlines.wakeAt()
@@ -146,19 +146,19 @@ export class Coordinator {
       }
       this.wall += Math.max(at - this.now, 0)
       this.now = Math.max(at, this.now)
-      const due = this.state.deadlines.take(this.now)
-      if (due !== null) this.decide((turn) => classicDue(this.state, turn, due as never))
+      const deadline = this.state.deadlines.take(this.now)
+      if (deadline !== null) this.decide((result) => onClassicDeadline(this.state, result, deadline as never))
     }
     assert.fail('deadlines keep firing without end')
   }
 
   /** A new coordinator that loads the same log. */
   successor(settings: Partial<GroupSettings> = {}): Coordinator {
-    return new Coordinator({ ...this.state.world.settings, ...settings }, this.log, this)
+    return new Coordinator({ ...this.state.deps.settings, ...settings }, this.log, this)
   }
 
   reply(ticket: Ticket): GroupReply {
-    const reply = this.answers.get(ticket)
+    const reply = this.replies.get(ticket)
     assert.ok(reply !== undefined, `ticket ${ticket} has no response yet`)
     return reply
   }
@@ -175,8 +175,8 @@ export class Coordinator {
     return reply.response
   }
 
-  waits(ticket: Ticket): boolean {
-    return !this.answers.has(ticket)
+  isPending(ticket: Ticket): boolean {
+    return !this.replies.has(ticket)
   }
 }
 
@@ -235,20 +235,20 @@ export class ClassicClient {
       protocols: known,
       reason: 'because',
     }
-    return this.coordinator.ask('joinGroup', joinVersion, request, clientId)
+    return this.coordinator.send('joinGroup', joinVersion, request, clientId)
   }
 
   /** Sends JoinGroup, and repeats it with the assigned id after MEMBER_ID_REQUIRED. */
   join(): Ticket {
     const ticket = this.sendJoin()
-    const reply = this.coordinator.answers.get(ticket)
+    const reply = this.coordinator.replies.get(ticket)
     if (reply?.api !== 'joinGroup' || reply.response.errorCode !== ErrorCode.MEMBER_ID_REQUIRED) return ticket
     this.memberId = reply.response.memberId
     return this.sendJoin()
   }
 
   /** Applies the JoinGroup response and returns its error code. */
-  take(ticket: Ticket): number {
+  applyJoinResponse(ticket: Ticket): number {
     const response = this.coordinator.joined(ticket)
     if (response.errorCode !== ErrorCode.NONE) return response.errorCode
     this.memberId = response.memberId
@@ -261,7 +261,7 @@ export class ClassicClient {
   sync(assignments: Readonly<Record<string, string>> = {}, version = 5): Ticket {
     const { groupId, groupInstanceId } = this.options
     const { memberId, generationId } = this
-    return this.coordinator.ask('syncGroup', version, {
+    return this.coordinator.send('syncGroup', version, {
       groupId,
       generationId,
       memberId,
@@ -280,7 +280,7 @@ export class ClassicClient {
   heartbeat(version = 4): number {
     const { groupId, groupInstanceId } = this.options
     const { memberId, generationId } = this
-    const reply = this.coordinator.reply(this.coordinator.ask('heartbeat', version, { groupId, generationId, memberId, groupInstanceId }))
+    const reply = this.coordinator.reply(this.coordinator.send('heartbeat', version, { groupId, generationId, memberId, groupInstanceId }))
     assert.equal(reply.api, 'heartbeat')
     return reply.response.errorCode
   }
@@ -288,7 +288,7 @@ export class ClassicClient {
   leave(version = 5): number {
     const { groupId, groupInstanceId } = this.options
     const { memberId } = this
-    const ticket = this.coordinator.ask('leaveGroup', version, {
+    const ticket = this.coordinator.send('leaveGroup', version, {
       groupId,
       memberId: version < 3 ? memberId : '',
       members: version < 3 ? [] : [{ memberId, groupInstanceId, reason: 'tired' }],
@@ -302,15 +302,15 @@ export class ClassicClient {
 /** Builds a stable group: all members join, the initial delay passes, and all members sync. */
 export function stableGroup(coordinator: Coordinator, count: number, options: ClientOptions = {}): ClassicClient[] {
   const clients = Array.from({ length: count }, () => new ClassicClient(coordinator, options))
-  settle(clients, () => coordinator.pass(coordinator.state.world.settings.groupInitialRebalanceDelayMs * 2))
+  stabilize(clients, () => coordinator.advance(coordinator.state.deps.settings.groupInitialRebalanceDelayMs * 2))
   return clients
 }
 
 /** Runs a full rebalance of `clients`, which must be all the members. `meanwhile` runs between the joins and their responses. */
-export function settle(clients: readonly ClassicClient[], meanwhile: () => void = () => {}): void {
+export function stabilize(clients: readonly ClassicClient[], meanwhile: () => void = () => {}): void {
   const joins = clients.map((client) => client.join())
   meanwhile()
-  for (const [at, client] of clients.entries()) assert.equal(client.take(joins[at] ?? -1), ErrorCode.NONE)
+  for (const [at, client] of clients.entries()) assert.equal(client.applyJoinResponse(joins[at] ?? -1), ErrorCode.NONE)
   const followers = clients.filter(({ isLeader }) => !isLeader).map((client) => client.sync())
   const leaders = clients.filter(({ isLeader }) => isLeader)
   assert.equal(leaders.length, 1)
@@ -319,7 +319,7 @@ export function settle(clients: readonly ClassicClient[], meanwhile: () => void 
 }
 
 /** The group's persisted state, in a form that can be compared. */
-export function hardState(group: ClassicGroup) {
+export function persistedState(group: ClassicGroup) {
   const { groupId, metadata, generationId, protocolName, protocolType } = group
   const members = [...group.members.all()].map(({ memberId, groupInstanceId, assignment }) => ({
     memberId,

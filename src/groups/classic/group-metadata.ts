@@ -1,6 +1,6 @@
 import type { Timestamp } from '../../base/units.ts'
-import { encodeGroupRecord } from '../records/record-bytes.ts'
 import type { GroupRecordOf, GroupValue } from '../records/fact.ts'
+import { encodeGroupRecord } from '../records/record-bytes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { type ClassicMember, noBytes } from './classic-member.ts'
 
@@ -39,7 +39,7 @@ export function emptiedMetadata(group: ClassicGroup, now: Timestamp): GroupMetad
 }
 
 /** The record that starts the next generation. Each member still has its previous assignment. */
-export function begunMetadata(group: ClassicGroup, now: Timestamp): GroupMetadata {
+export function newGenerationMetadata(group: ClassicGroup, now: Timestamp): GroupMetadata {
   const protocol = group.members.selectProtocol()
   const members: MemberMetadata[] = []
   for (const member of group.members.all()) {

@@ -1,15 +1,15 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupRequest } from '../commands.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
-import { keepMember } from './session.ts'
+import { renewSession } from './session.ts'
 
 /** Heartbeat 0 to 4. A heartbeat that returns REBALANCE_IN_PROGRESS still renews the session. */
-export function heartbeat(state: GroupsState, turn: Turn, { ticket, request }: Asked<'heartbeat'>): void {
-  turn.answer(ticket, { api: 'heartbeat', response: { errorCode: beat(state, turn, request) } })
+export function heartbeat(state: GroupsState, result: ResultBuilder, { ticket, request }: TicketedCommand<'heartbeat'>): void {
+  result.respond(ticket, { api: 'heartbeat', response: { errorCode: handleHeartbeat(state, result, request) } })
 }
 
-function beat(state: GroupsState, turn: Turn, request: GroupRequest<'heartbeat'>): ErrorCode {
+function handleHeartbeat(state: GroupsState, result: ResultBuilder, request: GroupRequest<'heartbeat'>): ErrorCode {
   if (request.groupId === '') return ErrorCode.INVALID_GROUP_ID
   const group = state.groups.get(request.groupId)
   if (group?.type !== 'classic') return ErrorCode.UNKNOWN_MEMBER_ID
@@ -18,6 +18,6 @@ function beat(state: GroupsState, turn: Turn, request: GroupRequest<'heartbeat'>
   if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
   const member = group.members.get(request.memberId)
   if (member === undefined || group.isEmpty) return ErrorCode.UNKNOWN_MEMBER_ID
-  keepMember(state, turn.now, group.groupId, member)
+  renewSession(state, result.now, group.groupId, member)
   return group.state === 'PreparingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }

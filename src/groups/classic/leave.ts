@@ -1,18 +1,18 @@
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
-import { noMemberId } from './answers.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { maybeCompleteJoin, prepareRebalance, removeMember } from './rebalance.ts'
+import { noMemberId } from './responses.ts'
 import { endSession } from './session.ts'
 
-type Leave = Asked<'leaveGroup'>
+type Leave = TicketedCommand<'leaveGroup'>
 
-export interface Leaver {
+export interface LeavingMember {
   readonly memberId: string
   readonly groupInstanceId: string | null
 }
-export interface Left extends Leaver {
+export interface LeaveResult extends LeavingMember {
   readonly errorCode: ErrorCode
 }
 
@@ -20,29 +20,29 @@ export interface Left extends Leaver {
 const versionOfMembers = 3
 
 /** LeaveGroup 0 to 5. Each member gets its own error code. The reason (KIP-800) is ignored. */
-export function leaveGroup(state: GroupsState, turn: Turn, asked: Leave): void {
-  const { request } = asked
-  if (request.groupId === '') return answerLeave(turn, asked, { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] })
+export function leaveGroup(state: GroupsState, result: ResultBuilder, command: Leave): void {
+  const { request } = command
+  if (request.groupId === '') return respondToLeave(result, command, { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] })
   const group = state.groups.get(request.groupId)
-  const leavers = leaversOf(asked)
+  const leavers = leavingMembers(command)
   if (group?.type !== 'classic') {
     const members = leavers.map((leaver) => ({ ...leaver, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }))
-    return answerLeave(turn, asked, { errorCode: ErrorCode.NONE, members })
+    return respondToLeave(result, command, { errorCode: ErrorCode.NONE, members })
   }
-  const members = leavers.map((leaver) => ({ ...leaver, errorCode: leave(state, turn, group, leaver) }))
-  answerLeave(turn, asked, { errorCode: ErrorCode.NONE, members })
+  const members = leavers.map((leaver) => ({ ...leaver, errorCode: leave(state, result, group, leaver) }))
+  respondToLeave(result, command, { errorCode: ErrorCode.NONE, members })
   if (members.every(({ errorCode }) => errorCode !== ErrorCode.NONE)) return
-  if (group.state === 'PreparingRebalance') maybeCompleteJoin(state, turn, group)
-  else if (!group.isEmpty) prepareRebalance(state, turn, group)
+  if (group.state === 'PreparingRebalance') maybeCompleteJoin(state, result, group)
+  else if (!group.isEmpty) prepareRebalance(state, result, group)
 }
 
 /** The members named in the request. Also used for consumer groups. */
-export function leaversOf({ request, context }: Leave): readonly Leaver[] {
+export function leavingMembers({ request, context }: Leave): readonly LeavingMember[] {
   if (context.version < versionOfMembers) return [{ memberId: request.memberId, groupInstanceId: null }]
   return request.members.map(({ memberId, groupInstanceId }) => ({ memberId, groupInstanceId }))
 }
 
-function leave(state: GroupsState, turn: Turn, group: ClassicGroup, { memberId, groupInstanceId }: Leaver): ErrorCode {
+function leave(state: GroupsState, result: ResultBuilder, group: ClassicGroup, { memberId, groupInstanceId }: LeavingMember): ErrorCode {
   const { members, groupId } = group
   if (members.pendingJoin.has(memberId)) {
     group.remove(memberId)
@@ -51,7 +51,7 @@ function leave(state: GroupsState, turn: Turn, group: ClassicGroup, { memberId, 
   }
   const member = memberOf(group, memberId, groupInstanceId)
   if (typeof member === 'number') return member
-  removeMember(state, turn, group, member)
+  removeMember(state, result, group, member)
   return ErrorCode.NONE
 }
 
@@ -65,14 +65,14 @@ function memberOf({ members }: ClassicGroup, memberId: string, groupInstanceId: 
 
 export interface Outcome {
   readonly errorCode: ErrorCode
-  readonly members: readonly Left[]
+  readonly members: readonly LeaveResult[]
 }
 
 /** Versions before 3 carry one member, whose error becomes the top-level error. */
-export function answerLeave(turn: Turn, { ticket, context }: Leave, { errorCode, members }: Outcome): void {
-  const response: { readonly errorCode: ErrorCode; readonly members?: readonly Left[] } =
+export function respondToLeave(result: ResultBuilder, { ticket, context }: Leave, { errorCode, members }: Outcome): void {
+  const response: { readonly errorCode: ErrorCode; readonly members?: readonly LeaveResult[] } =
     context.version >= versionOfMembers
       ? { errorCode, members }
       : { errorCode: errorCode === ErrorCode.NONE ? (members[0]?.errorCode ?? errorCode) : errorCode }
-  turn.answer(ticket, { api: 'leaveGroup', response })
+  result.respond(ticket, { api: 'leaveGroup', response })
 }

@@ -16,9 +16,9 @@ test('A rebalance completes as soon as all members have rejoined, and keeps the 
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
-  assert.equal(third.take(joins[2] ?? -1), ErrorCode.NONE)
+  assert.equal(third.applyJoinResponse(joins[2] ?? -1), ErrorCode.NONE)
   assert.deepEqual([third.generationId, third.leader, third.members], [2, leader.memberId, []])
-  assert.equal(leader.take(joins[0] ?? -1), ErrorCode.NONE)
+  assert.equal(leader.applyJoinResponse(joins[0] ?? -1), ErrorCode.NONE)
   assert.deepEqual(
     leader.members.map(({ memberId, metadata }) => [memberId, metadata.toString()]),
     [leader, second, third].map(({ memberId }) => [memberId, 'range metadata']),
@@ -30,13 +30,13 @@ test('Members that do not rejoin in time are removed, and a removed leader is re
   const { leader, second, third } = trio(coordinator)
   const newcomer = new ClassicClient(coordinator, quick)
   const joins = [newcomer.join(), third.join(), second.join()]
-  assert.ok(joins.every((ticket) => coordinator.waits(ticket)))
-  coordinator.pass(5_000)
+  assert.ok(joins.every((ticket) => coordinator.isPending(ticket)))
+  coordinator.advance(5_000)
   assert.deepEqual(
     joins.map((ticket) => coordinator.joined(ticket).errorCode),
     [0, 0, 0],
   )
-  assert.equal(second.take(joins[2] ?? -1), ErrorCode.NONE)
+  assert.equal(second.applyJoinResponse(joins[2] ?? -1), ErrorCode.NONE)
   assert.equal(second.leader, second.memberId)
   assert.equal(leader.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
@@ -46,9 +46,9 @@ test('A rebalance waits for the longest rebalance timeout of its members', () =>
   trio(coordinator, { ...quick, sessionTimeoutMs: 60_000 })
   const patient = new ClassicClient(coordinator, { ...quick, rebalanceTimeoutMs: 20_000, sessionTimeoutMs: 60_000 })
   const join = patient.join()
-  coordinator.pass(19_999)
-  assert.ok(coordinator.waits(join))
-  coordinator.pass(1)
+  coordinator.advance(19_999)
+  assert.ok(coordinator.isPending(join))
+  coordinator.advance(1)
   assert.equal(coordinator.joined(join).members.length, 1)
 })
 
@@ -58,7 +58,7 @@ test('In a stable group, an unchanged follower gets the current generation, and 
   const again = coordinator.joined(second.join())
   assert.deepEqual([again.generationId, again.leader, again.members], [1, leader.memberId, []])
   assert.equal(coordinator.group().state, 'Stable')
-  assert.ok(coordinator.waits(leader.join()))
+  assert.ok(coordinator.isPending(leader.join()))
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
@@ -66,7 +66,7 @@ test('A follower that rejoins with different metadata starts a rebalance', () =>
   const coordinator = new Coordinator()
   const { second } = trio(coordinator)
   second.protocols = [{ name: 'range', metadata: Buffer.from('other topics') }]
-  assert.ok(coordinator.waits(second.join()))
+  assert.ok(coordinator.isPending(second.join()))
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
@@ -74,7 +74,7 @@ test('In CompletingRebalance, an unchanged member gets the current generation, a
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
-  leader.take(joins[0] ?? -1)
+  leader.applyJoinResponse(joins[0] ?? -1)
   assert.equal(coordinator.group().state, 'CompletingRebalance')
   assert.equal(coordinator.joined(leader.sendJoin()).members.length, 3)
   assert.deepEqual(coordinator.joined(second.sendJoin()).members, [])
@@ -85,11 +85,11 @@ test('In CompletingRebalance, a join with different protocols starts a rebalance
   const coordinator = new Coordinator()
   const { leader, second, third } = trio(coordinator)
   const joins = [leader, second, third].map((client) => client.join())
-  for (const [at, client] of [leader, second, third].entries()) client.take(joins[at] ?? -1)
+  for (const [at, client] of [leader, second, third].entries()) client.applyJoinResponse(joins[at] ?? -1)
   const sync = second.sync()
-  assert.ok(coordinator.waits(sync))
+  assert.ok(coordinator.isPending(sync))
   third.protocols = protocols('range', 'sticky')
-  assert.ok(coordinator.waits(third.sendJoin()))
+  assert.ok(coordinator.isPending(third.sendJoin()))
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
   assert.equal(coordinator.synced(leader.syncAll()).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
 })
@@ -134,7 +134,7 @@ test('A group whose only member leaves during the initial delay becomes Empty wh
   assert.equal(client.leave(), ErrorCode.NONE)
   assert.equal(coordinator.joined(join).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
   assert.equal(coordinator.group().state, 'PreparingRebalance')
-  coordinator.pass(3_000)
+  coordinator.advance(3_000)
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 1])
 })
 
@@ -144,7 +144,7 @@ test('A zero or negative rebalance timeout keeps members that have joined and se
     const clients = [0, 1].map(() => new ClassicClient(coordinator, { rebalanceTimeoutMs, joinVersion: 3 }))
     const joins = clients.map((client) => client.join())
     assert.ok(coordinator.state.deadlines.wakeAt() >= coordinator.now)
-    coordinator.pass(0)
+    coordinator.advance(0)
     assert.equal(joins.filter((ticket) => coordinator.joined(ticket).errorCode === ErrorCode.NONE).length, 2)
     assert.ok(coordinator.state.deadlines.wakeAt() >= coordinator.now)
   }

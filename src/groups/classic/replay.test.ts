@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { activateClassicGroups } from './activation.ts'
-import { ClassicClient, Coordinator, hardState, protocols, settle, stableGroup } from './fixture.test.ts'
+import { ClassicClient, Coordinator, persistedState, protocols, stabilize, stableGroup } from './fixture.test.ts'
 import { groupMetadataRecord } from './group-metadata.ts'
 
 test('A new coordinator continues a stable group from the log', () => {
@@ -11,7 +11,7 @@ test('A new coordinator continues a stable group from the log', () => {
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const next = coordinator.successor()
-  assert.deepEqual(hardState(next.group()), hardState(coordinator.group()))
+  assert.deepEqual(persistedState(next.group()), persistedState(coordinator.group()))
   for (const client of [leader, follower]) {
     client.coordinator = next
     assert.equal(client.heartbeat(), ErrorCode.NONE)
@@ -23,13 +23,13 @@ test('A new coordinator restarts all sessions and expires silent members', () =>
   const coordinator = new Coordinator()
   const [leader, follower] = stableGroup(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
-  coordinator.pass(9_000)
+  coordinator.advance(9_000)
   const next = coordinator.successor()
   leader.coordinator = next
   follower.coordinator = next
-  next.pass(9_000)
+  next.advance(9_000)
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
-  next.pass(1_000)
+  next.advance(1_000)
   assert.equal(follower.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
@@ -37,8 +37,8 @@ test('A new coordinator rebalances a generation without assignments, with the sa
   const coordinator = new Coordinator()
   const clients = [0, 1, 2].map(() => new ClassicClient(coordinator))
   const joins = clients.map((client) => client.join())
-  coordinator.pass(6_000)
-  for (const [at, client] of clients.entries()) client.take(joins[at] ?? -1)
+  coordinator.advance(6_000)
+  for (const [at, client] of clients.entries()) client.applyJoinResponse(joins[at] ?? -1)
   const next = coordinator.successor()
   assert.equal(next.group().state, 'PreparingRebalance')
   for (const client of clients) client.coordinator = next
@@ -53,14 +53,14 @@ test('A new coordinator rebalances a generation without assignments, with the sa
 test('Members that missed the response for a started generation join the next one', () => {
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const clients = [0, 1].map(() => new ClassicClient(coordinator, { rebalanceTimeoutMs: 5_000 }))
-  const [deaf, leader] = clients
-  assert.ok(deaf !== undefined && leader !== undefined)
+  const [unaware, leader] = clients
+  assert.ok(unaware !== undefined && leader !== undefined)
   const joins = clients.map((client) => client.join())
-  coordinator.pass(0)
-  leader.take(joins[1] ?? -1)
+  coordinator.advance(0)
+  leader.applyJoinResponse(joins[1] ?? -1)
   const next = coordinator.successor()
   for (const client of clients) client.coordinator = next
-  const again = [deaf.sendJoin()]
+  const again = [unaware.sendJoin()]
   assert.equal(leader.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   again.push(leader.sendJoin())
   assert.deepEqual(
@@ -75,15 +75,15 @@ test('The leader of a started generation stays the leader after a failover, even
   assert.ok(first !== undefined && second !== undefined)
   const third = new ClassicClient(coordinator)
   const joins = [third.join(), second.join()]
-  coordinator.pass(10_000)
-  second.take(joins[1] ?? -1)
+  coordinator.advance(10_000)
+  second.applyJoinResponse(joins[1] ?? -1)
   assert.ok(second.isLeader)
   const next = coordinator.successor()
   assert.equal(next.group().leaderId, second.memberId)
   for (const client of [second, third]) client.coordinator = next
   const again = [third.join(), second.sendJoin()]
-  third.take(again[0] ?? -1)
-  second.take(again[1] ?? -1)
+  third.applyJoinResponse(again[0] ?? -1)
+  second.applyJoinResponse(again[1] ?? -1)
   assert.ok(second.isLeader)
   assert.equal(next.synced(second.syncAll()).errorCode, ErrorCode.NONE)
 })
@@ -100,11 +100,11 @@ test('A tombstone deletes the group and cancels its deadlines', () => {
   const [only] = stableGroup(coordinator, 1)
   assert.equal(only?.leave(), ErrorCode.NONE)
   const group = coordinator.group()
-  coordinator.decide((turn) => turn.write(...group.tombstones()))
+  coordinator.decide((result) => result.write(...group.tombstones()))
   assert.equal(coordinator.state.groups.size, 0)
   assert.equal(coordinator.state.deadlines.size, 0)
   assert.equal(group.state, 'Dead')
-  coordinator.decide((turn) => turn.write(groupMetadataRecord('never there', null)))
+  coordinator.decide((result) => result.write(groupMetadataRecord('never there', null)))
 })
 
 test('Records from old Kafka versions load without a rebalance timeout or a timestamp', () => {
@@ -134,15 +134,15 @@ test('If writing a new group fails, members can still join and are persisted wit
   const client = new ClassicClient(coordinator)
   assert.equal(coordinator.joined(client.sendJoin()).errorCode, ErrorCode.NOT_COORDINATOR)
   coordinator.failing = false
-  settle([client], () => coordinator.pass(10_000))
+  stabilize([client], () => coordinator.advance(10_000))
   assert.equal(client.generationId, 1)
-  assert.deepEqual(hardState(coordinator.successor().group()), hardState(coordinator.group()))
+  assert.deepEqual(persistedState(coordinator.successor().group()), persistedState(coordinator.group()))
 })
 
 test('If writing a generation fails, it does not start until the members rejoin', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
-  const before = hardState(coordinator.group())
+  const before = persistedState(coordinator.group())
   const joins = clients.slice(0, 1).map((client) => client.join())
   coordinator.failing = true
   joins.push(clients[1]?.join() ?? -1)
@@ -150,9 +150,9 @@ test('If writing a generation fails, it does not start until the members rejoin'
     joins.map((ticket) => coordinator.joined(ticket).errorCode),
     [ErrorCode.NOT_COORDINATOR, ErrorCode.NOT_COORDINATOR],
   )
-  assert.deepEqual({ ...hardState(coordinator.group()), state: 'Stable' }, before)
+  assert.deepEqual({ ...persistedState(coordinator.group()), state: 'Stable' }, before)
   coordinator.failing = false
-  settle(clients)
+  stabilize(clients)
   assert.deepEqual(
     clients.map(({ generationId }) => generationId),
     [2, 2],
@@ -165,9 +165,9 @@ test('If writing a generation fails and no member rejoins, the group becomes Emp
   clients[0]?.join()
   coordinator.failing = true
   clients[1]?.join()
-  coordinator.pass(5_000)
+  coordinator.advance(5_000)
   coordinator.failing = false
-  coordinator.pass(60_000)
+  coordinator.advance(60_000)
   assert.equal(coordinator.group().state, 'Empty')
 })
 
@@ -177,8 +177,8 @@ test('If writing the assignments fails, no member gets them and all members sync
   const [leader, follower] = clients
   assert.ok(leader !== undefined && follower !== undefined)
   const joins = clients.map((client) => client.join())
-  coordinator.pass(6_000)
-  for (const [at, client] of clients.entries()) client.take(joins[at] ?? -1)
+  coordinator.advance(6_000)
+  for (const [at, client] of clients.entries()) client.applyJoinResponse(joins[at] ?? -1)
   const waiting = follower.sync()
   coordinator.failing = true
   assert.equal(coordinator.synced(leader.syncAll()).errorCode, ErrorCode.NOT_COORDINATOR)
@@ -193,12 +193,12 @@ test('If writing the assignments fails, no member gets them and all members sync
 test("If writing a static member's new id fails, the member gets another id", () => {
   const coordinator = new Coordinator()
   const before = new ClassicClient(coordinator, { groupInstanceId: 'one' })
-  settle([before], () => coordinator.pass(6_000))
+  stabilize([before], () => coordinator.advance(6_000))
   const again = new ClassicClient(coordinator, { groupInstanceId: 'one' })
   coordinator.failing = true
   assert.equal(coordinator.joined(again.join()).errorCode, ErrorCode.NOT_COORDINATOR)
   coordinator.failing = false
-  assert.equal(again.take(again.join()), ErrorCode.NONE)
+  assert.equal(again.applyJoinResponse(again.join()), ErrorCode.NONE)
   assert.equal(again.generationId, 1)
   assert.equal(again.heartbeat(), ErrorCode.NONE)
   assert.equal(before.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
@@ -211,29 +211,29 @@ test('A failed write of the Empty state is retried', () => {
   only?.leave()
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['PreparingRebalance', 1])
   coordinator.failing = false
-  coordinator.pass(1_000)
+  coordinator.advance(1_000)
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 2])
 })
 
 test('A reactivated coordinator resets the group to its persisted state', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
-  const before = hardState(coordinator.group())
+  const before = persistedState(coordinator.group())
   clients[0]?.join()
   new ClassicClient(coordinator).sendJoin()
-  coordinator.decide((turn) => activateClassicGroups(coordinator.state, turn))
-  assert.deepEqual(hardState(coordinator.group()), before)
+  coordinator.decide((result) => activateClassicGroups(coordinator.state, result))
+  assert.deepEqual(persistedState(coordinator.group()), before)
   assert.equal(coordinator.group().members.pendingJoin.size, 0)
   assert.equal(clients[1]?.heartbeat(), ErrorCode.NONE)
-  coordinator.pass(10_000)
-  settle(
+  coordinator.advance(10_000)
+  stabilize(
     clients.map((client) => Object.assign(client, { memberId: '' })),
-    () => coordinator.pass(6_000),
+    () => coordinator.advance(6_000),
   )
 })
 
 /** Runs random client actions against a group, with coordinator failovers and failed writes. */
-function wander(seed: number): void {
+function runRandomActions(seed: number): void {
   const random = new Prng(seed)
   let coordinator = new Coordinator({ groupMaxSize: 5 })
   const clients = Array.from({ length: 7 }, (_, at) => {
@@ -247,22 +247,22 @@ function wander(seed: number): void {
     return client
   })
   const waiting = new Map<ClassicClient, number>()
-  const told = new Map<number, string>()
+  const sizeByGeneration = new Map<number, string>()
   let highest = 0
-  const hear = (): void => {
+  const collectResponses = (): void => {
     for (const [client, ticket] of waiting) {
-      if (coordinator.waits(ticket)) continue
+      if (coordinator.isPending(ticket)) continue
       waiting.delete(client)
-      const error = client.take(ticket)
+      const error = client.applyJoinResponse(ticket)
       if (error === ErrorCode.NONE && client.isLeader) {
         const members = client.members.map(({ memberId }) => memberId).toSorted()
-        if (!told.has(client.generationId))
+        if (!sizeByGeneration.has(client.generationId))
           assert.ok(client.generationId > highest || highest === 0, `generation ${client.generationId} after ${highest}`)
         highest = Math.max(highest, client.generationId)
         // Compare sizes only, because static members change their ids within a generation
         const size = String(members.length)
-        assert.equal(told.get(client.generationId) ?? size, size)
-        told.set(client.generationId, size)
+        assert.equal(sizeByGeneration.get(client.generationId) ?? size, size)
+        sizeByGeneration.set(client.generationId, size)
       }
       if (error === ErrorCode.UNKNOWN_MEMBER_ID || error === ErrorCode.FENCED_INSTANCE_ID) client.memberId = ''
     }
@@ -277,29 +277,29 @@ function wander(seed: number): void {
     else if (what < 14) client.heartbeat()
     else if (what < 15) client.leave()
     else if (what < 16) client.memberId = ''
-    else if (what < 19) coordinator.pass(random.below(4_000))
+    else if (what < 19) coordinator.advance(random.below(4_000))
     else {
-      hear()
+      collectResponses()
       coordinator = coordinator.successor()
       waiting.clear()
       for (const each of clients) each.coordinator = coordinator
     }
     coordinator.failing = false
-    hear()
+    collectResponses()
     const group = coordinator.state.groups.get('g')
     if (group?.type !== 'classic' || group.state === 'PreparingRebalance' || !group.hasRecord) continue
-    const folded = coordinator.successor({ groupMaxSize: 100 }).state.groups.get('g')
-    assert.equal(folded?.type, 'classic')
-    assert.deepEqual([folded.generationId, folded.protocolName], [group.generationId, group.protocolName])
+    const replayed = coordinator.successor({ groupMaxSize: 100 }).state.groups.get('g')
+    assert.equal(replayed?.type, 'classic')
+    assert.deepEqual([replayed.generationId, replayed.protocolName], [group.generationId, group.protocolName])
     // A new coordinator rebalances a generation that has no assignments
-    assert.equal(folded.state, group.state === 'CompletingRebalance' ? 'PreparingRebalance' : group.state)
+    assert.equal(replayed.state, group.state === 'CompletingRebalance' ? 'PreparingRebalance' : group.state)
   }
   // The group must stabilize once the faults stop
-  coordinator.pass(120_000)
+  coordinator.advance(120_000)
   for (const client of clients) client.memberId = ''
-  settle(clients.slice(0, 4), () => coordinator.pass(7_000))
+  stabilize(clients.slice(0, 4), () => coordinator.advance(7_000))
 }
 
 test('Under random faults, no generation is issued twice and replaying the log reproduces the group', () => {
-  for (let seed = 1; seed <= 40; seed += 1) wander(seed)
+  for (let seed = 1; seed <= 40; seed += 1) runRandomActions(seed)
 })

@@ -16,7 +16,7 @@ export function replayGroupMetadata(state: GroupsState, { key, value }: GroupRec
     return
   }
   const group = known ?? new ClassicGroup(key.group)
-  group.takeOver(value, true)
+  group.applyMetadata(value, true)
   if (known === undefined) state.groups.set(key.group, group)
   if (group.state !== 'PreparingRebalance') state.deadlines.cancel(joinKey(key.group))
 }

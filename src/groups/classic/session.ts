@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicMember } from './classic-member.ts'
 
@@ -15,7 +15,7 @@ export function joinKey(groupId: string): string {
 }
 
 /** Key of the deadline that starts a scheduled rebalance. */
-export function askedKey(groupId: string): string {
+export function scheduledRebalanceKey(groupId: string): string {
   return `classic-asked:${groupId}`
 }
 
@@ -25,16 +25,16 @@ export function syncKey(groupId: string): string {
 }
 
 /** Restarts the member's session timeout. */
-export function keepMember(
+export function renewSession(
   state: GroupsState,
   now: Millis,
   groupId: string,
   member: Pick<ClassicMember, 'memberId' | 'sessionTimeoutMs'>,
 ): void {
-  keepMemberFor(state, now, groupId, member.memberId, member.sessionTimeoutMs)
+  renewSessionFor(state, now, groupId, member.memberId, member.sessionTimeoutMs)
 }
 
-export function keepMemberFor(state: GroupsState, now: Millis, groupId: string, memberId: string, timeoutMs: Millis): void {
+export function renewSessionFor(state: GroupsState, now: Millis, groupId: string, memberId: string, timeoutMs: Millis): void {
   state.deadlines.set(sessionKey(groupId, memberId), now + Math.max(timeoutMs, 0), { kind: 'classicSession', groupId, memberId })
 }
 
@@ -51,10 +51,10 @@ export function endSession(state: GroupsState, groupId: string, memberId: string
  * An offset commit renews the member's session, also in PreparingRebalance (OffsetMetadataManager.validateOffsetCommit). Unknown members
  * are ignored.
  */
-export function refreshSession(state: GroupsState, turn: Turn, group: ClassicGroup, memberId: string): void {
+export function refreshSession(state: GroupsState, result: ResultBuilder, group: ClassicGroup, memberId: string): void {
   if (group.state !== 'Stable' && group.state !== 'PreparingRebalance') return
   const member = group.members.get(memberId)
-  if (member !== undefined) keepMember(state, turn.now, group.groupId, member)
+  if (member !== undefined) renewSession(state, result.now, group.groupId, member)
 }
 
 /** Cancels all deadlines of the group. */
@@ -63,6 +63,6 @@ export function cancelDeadlines(state: GroupsState, group: ClassicGroup): void {
   for (const { memberId } of members.all()) endSession(state, groupId, memberId)
   for (const memberId of members.pendingJoin) endSession(state, groupId, memberId)
   state.deadlines.cancel(joinKey(groupId))
-  state.deadlines.cancel(askedKey(groupId))
+  state.deadlines.cancel(scheduledRebalanceKey(groupId))
   state.deadlines.cancel(syncKey(groupId))
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { Turn } from '../turn.ts'
+import { ResultBuilder } from '../result-builder.ts'
 import { ClassicClient, type ClientOptions, Coordinator, stableGroup } from './fixture.test.ts'
 import { refreshSession } from './session.ts'
 
@@ -14,12 +14,12 @@ function pair(coordinator: Coordinator, options: ClientOptions = {}) {
 test('A member whose session expires is removed, and the others rejoin', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator)
-  coordinator.pass(5_000)
+  coordinator.advance(5_000)
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
-  coordinator.pass(5_000)
+  coordinator.advance(5_000)
   assert.equal(leader.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   assert.equal(follower.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
-  assert.equal(leader.take(leader.join()), ErrorCode.NONE)
+  assert.equal(leader.applyJoinResponse(leader.join()), ErrorCode.NONE)
   assert.equal(leader.generationId, 2)
 })
 
@@ -28,13 +28,13 @@ test('Heartbeats renew the session in every group state, and their error code re
   const { leader, follower } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
   for (let beats = 0; beats < 5; beats += 1) {
-    coordinator.pass(8_000)
+    coordinator.advance(8_000)
     assert.equal(follower.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   }
-  follower.take(follower.join())
-  leader.take(rejoin)
+  follower.applyJoinResponse(follower.join())
+  leader.applyJoinResponse(rejoin)
   for (let beats = 0; beats < 5; beats += 1) {
-    coordinator.pass(8_000)
+    coordinator.advance(8_000)
     assert.deepEqual([leader.heartbeat(), follower.heartbeat()], [ErrorCode.NONE, ErrorCode.NONE])
   }
 })
@@ -44,7 +44,7 @@ test('Heartbeats with the wrong group, member or generation are refused', () => 
   const { leader } = pair(coordinator)
   const request = { groupId: 'g', generationId: 1, memberId: leader.memberId, groupInstanceId: null }
   const errorOf = (change: Partial<typeof request>) => {
-    const reply = coordinator.reply(coordinator.ask('heartbeat', 4, { ...request, ...change }))
+    const reply = coordinator.reply(coordinator.send('heartbeat', 4, { ...request, ...change }))
     assert.equal(reply.api, 'heartbeat')
     return reply.response.errorCode
   }
@@ -60,19 +60,19 @@ test('A member with a pending join or sync needs no heartbeats', () => {
   const { leader, follower } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
   for (let beats = 0; beats < 5; beats += 1) {
-    coordinator.pass(9_000)
+    coordinator.advance(9_000)
     follower.heartbeat()
   }
-  follower.take(follower.join())
-  assert.equal(leader.take(rejoin), ErrorCode.NONE)
+  follower.applyJoinResponse(follower.join())
+  assert.equal(leader.applyJoinResponse(rejoin), ErrorCode.NONE)
   const sync = follower.sync()
   for (let beats = 0; beats < 5; beats += 1) {
-    coordinator.pass(9_000)
+    coordinator.advance(9_000)
     assert.equal(leader.heartbeat(), ErrorCode.NONE)
   }
   leader.syncAll()
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.NONE)
-  coordinator.pass(9_000)
+  coordinator.advance(9_000)
   assert.deepEqual([leader.heartbeat(), follower.heartbeat()], [ErrorCode.NONE, ErrorCode.NONE])
 })
 
@@ -80,8 +80,8 @@ test('A rebalance completes when the session of the last missing member expires'
   const coordinator = new Coordinator()
   const { leader } = pair(coordinator, { rebalanceTimeoutMs: 60_000 })
   const rejoin = leader.join()
-  coordinator.pass(10_000)
-  assert.equal(leader.take(rejoin), ErrorCode.NONE)
+  coordinator.advance(10_000)
+  assert.equal(leader.applyJoinResponse(rejoin), ErrorCode.NONE)
   assert.equal(leader.members.length, 1)
 })
 
@@ -89,11 +89,11 @@ test('An offset commit renews the session', () => {
   const coordinator = new Coordinator()
   const { leader, follower } = pair(coordinator)
   for (let commits = 0; commits < 3; commits += 1) {
-    coordinator.pass(9_000)
+    coordinator.advance(9_000)
     leader.heartbeat()
-    refreshSession(coordinator.state, new Turn(coordinator.now), coordinator.group(), follower.memberId)
+    refreshSession(coordinator.state, new ResultBuilder(coordinator.now), coordinator.group(), follower.memberId)
   }
-  refreshSession(coordinator.state, new Turn(coordinator.now), coordinator.group(), 'stranger')
+  refreshSession(coordinator.state, new ResultBuilder(coordinator.now), coordinator.group(), 'stranger')
   assert.equal(follower.heartbeat(), ErrorCode.NONE)
 })
 
@@ -113,7 +113,7 @@ test('Leaving an unknown group returns an error for each member', () => {
   stranger.memberId = 'stranger'
   assert.equal(stranger.leave(1), ErrorCode.UNKNOWN_MEMBER_ID)
   const reply = coordinator.reply(
-    coordinator.ask('leaveGroup', 3, {
+    coordinator.send('leaveGroup', 3, {
       groupId: 'absent',
       memberId: '',
       members: [{ memberId: 'a', groupInstanceId: null, reason: null }],
@@ -134,8 +134,8 @@ test("Leaving fails the member's pending join or sync with UNKNOWN_MEMBER_ID", (
   assert.deepEqual([coordinator.joined(rejoin).errorCode, coordinator.joined(rejoin).memberId], [ErrorCode.UNKNOWN_MEMBER_ID, ''])
   const newcomer = new ClassicClient(coordinator)
   const join = newcomer.join()
-  follower.take(follower.join())
-  newcomer.take(join)
+  follower.applyJoinResponse(follower.join())
+  newcomer.applyJoinResponse(join)
   const sync = newcomer.sync()
   assert.equal(newcomer.leave(), ErrorCode.NONE)
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { writeSubscription } from '../subscriptions/consumer-protocol.ts'
-import { ClassicClient, type ClientOptions, Coordinator, hardState, protocols, settle } from './fixture.test.ts'
+import { ClassicClient, type ClientOptions, Coordinator, persistedState, protocols, stabilize } from './fixture.test.ts'
 
 function statics(coordinator: Coordinator, count: number, options: ClientOptions = {}): ClassicClient[] {
   const clients = Array.from({ length: count }, (_, at) => new ClassicClient(coordinator, { groupInstanceId: `i${at}`, ...options }))
-  settle(clients, () => coordinator.pass(coordinator.state.world.settings.groupInitialRebalanceDelayMs * 2))
+  stabilize(clients, () => coordinator.advance(coordinator.state.deps.settings.groupInitialRebalanceDelayMs * 2))
   return clients
 }
 
@@ -20,7 +20,7 @@ test('A restarted static follower gets a new member id and causes no rebalance',
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const again = restarted(follower)
-  assert.equal(again.take(again.join()), ErrorCode.NONE)
+  assert.equal(again.applyJoinResponse(again.join()), ErrorCode.NONE)
   assert.notEqual(again.memberId, follower.memberId)
   assert.deepEqual([again.generationId, again.leader, again.members], [1, leader.memberId, []])
   assert.equal(coordinator.group().state, 'Stable')
@@ -40,7 +40,7 @@ test('The old member id is fenced in every request type', () => {
   const [, follower] = statics(coordinator, 2)
   assert.ok(follower !== undefined)
   const again = restarted(follower)
-  again.take(again.join())
+  again.applyJoinResponse(again.join())
   assert.equal(follower.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
   assert.equal(coordinator.synced(follower.sync()).errorCode, ErrorCode.FENCED_INSTANCE_ID)
   const join = coordinator.joined(follower.sendJoin())
@@ -58,8 +58,8 @@ test('A pending join of the old member id is fenced', () => {
   const again = restarted(first)
   const rejoin = again.join()
   assert.equal(coordinator.joined(join).errorCode, ErrorCode.FENCED_INSTANCE_ID)
-  coordinator.pass(6_000)
-  assert.equal(again.take(rejoin), ErrorCode.NONE)
+  coordinator.advance(6_000)
+  assert.equal(again.applyJoinResponse(rejoin), ErrorCode.NONE)
   assert.equal(coordinator.group().members.size, 1)
 })
 
@@ -89,10 +89,10 @@ test('A static member that returns and changes the selected protocol starts a re
   const clients = [0, 1].map((at) =>
     Object.assign(new ClassicClient(coordinator, { groupInstanceId: `i${at}` }), { protocols: protocols('range', 'sticky') }),
   )
-  settle(clients, () => coordinator.pass(6_000))
+  stabilize(clients, () => coordinator.advance(6_000))
   const again = restarted(clients[1] ?? assert.fail())
   again.protocols = protocols('sticky')
-  assert.ok(coordinator.waits(again.join()))
+  assert.ok(coordinator.isPending(again.join()))
   assert.equal(coordinator.group().state, 'PreparingRebalance')
 })
 
@@ -101,12 +101,12 @@ test('A static member that returns in CompletingRebalance starts a rebalance, be
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const rejoin = leader.join()
-  follower.take(follower.join())
-  leader.take(rejoin)
+  follower.applyJoinResponse(follower.join())
+  leader.applyJoinResponse(rejoin)
   assert.equal(coordinator.group().state, 'CompletingRebalance')
   const sync = follower.sync()
   const again = restarted(follower)
-  assert.ok(coordinator.waits(again.join()))
+  assert.ok(coordinator.isPending(again.join()))
   assert.equal(coordinator.group().state, 'PreparingRebalance')
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.FENCED_INSTANCE_ID)
 })
@@ -116,8 +116,8 @@ test('Static members that do not rejoin stay until their sessions expire', () =>
   const [leader, follower] = statics(coordinator, 2, { rebalanceTimeoutMs: 1_000, sessionTimeoutMs: 10_000 })
   assert.ok(leader !== undefined && follower !== undefined)
   const rejoin = leader.join()
-  coordinator.pass(1_000)
-  assert.equal(leader.take(rejoin), ErrorCode.NONE)
+  coordinator.advance(1_000)
+  assert.equal(leader.applyJoinResponse(rejoin), ErrorCode.NONE)
   assert.equal(leader.members.length, 2)
   assert.ok(coordinator.group().members.has(follower.memberId))
 })
@@ -129,9 +129,9 @@ test('With only absent static members left, no generation starts, and the group 
   const newcomer = new ClassicClient(coordinator, { rebalanceTimeoutMs: 1_000 })
   newcomer.join()
   newcomer.leave()
-  coordinator.pass(3_000)
+  coordinator.advance(3_000)
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['PreparingRebalance', 1])
-  coordinator.pass(7_000)
+  coordinator.advance(7_000)
   assert.deepEqual([coordinator.group().state, coordinator.group().generationId], ['Empty', 2])
 })
 
@@ -152,7 +152,7 @@ test('An admin client removes static members by instance id, with an error code 
   const [first, second] = statics(coordinator, 2)
   assert.ok(first !== undefined && second !== undefined)
   const members = ['i0', 'nobody', null].map((groupInstanceId) => ({ memberId: '', groupInstanceId, reason: null }))
-  const reply = coordinator.reply(coordinator.ask('leaveGroup', 5, { groupId: 'g', memberId: '', members }))
+  const reply = coordinator.reply(coordinator.send('leaveGroup', 5, { groupId: 'g', memberId: '', members }))
   assert.equal(reply.api, 'leaveGroup')
   assert.deepEqual(
     reply.response.members?.map(({ errorCode, groupInstanceId }) => [groupInstanceId, errorCode]),
@@ -170,15 +170,15 @@ test('Static membership survives a coordinator failover', () => {
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const again = restarted(follower)
-  again.take(again.join())
+  again.applyJoinResponse(again.join())
   const next = coordinator.successor()
-  assert.deepEqual(hardState(next.group()), hardState(coordinator.group()))
+  assert.deepEqual(persistedState(next.group()), persistedState(coordinator.group()))
   again.coordinator = next
   follower.coordinator = next
   assert.equal(again.heartbeat(), ErrorCode.NONE)
   assert.equal(follower.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
   const restartedThere = restarted(again)
-  assert.equal(restartedThere.take(restartedThere.join()), ErrorCode.NONE)
+  assert.equal(restartedThere.applyJoinResponse(restartedThere.join()), ErrorCode.NONE)
   assert.equal(restartedThere.generationId, 1)
 })
 
@@ -190,7 +190,7 @@ function stateAfterRestart(index: number, metadata: Buffer, { protocolType = 'co
   const first = new Coordinator()
   const terms = { protocolType, protocols: [{ name: 'range', metadata: firstSubscription }] }
   const clients = [0, 1].map((at) => Object.assign(new ClassicClient(first, { groupInstanceId: `i${at}` }), terms))
-  settle(clients, () => first.pass(6_000))
+  stabilize(clients, () => first.advance(6_000))
   const coordinator = failOver ? first.successor() : first
   const again = new ClassicClient(coordinator, { groupInstanceId: `i${index}` })
   Object.assign(again, { protocolType, protocols: [{ name: 'range', metadata }] }).join()

@@ -8,9 +8,9 @@ function joinedPair(coordinator: Coordinator, options: ClientOptions = {}) {
   const [leader, follower] = [0, 1].map(() => new ClassicClient(coordinator, options))
   assert.ok(leader !== undefined && follower !== undefined)
   const joins = [leader.join(), follower.join()]
-  coordinator.pass(coordinator.state.world.settings.groupInitialRebalanceDelayMs * 2)
-  assert.equal(leader.take(joins[0] ?? -1), ErrorCode.NONE)
-  assert.equal(follower.take(joins[1] ?? -1), ErrorCode.NONE)
+  coordinator.advance(coordinator.state.deps.settings.groupInitialRebalanceDelayMs * 2)
+  assert.equal(leader.applyJoinResponse(joins[0] ?? -1), ErrorCode.NONE)
+  assert.equal(follower.applyJoinResponse(joins[1] ?? -1), ErrorCode.NONE)
   assert.ok(leader.isLeader)
   return { leader, follower }
 }
@@ -19,7 +19,7 @@ test('Followers wait for the leader, and each member gets its own assignment', (
   const coordinator = new Coordinator()
   const { leader, follower } = joinedPair(coordinator)
   const waiting = follower.sync()
-  assert.ok(coordinator.waits(waiting))
+  assert.ok(coordinator.isPending(waiting))
   const own = coordinator.synced(leader.syncAll())
   assert.deepEqual([own.errorCode, own.protocolType, own.protocolName], [ErrorCode.NONE, 'consumer', 'range'])
   assert.equal(own.assignment.toString(), `${leader.memberId} in 1`)
@@ -57,7 +57,7 @@ test('SyncGroup with the wrong group, member, generation or protocol is rejected
     assignments: [],
   }
   const errorOf = (change: Partial<typeof request> | { readonly protocolType: string } | { readonly protocolName: string }) =>
-    coordinator.synced(coordinator.ask('syncGroup', 5, { ...request, ...change })).errorCode
+    coordinator.synced(coordinator.send('syncGroup', 5, { ...request, ...change })).errorCode
   assert.equal(errorOf({ groupId: '' }), ErrorCode.INVALID_GROUP_ID)
   assert.equal(errorOf({ groupId: 'absent' }), ErrorCode.UNKNOWN_MEMBER_ID)
   assert.equal(errorOf({ memberId: 'stranger' }), ErrorCode.UNKNOWN_MEMBER_ID)
@@ -79,9 +79,9 @@ test('Members that do not sync within the rebalance timeout are removed, and the
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   leader.syncAll()
-  coordinator.pass(4_999)
+  coordinator.advance(4_999)
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
-  coordinator.pass(1)
+  coordinator.advance(1)
   assert.equal(leader.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   assert.equal(follower.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
 })
@@ -90,10 +90,10 @@ test('A leader that does not sync is removed, and waiting followers get REBALANC
   const coordinator = new Coordinator({ groupInitialRebalanceDelayMs: 0 })
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   const sync = follower.sync()
-  coordinator.pass(5_000)
+  coordinator.advance(5_000)
   assert.equal(coordinator.synced(sync).errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
   assert.equal(leader.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
-  assert.equal(follower.take(follower.join()), ErrorCode.NONE)
+  assert.equal(follower.applyJoinResponse(follower.join()), ErrorCode.NONE)
   assert.ok(follower.isLeader)
   assert.equal(follower.generationId, 2)
 })
@@ -103,9 +103,9 @@ test('After all members have synced, only session deadlines remain', () => {
   const { leader, follower } = joinedPair(coordinator, { rebalanceTimeoutMs: 5_000, sessionTimeoutMs: 30_000 })
   const sync = follower.sync()
   leader.syncAll()
-  assert.ok(!coordinator.waits(sync))
+  assert.ok(!coordinator.isPending(sync))
   assert.equal(coordinator.state.deadlines.size, 2)
-  coordinator.pass(29_000)
+  coordinator.advance(29_000)
   assert.equal(leader.heartbeat(), ErrorCode.NONE)
 })
 
@@ -129,7 +129,7 @@ test('Assignments too large for a batch fail all pending syncs, and the group re
   assert.equal(coordinator.log.length, written)
   assert.equal(coordinator.group().state, 'PreparingRebalance')
   const joins = [leader.join(), follower.join()]
-  assert.equal(leader.take(joins[0] ?? -1), ErrorCode.NONE)
+  assert.equal(leader.applyJoinResponse(joins[0] ?? -1), ErrorCode.NONE)
   assert.equal(leader.generationId, 2)
 })
 

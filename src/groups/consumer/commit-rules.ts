@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import { type ConsumerMember, speaksClassic } from './consumer-member.ts'
+import { type ConsumerMember, usesClassicProtocol } from './consumer-member.ts'
 
 /** The first OffsetCommit version with member epochs, which consumer-protocol members must use (KIP-848). */
 const commitVersionMin = 9
@@ -15,7 +15,7 @@ export function commitErrorOf(group: ConsumerGroup, caller: OffsetsCaller, targe
   if (epoch < 0 && group.isEmpty) return ErrorCode.NONE
   const member = group.members.get(caller.memberId)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-  if (!speaksClassic(member) && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
+  if (!usesClassicProtocol(member) && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
   if (epoch === member.memberEpoch) return ErrorCode.NONE
   if (epoch > member.memberEpoch) return staleError(member)
   return target === null || isAssignedSince(member, epoch, target) ? ErrorCode.NONE : staleError(member)
@@ -35,5 +35,5 @@ export function fetchErrorOf(group: ConsumerGroup, memberId: string | null, memb
 }
 
 function staleError(member: ConsumerMember): ErrorCode {
-  return speaksClassic(member) ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
+  return usesClassicProtocol(member) ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }

@@ -3,8 +3,8 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemberAssignment } from '../assignors/assign.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord } from '../records/fact.ts'
-import { type ConsumerMember, hasRegex, isReconciledTo, speaksClassic } from './consumer-member.ts'
 import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
+import { type ConsumerMember, hasRegex, isReconciledTo, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
 import { groupTombstones } from './records.ts'
@@ -196,9 +196,9 @@ export class ConsumerGroup implements AnyGroup {
   /** This method and those below mutate the group. Only replay may call them. */
   putMember(member: ConsumerMember): void {
     const before = this.memberById.get(member.memberId)
-    if (before !== undefined) this.forget(before)
+    if (before !== undefined) this.removeFromIndexes(before)
     this.memberById.set(member.memberId, member)
-    this.learn(member)
+    this.addToIndexes(member)
     this.partitionOwners.replace(before, member)
   }
 
@@ -206,7 +206,7 @@ export class ConsumerGroup implements AnyGroup {
     const before = this.memberById.get(memberId)
     if (before === undefined) return
     this.memberById.delete(memberId)
-    this.forget(before)
+    this.removeFromIndexes(before)
     this.partitionOwners.replace(before, undefined)
   }
 
@@ -230,13 +230,13 @@ export class ConsumerGroup implements AnyGroup {
     else this.regexByExpression.set(expression, resolved)
   }
 
-  private learn(member: ConsumerMember): void {
+  private addToIndexes(member: ConsumerMember): void {
     if (member.instanceId !== null) this.memberIdByInstance.set(member.instanceId, member.memberId)
     this.tally(member, 1)
   }
 
   /** The instance id may already belong to a successor, which can be added before the replaced member is removed. */
-  private forget(member: ConsumerMember): void {
+  private removeFromIndexes(member: ConsumerMember): void {
     const { instanceId, memberId } = member
     if (instanceId !== null && this.memberIdByInstance.get(instanceId) === memberId) this.memberIdByInstance.delete(instanceId)
     this.tally(member, -1)
@@ -246,7 +246,7 @@ export class ConsumerGroup implements AnyGroup {
     for (const name of member.subscribedTopicNames) count(this.nameCounts, name, by)
     if (member.subscribedTopicRegex !== null && hasRegex(member)) count(this.regexCounts, member.subscribedTopicRegex, by)
     if (member.serverAssignor !== null) count(this.assignorCounts, member.serverAssignor, by)
-    if (!speaksClassic(member)) return
+    if (!usesClassicProtocol(member)) return
     this.classicMembers += by
     for (const { name } of member.classicMemberMetadata?.supportedProtocols ?? []) count(this.protocolCounts, name, by)
   }

@@ -94,7 +94,7 @@ export function updatedMember(member: ConsumerMember, update: MemberUpdate): Con
     rackId: update.rackId ?? member.rackId,
     rebalanceTimeoutMs: update.rebalanceTimeoutMs ?? member.rebalanceTimeoutMs,
     serverAssignor: update.serverAssignor ?? member.serverAssignor,
-    subscribedTopicNames: update.subscribedTopicNames === null ? member.subscribedTopicNames : sortedOnce(update.subscribedTopicNames),
+    subscribedTopicNames: update.subscribedTopicNames === null ? member.subscribedTopicNames : sortedUnique(update.subscribedTopicNames),
     subscribedTopicRegex: update.subscribedTopicRegex ?? member.subscribedTopicRegex,
     clientId: update.clientId,
     clientHost: update.clientHost,
@@ -103,7 +103,7 @@ export function updatedMember(member: ConsumerMember, update: MemberUpdate): Con
   return isSameMetadata(member, updated) ? member : updated
 }
 
-export function sortedOnce(names: readonly string[]): readonly string[] {
+export function sortedUnique(names: readonly string[]): readonly string[] {
   return [...new Set(names)].sort()
 }
 
@@ -135,7 +135,7 @@ function isSameClassic(one: ClassicMemberMetadata | null, other: ClassicMemberMe
   })
 }
 
-export function speaksClassic(member: ConsumerMember): boolean {
+export function usesClassicProtocol(member: ConsumerMember): boolean {
   return member.classicMemberMetadata !== null
 }
 
@@ -171,7 +171,7 @@ export function withMetadata(
     rackId: value.rackId,
     clientId: value.clientId,
     clientHost: value.clientHost,
-    subscribedTopicNames: sortedOnce(value.subscribedTopicNames),
+    subscribedTopicNames: sortedUnique(value.subscribedTopicNames),
     subscribedTopicRegex: value.subscribedTopicRegex,
     rebalanceTimeoutMs: value.rebalanceTimeoutMs,
     serverAssignor: value.serverAssignor,

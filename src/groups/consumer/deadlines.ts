@@ -1,17 +1,23 @@
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
-import type { ConsumerDue } from './due.ts'
-import { fenceMembers } from './leaving.ts'
+import { fenceMembers } from './membership.ts'
+
+/** The deadlines of a consumer group. */
+export type ConsumerDeadline =
+  | { readonly kind: 'consumerSession'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'consumerRebalance'; readonly groupId: string; readonly memberId: string; readonly memberEpoch: number }
+  | { readonly kind: 'consumerClassicJoin'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'consumerClassicSync'; readonly groupId: string; readonly memberId: string }
 
 /**
  * Fences a member whose session, revocation, join or sync deadline has expired. Ignores the deadline if the group or member no longer
  * exists, or if the member has left the epoch for which a revocation deadline was set.
  */
-export function consumerDue(state: GroupsState, turn: Turn, due: ConsumerDue): void {
-  const group = state.groups.get(due.groupId)
+export function onConsumerDeadline(state: GroupsState, result: ResultBuilder, deadline: ConsumerDeadline): void {
+  const group = state.groups.get(deadline.groupId)
   if (group?.type !== 'consumer') return
-  const member = group.members.get(due.memberId)
+  const member = group.members.get(deadline.memberId)
   if (member === undefined) return
-  if (due.kind === 'consumerRebalance' && member.memberEpoch !== due.memberEpoch) return
-  fenceMembers(state, turn, group, new Set([due.memberId]))
+  if (deadline.kind === 'consumerRebalance' && member.memberEpoch !== deadline.memberEpoch) return
+  fenceMembers(state, result, group, new Set([deadline.memberId]))
 }

@@ -1,10 +1,10 @@
 import type { Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupResponse } from '../commands.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState, GroupTopics } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
-import { type ConsumerMember, speaksClassic } from './consumer-member.ts'
+import { type ConsumerMember, usesClassicProtocol } from './consumer-member.ts'
 import { preferredAssignor } from './target-assignment.ts'
 
 type DescribedGroup = GroupResponse<'consumerGroupDescribe'>['groups'][number]
@@ -14,13 +14,13 @@ const classicMemberType = 0
 const consumerMemberType = 1
 
 /** ConsumerGroupDescribe. A classic group gets GROUP_ID_NOT_FOUND. */
-export function consumerGroupDescribe(state: GroupsState, turn: Turn, asked: Asked<'consumerGroupDescribe'>): void {
-  const groups = asked.request.groupIds.map((groupId) => describe(state, groupId))
-  turn.answer(asked.ticket, { api: 'consumerGroupDescribe', response: { throttleTimeMs: 0, groups } })
+export function consumerGroupDescribe(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'consumerGroupDescribe'>): void {
+  const groups = command.request.groupIds.map((groupId) => describe(state, groupId))
+  result.respond(command.ticket, { api: 'consumerGroupDescribe', response: { throttleTimeMs: 0, groups } })
 }
 
 function describe(state: GroupsState, groupId: string): DescribedGroup {
-  if (!state.world.settings.consumerProtocolEnabled) return undescribed(groupId, ErrorCode.UNSUPPORTED_VERSION, null)
+  if (!state.deps.settings.consumerProtocolEnabled) return undescribed(groupId, ErrorCode.UNSUPPORTED_VERSION, null)
   if (groupId === '') return undescribed(groupId, ErrorCode.INVALID_GROUP_ID, null)
   const group = state.groups.get(groupId)
   if (group === undefined) return undescribed(groupId, ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`)
@@ -28,15 +28,15 @@ function describe(state: GroupsState, groupId: string): DescribedGroup {
   return described(state, group)
 }
 
-function described({ world }: GroupsState, group: ConsumerGroup): DescribedGroup {
+function described({ deps }: GroupsState, group: ConsumerGroup): DescribedGroup {
   return {
     errorCode: ErrorCode.NONE,
     groupId: group.groupId,
     groupState: group.stateName,
     groupEpoch: group.groupEpoch,
     assignmentEpoch: group.assignmentEpoch,
-    assignorName: preferredAssignor(group.membersByAssignor, world.settings),
-    members: [...group.members.values()].map((member) => describedMember(world.topics, group, member)),
+    assignorName: preferredAssignor(group.membersByAssignor, deps.settings),
+    members: [...group.members.values()].map((member) => describedMember(deps.topics, group, member)),
   }
 }
 
@@ -53,7 +53,7 @@ function describedMember(topics: GroupTopics, group: ConsumerGroup, member: Cons
     subscribedTopicRegex: member.subscribedTopicRegex,
     assignment: { topicPartitions: named(topics, held(member), (partitions) => partitions) },
     targetAssignment: { topicPartitions: named(topics, target, (partitions) => partitions) },
-    memberType: speaksClassic(member) ? classicMemberType : consumerMemberType,
+    memberType: usesClassicProtocol(member) ? classicMemberType : consumerMemberType,
   }
 }
 

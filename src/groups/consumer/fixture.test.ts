@@ -1,4 +1,3 @@
-import assert from 'node:assert/strict'
 import { Deadlines } from '../../base/deadlines.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { Prng } from '../../base/prng.ts'
@@ -11,21 +10,22 @@ import type { GroupReply } from '../commands.ts'
 import { OffsetStore } from '../offsets/offset-store.ts'
 import type { GroupRecord } from '../records/fact.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
+import { ResultBuilder } from '../result-builder.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../settings.ts'
-import type { Due, GroupsState, GroupTopic } from '../state.ts'
-import { Turn } from '../turn.ts'
+import type { GroupDeadline, GroupsState, GroupTopic } from '../state.ts'
 import { activateConsumerGroups } from './activation.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { OwnedPartitions } from './consumer-member.ts'
-import { consumerDue } from './deadlines.ts'
+import { type ConsumerDeadline, onConsumerDeadline } from './deadlines.ts'
 import { consumerGroupDescribe } from './describe.ts'
-import type { ConsumerDue } from './due.ts'
 import { consumerGroupHeartbeat } from './heartbeat.ts'
 import { replayConsumerGroup } from './replay.ts'
 import { onTopicsChanged } from './topics-changed.ts'
 
+import assert from 'node:assert/strict'
+
 export type Heartbeat = Draft<(typeof apis)['consumerGroupHeartbeat']['request']>
-export type Answer = Message<(typeof apis)['consumerGroupHeartbeat']['response']>
+export type HeartbeatResponse = Message<(typeof apis)['consumerGroupHeartbeat']['response']>
 export type Described = Message<(typeof apis)['consumerGroupDescribe']['response']>['groups'][number]
 
 export const groupId = 'readers'
@@ -47,12 +47,12 @@ const defaults: GroupSettings = {
 }
 
 /** Derives a topic id from the name and an incarnation number, so that a recreated topic gets a new id. */
-export function topicId(name: string, made = 0): Uuid {
-  return Buffer.from(`${name}/${made}`.padEnd(16, '.').slice(0, 16)).toString('base64url')
+export function topicId(name: string, incarnation = 0): Uuid {
+  return Buffer.from(`${name}/${incarnation}`.padEnd(16, '.').slice(0, 16)).toString('base64url')
 }
 
-export function topic(name: string, partitionCount: number, made = 0, racks: readonly string[] = []): GroupTopic {
-  return { name, id: topicId(name, made), partitionCount, racks: () => racks }
+export function topic(name: string, partitionCount: number, incarnation = 0, racks: readonly string[] = []): GroupTopic {
+  return { name, id: topicId(name, incarnation), partitionCount, racks: () => racks }
 }
 
 /** Converts `{ orders: [0, 1] }` to the form used in requests. */
@@ -71,7 +71,7 @@ interface Options {
  * and responses are all encoded and decoded. The default topics are `orders` with four partitions and `clicks` with two, and the default
  * assignment interval is 0.
  */
-export class Bench {
+export class ConsumerHarness {
   now: Millis = 1_000
   wall: Timestamp = wallStart
   readonly settings: { -readonly [K in keyof GroupSettings]: GroupSettings[K] }
@@ -93,7 +93,7 @@ export class Bench {
   }
 
   private emptyState(): GroupsState {
-    const world = {
+    const deps = {
       settings: this.settings,
       consumerConfig: () => this.config,
       topics: {
@@ -104,7 +104,7 @@ export class Bench {
       entropy: this.entropy,
       wallTime: () => this.wall,
     }
-    return { world, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<Due>() }
+    return { deps, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<GroupDeadline>() }
   }
 
   setTopics(...topics: readonly GroupTopic[]): void {
@@ -117,23 +117,23 @@ export class Bench {
     onTopicsChanged(this.state, new Set([name]))
   }
 
-  beat(request: Partial<Heartbeat>, version = 1): Answer {
+  heartbeat(request: Partial<Heartbeat>, version = 1): HeartbeatResponse {
     const { request: requestSchema, response } = apis.consumerGroupHeartbeat
     const whole = { groupId, memberId: 'a', memberEpoch: 0, ...request }
-    const asked = {
+    const command = {
       api: 'consumerGroupHeartbeat',
       request: decode(requestSchema, version, encode(requestSchema, version, whole)),
       context: { version, clientId: 'client', clientHost: '/127.0.0.1' },
       ticket: (this.ticket += 1),
     } as const
-    const reply = this.answerOf(this.turn((turn) => consumerGroupHeartbeat(this.state, turn, asked)))
+    const reply = this.onlyReply(this.result((result) => consumerGroupHeartbeat(this.state, result, command)))
     assert.ok(reply.api === 'consumerGroupHeartbeat')
     return decode(response, version, encode(response, version, reply.response))
   }
 
   /** Sends a joining heartbeat, which subscribes to `orders` by default. */
-  join(memberId: string, request: Partial<Heartbeat> = {}): Answer {
-    return this.beat({
+  join(memberId: string, request: Partial<Heartbeat> = {}): HeartbeatResponse {
+    return this.heartbeat({
       memberId,
       memberEpoch: 0,
       rebalanceTimeoutMs: 10_000,
@@ -145,46 +145,46 @@ export class Bench {
 
   describe(id = groupId, version = 1): Described {
     const { request: requestSchema, response } = apis.consumerGroupDescribe
-    const asked = {
+    const command = {
       api: 'consumerGroupDescribe',
       request: decode(requestSchema, version, encode(requestSchema, version, { groupIds: [id], includeAuthorizedOperations: false })),
       context: { version, clientId: 'admin', clientHost: '/127.0.0.1' },
       ticket: (this.ticket += 1),
     } as const
-    const reply = this.answerOf(this.turn((turn) => consumerGroupDescribe(this.state, turn, asked)))
+    const reply = this.onlyReply(this.result((result) => consumerGroupDescribe(this.state, result, command)))
     assert.ok(reply.api === 'consumerGroupDescribe')
     const [group] = decode(response, version, encode(response, version, reply.response)).groups
     assert.ok(group !== undefined)
     return group
   }
 
-  private answerOf(turn: Turn): GroupReply {
-    const [answer, ...others] = turn.answers
-    assert.ok(answer !== undefined && others.length === 0)
-    assert.equal(answer.to, this.ticket)
-    return answer.reply
+  private onlyReply(result: ResultBuilder): GroupReply {
+    const [response, ...others] = result.answers
+    assert.ok(response !== undefined && others.length === 0)
+    assert.equal(response.to, this.ticket)
+    return response.reply
   }
 
   /** Runs one operation and replays its records, as the host would. */
-  turn(decide: (turn: Turn) => void): Turn {
-    const turn = new Turn(this.now)
-    decide(turn)
-    this.written = turn.records.map(readBack)
+  result(decide: (result: ResultBuilder) => void): ResultBuilder {
+    const result = new ResultBuilder(this.now)
+    decide(result)
+    this.written = result.records.map(readBack)
     for (const record of this.written) replayInto(this.state, record)
     this.log.push(...this.written)
-    return turn
+    return result
   }
 
   /** Advances the clock and runs expired deadlines. Returns whether there were any. */
-  pass(ms: Millis): boolean {
+  advance(ms: Millis): boolean {
     const end = this.now + ms
     let any = false
     for (let at = this.state.deadlines.wakeAt(); at <= end; at = this.state.deadlines.wakeAt()) {
       this.moveTo(Math.max(at, this.now))
-      const due = this.state.deadlines.take(this.now)
-      if (due === null) continue
+      const deadline = this.state.deadlines.take(this.now)
+      if (deadline === null) continue
       any = true
-      this.turn((turn) => consumerDue(this.state, turn, due as ConsumerDue))
+      this.result((result) => onConsumerDeadline(this.state, result, deadline as ConsumerDeadline))
     }
     this.moveTo(end)
     return any
@@ -205,7 +205,7 @@ export class Bench {
   /** Fails over to a new coordinator. */
   failOver(): void {
     this.state = this.replayed()
-    this.turn((turn) => activateConsumerGroups(this.state, turn))
+    this.result((result) => activateConsumerGroups(this.state, result))
   }
 
   group(id = groupId): ConsumerGroup {
@@ -220,11 +220,11 @@ export class Bench {
 
   /** Checks that replaying the log, compacted or not, reproduces the state, and that the group invariants hold. */
   check(): void {
-    const hard = hardState(this.state)
-    assert.deepEqual(hardState(this.replayed()), hard)
-    assert.deepEqual(hardState(this.replayed(compacted(this.log))), hard)
+    const persisted = persistedState(this.state)
+    assert.deepEqual(persistedState(this.replayed()), persisted)
+    assert.deepEqual(persistedState(this.replayed(compacted(this.log))), persisted)
     const half = this.log.length / 2
-    assert.deepEqual(hardState(this.replayed([...compacted(this.log.slice(0, half)), ...this.log.slice(half)])), hard)
+    assert.deepEqual(persistedState(this.replayed([...compacted(this.log.slice(0, half)), ...this.log.slice(half)])), persisted)
     for (const group of this.state.groups.values()) if (group.type === 'consumer') checkGroup(group)
   }
 }
@@ -263,8 +263,8 @@ export function named(partitions: Iterable<{ readonly topicId: Uuid; readonly pa
 }
 
 /** The assignment in the response; null if it has none. */
-export function assignmentOf(answer: Answer): Record<string, number[]> | null {
-  return answer.assignment === null ? null : named(answer.assignment.topicPartitions)
+export function assignmentOf(response: HeartbeatResponse): Record<string, number[]> | null {
+  return response.assignment === null ? null : named(response.assignment.topicPartitions)
 }
 
 function ordered(entries: Iterable<readonly [string, unknown]>): (readonly [string, unknown])[] {
@@ -276,12 +276,12 @@ function plain(partitions: OwnedPartitions): unknown {
 }
 
 /** The persisted state of all consumer groups, including derived counts, in a canonical order. */
-export function hardState(state: GroupsState): unknown {
+export function persistedState(state: GroupsState): unknown {
   const groups = [...state.groups.values()].flatMap((group) => (group.type === 'consumer' ? [group] : []))
-  return ordered(groups.map((group) => [group.groupId, hardGroup(group)]))
+  return ordered(groups.map((group) => [group.groupId, persistedGroup(group)]))
 }
 
-function hardGroup(group: ConsumerGroup): unknown {
+function persistedGroup(group: ConsumerGroup): unknown {
   const members = [...group.members.values()]
   const instances = members.flatMap(({ instanceId }) => (instanceId === null ? [] : [instanceId]))
   return [

@@ -1,23 +1,24 @@
-import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { Turn } from '../turn.ts'
+import { ResultBuilder } from '../result-builder.ts'
 import { type ConsumerMember, newMember } from './consumer-member.ts'
-import { Bench, groupId, hardState, owned, topicId } from './fixture.test.ts'
+import { ConsumerHarness, groupId, owned, persistedState, topicId } from './fixture.test.ts'
 import { GroupDraft } from './group-draft.ts'
-import { replaceMember } from './joining.ts'
+import { replaceMember } from './membership.ts'
+
+import assert from 'node:assert/strict'
 
 const orders = topicId('orders')
 
-function twoMembers(): Bench {
-  const bench = new Bench()
-  bench.join('a', { instanceId: 'one', serverAssignor: 'range' })
-  bench.join('b', { subscribedTopicRegex: 'c.*' })
-  bench.beat({ memberEpoch: 2, topicPartitions: owned({ orders: [0, 1] }) })
-  return bench
+function twoMembers(): ConsumerHarness {
+  const harness = new ConsumerHarness()
+  harness.join('a', { instanceId: 'one', serverAssignor: 'range' })
+  harness.join('b', { subscribedTopicRegex: 'c.*' })
+  harness.heartbeat({ memberEpoch: 2, topicPartitions: owned({ orders: [0, 1] }) })
+  return harness
 }
 
-function draftOf(base: Bench): GroupDraft {
-  return new GroupDraft(base.state, new Turn(base.now), base.group())
+function draftOf(base: ConsumerHarness): GroupDraft {
+  return new GroupDraft(base.state, new ResultBuilder(base.now), base.group())
 }
 
 function having(member: ConsumerMember, partitions: readonly number[]): ConsumerMember {
@@ -34,7 +35,7 @@ describe('GroupDraft', () => {
     assert.equal(draft.subscribersByName(), group.subscribersByName)
     assert.equal(draft.owner(orders, 0), 'a')
     assert.equal(draft.memberCount, 2)
-    assert.deepEqual(draft.turn.records, [])
+    assert.deepEqual(draft.result.records, [])
   })
 
   test('frees the partitions of a removed member and drops its metadata', () => {
@@ -100,13 +101,13 @@ describe('GroupDraft', () => {
     draft.setEpoch(9, 77)
     draft.putTarget('d', new Map([[topicId('clicks'), [0]]]))
     draft.setAssignmentEpoch(9, 5)
-    base.turn((turn) => turn.write(...draft.turn.records))
+    base.result((result) => result.write(...draft.result.records))
     const group = base.state.groups.get(groupId)
     assert.ok(group?.type === 'consumer')
     assert.deepEqual([...group.members.values()], [...draft.members()])
     assert.deepEqual([group.groupEpoch, group.metadataHash, group.assignmentEpoch, group.assignmentTimestamp], [9, 77, 9, 5])
     assert.deepEqual(new Map(group.subscribersByName), new Map(draft.subscribersByName()))
     assert.equal(group.regexes.size, 0)
-    assert.deepEqual(hardState(base.replayed()), hardState(base.state))
+    assert.deepEqual(persistedState(base.replayed()), persistedState(base.state))
   })
 })

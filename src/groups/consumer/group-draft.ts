@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts'
 import type { Uuid } from '../../base/units.ts'
 import type { MemberAssignment } from '../assignors/assign.ts'
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
 import { type ConsumerGroup, noTarget, type ResolvedRegex } from './consumer-group.ts'
-import { type ConsumerMember, speaksClassic } from './consumer-member.ts'
+import { type ConsumerMember, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
 import {
@@ -30,7 +30,7 @@ import {
  */
 export class GroupDraft {
   readonly state: GroupsState
-  readonly turn: Turn
+  readonly result: ResultBuilder
   /** The replayed state. For a group that does not exist yet, an empty group that is not in `state.groups`. */
   readonly group: ConsumerGroup
   /** Null marks a removed entry. */
@@ -47,9 +47,9 @@ export class GroupDraft {
   private size: number
   private classicSize: number
 
-  constructor(state: GroupsState, turn: Turn, group: ConsumerGroup) {
+  constructor(state: GroupsState, result: ResultBuilder, group: ConsumerGroup) {
     this.state = state
-    this.turn = turn
+    this.result = result
     this.group = group
     this.epoch = group.groupEpoch
     this.hash = group.metadataHash
@@ -175,12 +175,12 @@ export class GroupDraft {
   /** Writes the metadata of a new or changed member. `putCurrentAssignment` writes its assignment. */
   putMember(member: ConsumerMember): void {
     this.change(member)
-    this.turn.write(memberMetadataRecord(this.groupId, member))
+    this.result.write(memberMetadataRecord(this.groupId, member))
   }
 
   putCurrentAssignment(member: ConsumerMember): void {
     this.change(member)
-    this.turn.write(currentAssignmentRecord(this.groupId, member))
+    this.result.write(currentAssignmentRecord(this.groupId, member))
   }
 
   /** Removes the member with its current and target assignments. */
@@ -188,7 +188,7 @@ export class GroupDraft {
     this.remove(memberId)
     this.changedTargets.set(memberId, null)
     const { groupId } = this
-    this.turn.write(
+    this.result.write(
       currentAssignmentTombstone(groupId, memberId),
       targetMemberTombstone(groupId, memberId),
       memberMetadataTombstone(groupId, memberId),
@@ -199,12 +199,12 @@ export class GroupDraft {
     assert(this.isNew || epoch >= this.epoch, `${this.groupId}: the group epoch would decrease from ${this.epoch} to ${epoch}`)
     this.epoch = epoch
     this.hash = hash
-    this.turn.write(groupEpochRecord(this.groupId, epoch, hash))
+    this.result.write(groupEpochRecord(this.groupId, epoch, hash))
   }
 
   putTarget(memberId: string, target: MemberAssignment): void {
     this.changedTargets.set(memberId, target)
-    this.turn.write(targetMemberRecord(this.groupId, memberId, target))
+    this.result.write(targetMemberRecord(this.groupId, memberId, target))
   }
 
   setAssignmentEpoch(epoch: number, timestamp: number): void {
@@ -214,24 +214,24 @@ export class GroupDraft {
     )
     this.targetEpoch = epoch
     this.targetTimestamp = timestamp
-    this.turn.write(targetMetadataRecord(this.groupId, epoch, timestamp))
+    this.result.write(targetMetadataRecord(this.groupId, epoch, timestamp))
   }
 
   putRegex(expression: string, resolved: ResolvedRegex): void {
     this.changedRegexes.set(expression, resolved)
-    this.turn.write(regexRecord(this.groupId, expression, resolved))
+    this.result.write(regexRecord(this.groupId, expression, resolved))
   }
 
   removeRegex(expression: string): void {
     if (this.regex(expression) === undefined) return
     this.changedRegexes.set(expression, null)
-    this.turn.write(regexTombstone(this.groupId, expression))
+    this.result.write(regexTombstone(this.groupId, expression))
   }
 
   private change(member: ConsumerMember): void {
     const before = this.member(member.memberId)
     if (before === undefined) this.size += 1
-    this.classicSize += Number(speaksClassic(member)) - Number(before !== undefined && speaksClassic(before))
+    this.classicSize += Number(usesClassicProtocol(member)) - Number(before !== undefined && usesClassicProtocol(before))
     // From now on `owner` looks up this member's partitions in `changedOwners`, even if the group also has the member
     this.changedOwners.replace(this.changedMembers.get(member.memberId) ?? undefined, member)
     this.changedMembers.set(member.memberId, member)
@@ -244,7 +244,7 @@ export class GroupDraft {
     const before = this.member(memberId)
     if (before === undefined) return
     this.size -= 1
-    this.classicSize -= Number(speaksClassic(before))
+    this.classicSize -= Number(usesClassicProtocol(before))
     this.changedOwners.replace(this.changedMembers.get(memberId) ?? undefined, undefined)
     this.changedMembers.set(memberId, null)
     this.releaseInstance(before.instanceId, memberId)

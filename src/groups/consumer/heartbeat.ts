@@ -1,58 +1,66 @@
 import type { Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupRequest, GroupResponse } from '../commands.ts'
-import type { GroupsState } from '../state.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
-import { type Asked, Turn } from '../turn.ts'
+import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
+import type { GroupsState } from '../state.ts'
 import { cancelClassicTimeouts } from './classic/timeouts.ts'
 import {
   type ConsumerMember,
   joinEpoch,
   leaveEpoch,
   type OwnedPartitions,
-  speaksClassic,
   staticLeaveEpoch,
   updatedMember,
+  usesClassicProtocol,
 } from './consumer-member.ts'
-import { heartbeatRefusal } from './heartbeat-rules.ts'
-import { beating, notConsumers, staticMember, unknownMember } from './joining.ts'
-import { fenceMembers, leaveForAWhile } from './leaving.ts'
-import { isSamePartitions } from './reconcile.ts'
-import { maybeReconcile } from './reconciling.ts'
+import { heartbeatRefusal } from './heartbeat-validation.ts'
+import { fenceMembers, leaveTemporarily, notConsumerGroup, resolveSender, staticMember, unknownMember } from './membership.ts'
+import { isSamePartitions, maybeReconcile } from './reconcile.ts'
 import { isRefusal, type Refusal, refusal } from './refusal.ts'
-import { keepMember } from './sessions.ts'
-import { maybeBumpGroupEpoch, saveMember } from './subscribing.ts'
+import { renewSession } from './sessions.ts'
+import { maybeBumpGroupEpoch, saveMember } from './subscriptions.ts'
 import { maybeAssign } from './target-assignment.ts'
 
-type Heartbeat = Asked<'consumerGroupHeartbeat'>
+type Heartbeat = TicketedCommand<'consumerGroupHeartbeat'>
 type Response = GroupResponse<'consumerGroupHeartbeat'>
 
 /** ConsumerGroupHeartbeat. The steps run, and write their records, in Kafka's order (GroupMetadataManager.consumerGroupHeartbeat). */
-export function consumerGroupHeartbeat(state: GroupsState, turn: Turn, asked: Heartbeat): void {
-  const trial = new Turn(turn.now)
-  const outcome = respond(state, trial, asked)
-  const response = isRefusal(outcome) ? refused(outcome) : written(state, turn, trial, asked.request.groupId, outcome)
-  for (const { to, reply } of trial.answers) turn.answer(to, reply)
-  turn.answer(asked.ticket, { api: 'consumerGroupHeartbeat', response })
+export function consumerGroupHeartbeat(state: GroupsState, result: ResultBuilder, command: Heartbeat): void {
+  const tentative = new ResultBuilder(result.now)
+  const outcome = respond(state, tentative, command)
+  const response = isRefusal(outcome) ? errorResponse(outcome) : writeIfFits(state, result, tentative, command.request.groupId, outcome)
+  for (const { to, reply } of tentative.answers) result.respond(to, reply)
+  result.respond(command.ticket, { api: 'consumerGroupHeartbeat', response })
 }
 
 /** Writes the records if they fit in one batch. Otherwise the group is unchanged, and the next heartbeat retries. */
-function written({ world, groups }: GroupsState, turn: Turn, { records }: Turn, groupId: string, response: Response): Response {
-  if (records.length === 0 || fitInOneBatch(records, world.settings.recordBatchBytesMax)) {
-    for (const record of records) turn.write(record)
+function writeIfFits(
+  { deps, groups }: GroupsState,
+  result: ResultBuilder,
+  { records }: ResultBuilder,
+  groupId: string,
+  response: Response,
+): Response {
+  if (records.length === 0 || fitInOneBatch(records, deps.settings.recordBatchBytesMax)) {
+    for (const record of records) result.write(record)
     return response
   }
   const group = groups.get(groupId)
   if (group?.type === 'consumer') Object.assign(group.refresh, { metadata: true, regexes: true })
-  return refused(refusal('UNKNOWN_SERVER_ERROR', `What is to be written of group ${groupId} is larger than a batch of records may be.`))
+  return errorResponse(
+    refusal('UNKNOWN_SERVER_ERROR', `What is to be written of group ${groupId} is larger than a batch of records may be.`),
+  )
 }
 
-function respond(state: GroupsState, turn: Turn, asked: Heartbeat): Response | Refusal {
-  const { request, context } = asked
-  const invalid = heartbeatRefusal(state.world.settings, context.version, request)
+function respond(state: GroupsState, result: ResultBuilder, command: Heartbeat): Response | Refusal {
+  const { request, context } = command
+  const invalid = heartbeatRefusal(state.deps.settings, context.version, request)
   if (invalid !== null) return invalid
   const { memberEpoch } = request
-  return memberEpoch === leaveEpoch || memberEpoch === staticLeaveEpoch ? leave(state, turn, request) : beat(state, turn, asked)
+  return memberEpoch === leaveEpoch || memberEpoch === staticLeaveEpoch
+    ? leave(state, result, request)
+    : handleHeartbeat(state, result, command)
 }
 
 /**
@@ -62,10 +70,10 @@ function respond(state: GroupsState, turn: Turn, asked: Heartbeat): Response | R
  *  2. If the group epoch is above the assignment epoch, compute a new target assignment.
  *  3. Reconcile the member towards its target.
  */
-function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): Response | Refusal {
+function handleHeartbeat(state: GroupsState, result: ResultBuilder, { request, context }: Heartbeat): Response | Refusal {
   const { groupId, rebalanceTimeoutMs } = request
-  const memberId = request.memberId === '' ? state.world.entropy.uuid() : request.memberId
-  const outcome = beating(state, turn, request, memberId)
+  const memberId = request.memberId === '' ? state.deps.entropy.uuid() : request.memberId
+  const outcome = resolveSender(state, result, request, memberId)
   if (isRefusal(outcome)) return outcome
   const { draft, member } = outcome
   const { clientId, clientHost } = context
@@ -76,10 +84,14 @@ function beat(state: GroupsState, turn: Turn, { request, context }: Heartbeat): 
   maybeAssign(draft)
   const reconciled = maybeReconcile(draft, updated, { owned: request.topicPartitions, subscriptionChanged: change.subscription })
   // The member has switched from the classic protocol, so its join and sync deadlines no longer apply
-  if (speaksClassic(member)) cancelClassicTimeouts(state, groupId, memberId)
-  keepMember(state, turn, groupId, reconciled)
-  const isToBeTold = isFull(request) || !isSamePartitions(member.assigned, reconciled.assigned)
-  return answered(reconciled, state.world.consumerConfig(groupId).heartbeatIntervalMs, isToBeTold ? reconciled.assigned : null)
+  if (usesClassicProtocol(member)) cancelClassicTimeouts(state, groupId, memberId)
+  renewSession(state, result, groupId, reconciled)
+  const includesAssignment = isFullRequest(request) || !isSamePartitions(member.assigned, reconciled.assigned)
+  return successResponse(
+    reconciled,
+    state.deps.consumerConfig(groupId).heartbeatIntervalMs,
+    includesAssignment ? reconciled.assigned : null,
+  )
 }
 
 /**
@@ -92,13 +104,17 @@ function subscriptionOf({ instanceId, memberEpoch, subscribedTopicNames, subscri
 }
 
 /** Whether this is a full request, which a member sends when it joins or has lost a response. The response then includes the assignment. */
-function isFull(request: GroupRequest<'consumerGroupHeartbeat'>): boolean {
+function isFullRequest(request: GroupRequest<'consumerGroupHeartbeat'>): boolean {
   const { memberEpoch, rebalanceTimeoutMs, subscribedTopicNames, subscribedTopicRegex, topicPartitions } = request
   if (memberEpoch === joinEpoch) return true
   return rebalanceTimeoutMs !== -1 && (subscribedTopicNames !== null || subscribedTopicRegex !== null) && topicPartitions !== null
 }
 
-function answered({ memberId, memberEpoch }: ConsumerMember, heartbeatIntervalMs: number, assigned: OwnedPartitions | null): Response {
+function successResponse(
+  { memberId, memberEpoch }: ConsumerMember,
+  heartbeatIntervalMs: number,
+  assigned: OwnedPartitions | null,
+): Response {
   return {
     throttleTimeMs: 0,
     errorCode: ErrorCode.NONE,
@@ -114,19 +130,19 @@ function topicPartitions(assigned: OwnedPartitions): { topicId: Uuid; partitions
 }
 
 /** Handles a permanent leave, or a static member's temporary leave (GroupMetadataManager.consumerGroupLeave). */
-function leave(state: GroupsState, turn: Turn, request: GroupRequest<'consumerGroupHeartbeat'>): Response | Refusal {
+function leave(state: GroupsState, result: ResultBuilder, request: GroupRequest<'consumerGroupHeartbeat'>): Response | Refusal {
   const { groupId, memberId, memberEpoch, instanceId } = request
   const group = state.groups.get(groupId)
   if (group === undefined) return refusal('GROUP_ID_NOT_FOUND', `Group ${groupId} not found.`)
-  if (group.type === 'classic') return notConsumers(groupId)
+  if (group.type === 'classic') return notConsumerGroup(groupId)
   const member =
     instanceId === null ? (group.members.get(memberId) ?? unknownMember(groupId, memberId)) : staticMember(group, instanceId, memberId)
   if (isRefusal(member)) return member
-  if (memberEpoch === staticLeaveEpoch) leaveForAWhile(state, turn, group, member)
-  else fenceMembers(state, turn, group, new Set([member.memberId]))
+  if (memberEpoch === staticLeaveEpoch) leaveTemporarily(state, result, group, member)
+  else fenceMembers(state, result, group, new Set([member.memberId]))
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
 }
 
-function refused({ error, message: errorMessage }: Refusal): Response {
+function errorResponse({ error, message: errorMessage }: Refusal): Response {
   return { throttleTimeMs: 0, errorCode: ErrorCode[error], errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 }
 }

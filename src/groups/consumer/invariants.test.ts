@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { type Answer, Bench, checkGroup, groupId, type Heartbeat, topic } from './fixture.test.ts'
+import { checkGroup, ConsumerHarness, groupId, type Heartbeat, type HeartbeatResponse, topic } from './fixture.test.ts'
 
 const subscriptions = [['orders'], ['clicks'], ['orders', 'clicks'], ['orders', 'views']] as const
 const expressions = ['', 'orders.*', '.*s']
@@ -14,14 +14,14 @@ const expressions = ['', 'orders.*', '.*s']
  */
 class Consumer {
   readonly name: string
-  readonly bench: Bench
+  readonly harness: ConsumerHarness
   readonly random: Prng
   readonly instanceId: string | null
   memberId: string
   epoch = 0
   using: ReadonlySet<string> = new Set()
   /** Partitions that it was asked to revoke and still consumes. */
-  giving: ReadonlySet<string> = new Set()
+  revoking: ReadonlySet<string> = new Set()
   /** Paused or crashed: it sends no heartbeats. */
   silent = false
   /** Revokes partitions and reports it without delay. */
@@ -29,10 +29,10 @@ class Consumer {
   names: readonly string[]
   regex = ''
   private incarnation = 0
-  private sayAll = true
+  private sendsFullRequest = true
 
-  constructor(bench: Bench, random: Prng, name: string, isStatic: boolean) {
-    this.bench = bench
+  constructor(harness: ConsumerHarness, random: Prng, name: string, isStatic: boolean) {
+    this.harness = harness
     this.random = random
     this.name = name
     this.memberId = name
@@ -47,35 +47,35 @@ class Consumer {
   }
 
   /** Requests and responses are each lost with probability 1 / `loss`; 0 disables loss. */
-  beat(loss: number): void {
+  heartbeat(loss: number): void {
     if (this.epoch === 0) this.using = new Set()
-    this.letGo()
+    this.revoke()
     const request = this.request()
     if (loss > 0 && this.random.below(loss) === 0) return this.missed()
-    const answer = this.bench.beat(request)
+    const response = this.harness.heartbeat(request)
     if (loss > 0 && this.random.below(loss) === 0) return this.missed()
-    this.hear(answer)
+    this.onResponse(response)
   }
 
-  private dawdles(): boolean {
+  private delays(): boolean {
     return !this.isPrompt && this.random.below(2) === 0
   }
 
   private missed(): void {
-    this.sayAll = true
+    this.sendsFullRequest = true
   }
 
-  private letGo(): void {
-    if (this.giving.size === 0 || this.dawdles()) return
-    this.using = new Set([...this.using].filter((partition) => !this.giving.has(partition)))
-    this.giving = new Set()
+  private revoke(): void {
+    if (this.revoking.size === 0 || this.delays()) return
+    this.using = new Set([...this.using].filter((partition) => !this.revoking.has(partition)))
+    this.revoking = new Set()
   }
 
   private request(): Partial<Heartbeat> {
-    const who = { memberId: this.memberId, memberEpoch: this.epoch, instanceId: this.instanceId }
-    if (!this.sayAll && this.epoch > 0) return { ...who, topicPartitions: this.dawdles() ? null : this.topicPartitions() }
+    const identity = { memberId: this.memberId, memberEpoch: this.epoch, instanceId: this.instanceId }
+    if (!this.sendsFullRequest && this.epoch > 0) return { ...identity, topicPartitions: this.delays() ? null : this.topicPartitions() }
     const subscribed = { subscribedTopicNames: this.names, subscribedTopicRegex: this.regex }
-    return { ...who, ...subscribed, rebalanceTimeoutMs: 10_000, topicPartitions: this.epoch === 0 ? [] : this.topicPartitions() }
+    return { ...identity, ...subscribed, rebalanceTimeoutMs: 10_000, topicPartitions: this.epoch === 0 ? [] : this.topicPartitions() }
   }
 
   private topicPartitions(): { topicId: Uuid; partitions: number[] }[] {
@@ -87,54 +87,54 @@ class Consumer {
     return [...byTopic].map(([id, partitions]) => ({ topicId: id, partitions }))
   }
 
-  private hear(answer: Answer): void {
-    this.sayAll = false
-    switch (answer.errorCode) {
+  private onResponse(response: HeartbeatResponse): void {
+    this.sendsFullRequest = false
+    switch (response.errorCode) {
       case ErrorCode.NONE:
         break
       case ErrorCode.UNKNOWN_MEMBER_ID:
       case ErrorCode.FENCED_MEMBER_EPOCH:
       case ErrorCode.GROUP_ID_NOT_FOUND:
-        return this.startAnew()
+        return this.reset()
       case ErrorCode.UNRELEASED_INSTANCE_ID:
       case ErrorCode.FENCED_INSTANCE_ID:
-        return this.startAnew()
+        return this.reset()
       default:
-        assert.fail(`${answer.errorCode} ${answer.errorMessage}`)
+        assert.fail(`${response.errorCode} ${response.errorMessage}`)
     }
-    assert.ok(answer.memberEpoch >= this.epoch, `the epoch of ${this.name} decreased from ${this.epoch} to ${answer.memberEpoch}`)
-    this.epoch = answer.memberEpoch
-    if (answer.assignment === null) return
-    const assigned = answer.assignment.topicPartitions.flatMap(({ topicId, partitions }) => partitions.map((one) => `${topicId} ${one}`))
-    this.giving = new Set([...this.using].filter((partition) => !assigned.includes(partition)))
+    assert.ok(response.memberEpoch >= this.epoch, `the epoch of ${this.name} decreased from ${this.epoch} to ${response.memberEpoch}`)
+    this.epoch = response.memberEpoch
+    if (response.assignment === null) return
+    const assigned = response.assignment.topicPartitions.flatMap(({ topicId, partitions }) => partitions.map((one) => `${topicId} ${one}`))
+    this.revoking = new Set([...this.using].filter((partition) => !assigned.includes(partition)))
     this.using = new Set([...this.using, ...assigned])
   }
 
-  startAnew(): void {
+  reset(): void {
     this.using = new Set()
-    this.giving = new Set()
+    this.revoking = new Set()
     this.epoch = 0
-    this.sayAll = true
+    this.sendsFullRequest = true
   }
 
   /** Leaves permanently or temporarily, and ignores the response. After a temporary leave it returns with a new member id. */
-  leave(forAWhile: boolean): void {
+  leave(isTemporary: boolean): void {
     if (this.epoch === 0) return
-    this.bench.beat({ memberId: this.memberId, memberEpoch: forAWhile ? -2 : -1, instanceId: this.instanceId })
-    this.startAnew()
+    this.harness.heartbeat({ memberId: this.memberId, memberEpoch: isTemporary ? -2 : -1, instanceId: this.instanceId })
+    this.reset()
     this.incarnation += 1
-    if (forAWhile) this.memberId = `${this.name}-${this.incarnation}`
+    if (isTemporary) this.memberId = `${this.name}-${this.incarnation}`
   }
 
   subscribe(): void {
     this.names = this.pick(subscriptions)
     this.regex = this.pick(expressions)
-    this.sayAll = true
+    this.sendsFullRequest = true
   }
 
   /** Whether the coordinator still has this member. */
   get isMember(): boolean {
-    const group = this.bench.state.groups.get(groupId)
+    const group = this.harness.state.groups.get(groupId)
     return this.epoch > 0 && group?.type === 'consumer' && group.members.has(this.memberId)
   }
 
@@ -142,54 +142,54 @@ class Consumer {
     const [id = '', partition = ''] = key.split(' ')
     const caller = { memberId: this.memberId, groupInstanceId: this.instanceId, generationIdOrMemberEpoch: this.epoch, version: 10 }
     const target = { topic: '', topicId: id, partition: Number(partition) }
-    return this.bench.group().commitError(caller, target) === ErrorCode.NONE
+    return this.harness.group().commitError(caller, target) === ErrorCode.NONE
   }
 }
 
 class Run {
-  readonly bench = new Bench({ topics: [topic('orders', 5), topic('clicks', 3)] })
+  readonly harness = new ConsumerHarness({ topics: [topic('orders', 5), topic('clicks', 3)] })
   readonly random: Prng
   readonly consumers: readonly Consumer[]
   private epoch = 0
-  private made = 0
+  private topicChanges = 0
 
   constructor(seed: number) {
     this.random = new Prng(seed)
-    this.bench.config.assignmentIntervalMs = this.random.below(2) * 1_000
-    this.consumers = Array.from({ length: 5 }, (_, at) => new Consumer(this.bench, this.random, `c${at}`, at % 3 === 2))
+    this.harness.config.assignmentIntervalMs = this.random.below(2) * 1_000
+    this.consumers = Array.from({ length: 5 }, (_, at) => new Consumer(this.harness, this.random, `c${at}`, at % 3 === 2))
   }
 
   step(): void {
     const consumer = this.consumers[this.random.below(this.consumers.length)]
     assert.ok(consumer !== undefined)
     this.act(consumer)
-    this.bench.pass(this.random.below(1_500))
+    this.harness.advance(this.random.below(1_500))
     this.check()
   }
 
   private act(consumer: Consumer): void {
     const dice = this.random.below(100)
     if (dice < 75) {
-      if (!consumer.silent) consumer.beat(8)
+      if (!consumer.silent) consumer.heartbeat(8)
     } else if (dice < 80) consumer.subscribe()
     else if (dice < 84) consumer.silent = !consumer.silent
     else if (dice < 88) consumer.leave(false)
     else if (dice < 92) consumer.leave(consumer.instanceId !== null)
     else if (dice < 96) this.changeTopics()
-    else this.bench.failOver()
+    else this.harness.failOver()
   }
 
   private changeTopics(): void {
-    this.made += 1
+    this.topicChanges += 1
     const dice = this.random.below(4)
-    if (dice === 0) this.bench.setTopics(topic('orders', 1 + this.random.below(6), this.made))
-    else if (dice === 1) this.bench.removeTopic('clicks')
-    else if (dice === 2) this.bench.setTopics(topic('clicks', 3 + this.random.below(3)))
-    else this.bench.setTopics(topic('views', 1 + this.random.below(3), this.made))
+    if (dice === 0) this.harness.setTopics(topic('orders', 1 + this.random.below(6), this.topicChanges))
+    else if (dice === 1) this.harness.removeTopic('clicks')
+    else if (dice === 2) this.harness.setTopics(topic('clicks', 3 + this.random.below(3)))
+    else this.harness.setTopics(topic('views', 1 + this.random.below(3), this.topicChanges))
   }
 
   private check(): void {
-    const group = this.bench.state.groups.get(groupId)
+    const group = this.harness.state.groups.get(groupId)
     if (group?.type !== 'consumer') return
     checkGroup(group)
     assert.ok(group.groupEpoch >= this.epoch, 'the group epoch decreased')
@@ -219,23 +219,23 @@ class Run {
   }
 
   /** Stops all faults and runs enough heartbeat rounds for every member to reach its target. */
-  settle(): void {
+  stabilize(): void {
     for (let round = 0; round < 24; round++) {
       for (const consumer of this.consumers) {
         consumer.silent = false
         consumer.isPrompt = true
-        consumer.beat(0)
+        consumer.heartbeat(0)
       }
       // The rounds add up to more than a session, so abandoned static members expire
-      this.bench.pass(4_000)
+      this.harness.advance(4_000)
       this.check()
     }
   }
 
-  checkSettled(): void {
-    const group = this.bench.group()
+  checkStable(): void {
+    const group = this.harness.group()
     assert.equal(group.stateName, 'Stable')
-    const subscribed = new Set([...this.bench.topics.values()].filter(({ name }) => group.isSubscribedTo(name)))
+    const subscribed = new Set([...this.harness.topics.values()].filter(({ name }) => group.isSubscribedTo(name)))
     const expected = [...subscribed].flatMap(({ id, partitionCount }) => Array.from({ length: partitionCount }, (_, at) => `${id} ${at}`))
     const used = this.consumers.flatMap(({ using }) => [...using])
     assert.deepEqual(used.sort(), expected.sort())
@@ -248,9 +248,9 @@ describe('under random member actions and message loss', () => {
       const run = new Run(seed)
       try {
         for (let step = 0; step < 150; step++) run.step()
-        run.settle()
-        run.checkSettled()
-        run.bench.check()
+        run.stabilize()
+        run.checkStable()
+        run.harness.check()
       } catch (error) {
         throw new Error(`seed ${seed}: ${String(error)}`, { cause: error })
       }

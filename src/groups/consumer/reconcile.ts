@@ -1,6 +1,15 @@
 import type { Uuid } from '../../base/units.ts'
 import type { MemberAssignment } from '../assignors/assign.ts'
-import { type ConsumerMember, type MemberState, noPartitions, type OwnedPartitions } from './consumer-member.ts'
+import {
+  type ConsumerMember,
+  isReconciledTo,
+  type MemberState,
+  noPartitions,
+  type OwnedPartitions,
+  usesClassicProtocol,
+} from './consumer-member.ts'
+import type { GroupDraft } from './group-draft.ts'
+import { awaitRevocation, cancelRevocationDeadline } from './sessions.ts'
 
 /** The inputs for reconciling one member. */
 export interface Reconciliation {
@@ -48,7 +57,7 @@ function next(member: ConsumerMember, to: Reconciliation): ConsumerMember {
       if (member.memberEpoch !== to.targetEpoch) return towardsTarget(member, member.memberEpoch, to)
       return to.subscriptionChanged ? withoutUnsubscribed(member, to) : member
     case 'unrevoked':
-      if (!uses(to.owned, member.pendingRevocation)) return towardsTarget(member, member.memberEpoch, to)
+      if (!ownsAny(to.owned, member.pendingRevocation)) return towardsTarget(member, member.memberEpoch, to)
       return to.subscriptionChanged ? withoutUnsubscribed(member, to) : member
     case 'unreleased':
       return towardsTarget(member, member.memberEpoch, to)
@@ -59,7 +68,7 @@ function next(member: ConsumerMember, to: Reconciliation): ConsumerMember {
 
 function towardsTarget(member: ConsumerMember, memberEpoch: number, to: Reconciliation): ConsumerMember {
   const { kept, revoked, free, unreleased } = compare(member, to)
-  if (revoked.size > 0 && uses(to.owned, revoked)) return assigned(member, memberEpoch, 'unrevoked', kept, revoked)
+  if (revoked.size > 0 && ownsAny(to.owned, revoked)) return assigned(member, memberEpoch, 'unrevoked', kept, revoked)
   return assigned(member, to.targetEpoch, unreleased ? 'unreleased' : 'stable', union(kept, free), noPartitions)
 }
 
@@ -107,12 +116,12 @@ function withoutUnsubscribed(member: ConsumerMember, to: Reconciliation): Consum
   for (const [topicId, partitions] of member.assigned) (to.isSubscribed(topicId) ? kept : lost).set(topicId, new Map(partitions))
   if (lost.size === 0) return member
   const revoked = union(member.pendingRevocation, lost)
-  if (uses(to.owned, revoked)) return assigned(member, member.memberEpoch, 'unrevoked', kept, revoked)
+  if (ownsAny(to.owned, revoked)) return assigned(member, member.memberEpoch, 'unrevoked', kept, revoked)
   return assigned(member, member.memberEpoch, member.state, kept, member.pendingRevocation)
 }
 
 /** Whether the member reports any of `partitions` as owned. True if the request omits the owned partitions. */
-function uses(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
+function ownsAny(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
   if (owned === null) return true
   return owned.some((topic) => {
     const these = partitions.get(topic.topicId)
@@ -175,7 +184,7 @@ function isSameEpochs(one: ReadonlyMap<number, number>, other: ReadonlyMap<numbe
 }
 
 /** Whether the reported partitions are a subset of `partitions`. False if the request omits them. */
-export function usesOnly(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
+export function ownsOnly(owned: readonly OwnedTopic[] | null, partitions: OwnedPartitions): boolean {
   if (owned === null) return false
   return owned.every((topic) => {
     const these = partitions.get(topic.topicId)
@@ -190,4 +199,44 @@ export function isSamePartitions(one: OwnedPartitions, other: OwnedPartitions): 
     const those = other.get(topicId)
     return those !== undefined && partitions.size === those.size && [...partitions.keys()].every((partition) => those.has(partition))
   })
+}
+
+export interface Reported {
+  /** The partitions that the member reports as owned; null if the request omits them. */
+  readonly owned: readonly OwnedTopic[] | null
+  readonly subscriptionChanged: boolean
+}
+
+/**
+ * Reconciles a member towards its target, and writes its current assignment if that changed (maybeReconcile). A consumer-protocol member
+ * gets its rebalance timeout to revoke partitions. Classic members have a join deadline instead.
+ */
+export function maybeReconcile(draft: GroupDraft, member: ConsumerMember, { owned, subscriptionChanged }: Reported): ConsumerMember {
+  const { state, result, groupId } = draft
+  const targetEpoch = draft.assignmentEpoch
+  if (!subscriptionChanged && isReconciledTo(member, targetEpoch)) return member
+  const reconciled = reconcile(member, {
+    targetEpoch,
+    target: draft.target(member.memberId),
+    isSubscribed: subscriptionOf(draft, member),
+    owner: (topicId, partition) => draft.owner(topicId, partition),
+    owned,
+    subscriptionChanged,
+  })
+  if (reconciled === member) return member
+  draft.putCurrentAssignment(reconciled)
+  if (usesClassicProtocol(reconciled)) return reconciled
+  if (reconciled.state === 'unrevoked') awaitRevocation(state, result, groupId, reconciled)
+  else cancelRevocationDeadline(state, groupId, reconciled.memberId)
+  return reconciled
+}
+
+/** A deleted topic counts as unsubscribed. */
+function subscriptionOf(draft: GroupDraft, member: ConsumerMember): (topicId: Uuid) => boolean {
+  const names = new Set(member.subscribedTopicNames)
+  const matched = member.subscribedTopicRegex === null ? undefined : draft.regex(member.subscribedTopicRegex)?.topics
+  return (topicId) => {
+    const name = draft.state.deps.topics.byId(topicId)?.name
+    return name !== undefined && (names.has(name) || matched?.has(name) === true)
+  }
 }

@@ -3,7 +3,7 @@ import type { GroupRecord } from '../records/fact.ts'
 import type { ResolvedRegex } from './consumer-group.ts'
 import { type ConsumerMember, type OwnedPartitions, stateNumber } from './consumer-member.ts'
 
-/** This file builds the records of consumer groups, like GroupCoordinatorRecordHelpers in Kafka 4.3. */
+/** The builders in this file follow GroupCoordinatorRecordHelpers in Kafka 4.3. */
 
 export function groupEpochRecord(groupId: string, epoch: number, metadataHash: number): GroupRecord {
   return { type: 'consumerGroupMetadata', key: { groupId }, value: { epoch, metadataHash } }

@@ -34,10 +34,10 @@ export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: Cons
 /** Resolves all regexes again if a refresh is due. Returns true if any result changed. */
 export function refreshRegexes(draft: GroupDraft): boolean {
   const { refresh } = draft.group
-  const { state, turn } = draft
-  if (!refresh.regexes && turn.now < refresh.regexesAt) return false
+  const { state, result } = draft
+  if (!refresh.regexes && result.now < refresh.regexesAt) return false
   refresh.regexes = false
-  refresh.regexesAt = turn.now + state.world.settings.groupConsumerRegexRefreshIntervalMs
+  refresh.regexesAt = result.now + state.deps.settings.groupConsumerRegexRefreshIntervalMs
   let changed = false
   for (const expression of draft.subscribersByRegex().keys()) {
     const resolved = resolve(state, expression)
@@ -49,16 +49,16 @@ export function refreshRegexes(draft: GroupDraft): boolean {
 }
 
 /** Removes the regexes that only the removed members subscribed to. */
-export function removeUnusedRegexes(draft: GroupDraft, gone: Iterable<ConsumerMember>): void {
+export function removeUnusedRegexes(draft: GroupDraft, removed: Iterable<ConsumerMember>): void {
   const subscribers = draft.subscribersByRegex()
-  for (const { subscribedTopicRegex: expression } of gone) {
+  for (const { subscribedTopicRegex: expression } of removed) {
     if (expression !== null && expression !== '' && !subscribers.has(expression)) draft.removeRegex(expression)
   }
 }
 
-function resolve({ world }: GroupsState, expression: string): ResolvedRegex {
-  const topics = new Set(matchingTopics(compileRegex(expression), world.topics.names()))
-  return { topics, version: noVersion, timestamp: world.wallTime() }
+function resolve({ deps }: GroupsState, expression: string): ResolvedRegex {
+  const topics = new Set(matchingTopics(compileRegex(expression), deps.topics.names()))
+  return { topics, version: noVersion, timestamp: deps.wallTime() }
 }
 
 function isSame(one: ResolvedRegex | undefined, other: ResolvedRegex): boolean {

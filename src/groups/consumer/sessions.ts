@@ -1,5 +1,5 @@
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
 import { cancelClassicTimeouts } from './classic/timeouts.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 
@@ -16,26 +16,26 @@ function rebalanceKey(groupId: string, memberId: string): string {
  * Restarts the member's session timeout. Classic members have their own timeout, and other members use the group's. Deadlines are not
  * persisted: a new coordinator restarts them (`activation.ts`).
  */
-export function keepMember({ world, deadlines }: GroupsState, turn: Turn, groupId: string, member: ConsumerMember): void {
+export function renewSession({ deps, deadlines }: GroupsState, result: ResultBuilder, groupId: string, member: ConsumerMember): void {
   const { memberId, classicMemberMetadata } = member
-  const timeoutMs = classicMemberMetadata?.sessionTimeoutMs ?? world.consumerConfig(groupId).sessionTimeoutMs
-  deadlines.set(sessionKey(groupId, memberId), turn.now + Math.max(timeoutMs, 0), { kind: 'consumerSession', groupId, memberId })
+  const timeoutMs = classicMemberMetadata?.sessionTimeoutMs ?? deps.consumerConfig(groupId).sessionTimeoutMs
+  deadlines.set(sessionKey(groupId, memberId), result.now + Math.max(timeoutMs, 0), { kind: 'consumerSession', groupId, memberId })
 }
 
 /** Gives the member its rebalance timeout to revoke partitions and move past its current epoch. */
-export function awaitRevocation({ deadlines }: GroupsState, turn: Turn, groupId: string, member: ConsumerMember): void {
+export function awaitRevocation({ deadlines }: GroupsState, result: ResultBuilder, groupId: string, member: ConsumerMember): void {
   const { memberId, memberEpoch, rebalanceTimeoutMs } = member
-  const at = turn.now + Math.max(rebalanceTimeoutMs, 0)
+  const at = result.now + Math.max(rebalanceTimeoutMs, 0)
   deadlines.set(rebalanceKey(groupId, memberId), at, { kind: 'consumerRebalance', groupId, memberId, memberEpoch })
 }
 
-export function hasRevoked({ deadlines }: GroupsState, groupId: string, memberId: string): void {
+export function cancelRevocationDeadline({ deadlines }: GroupsState, groupId: string, memberId: string): void {
   deadlines.cancel(rebalanceKey(groupId, memberId))
 }
 
 /** Cancels all deadlines of a member that was removed, or whose group was downgraded. */
-export function endDeadlines(state: GroupsState, groupId: string, memberId: string): void {
+export function cancelMemberDeadlines(state: GroupsState, groupId: string, memberId: string): void {
   state.deadlines.cancel(sessionKey(groupId, memberId))
-  hasRevoked(state, groupId, memberId)
+  cancelRevocationDeadline(state, groupId, memberId)
   cancelClassicTimeouts(state, groupId, memberId)
 }

@@ -9,12 +9,12 @@ import type { GroupDraft } from './group-draft.ts'
  * The interval batches members that join together. Until it passes, the old target stays and every heartbeat checks again.
  */
 export function maybeAssign(draft: GroupDraft): void {
-  const { world } = draft.state
-  const now = world.wallTime()
+  const { deps } = draft.state
+  const now = deps.wallTime()
   if (draft.assignmentEpoch >= draft.groupEpoch) return
-  if (!isTimeToAssign(draft.assignmentTimestamp, world.consumerConfig(draft.groupId).assignmentIntervalMs, now)) return
+  if (!isTimeToAssign(draft.assignmentTimestamp, deps.consumerConfig(draft.groupId).assignmentIntervalMs, now)) return
   const input = inputOf(draft)
-  const result = assign(preferredAssignor(draft.membersByAssignor(), world.settings), input)
+  const result = assign(preferredAssignor(draft.membersByAssignor(), deps.settings), input)
   for (const [memberId, target] of result) {
     if (target !== input.members.get(memberId)?.assigned || !draft.hasTarget(memberId)) draft.putTarget(memberId, target)
   }
@@ -77,7 +77,7 @@ class Subscriptions {
   }
 
   private add(ids: Set<Uuid>, name: string): void {
-    const topic = this.draft.state.world.topics.byName(name)
+    const topic = this.draft.state.deps.topics.byName(name)
     if (topic === undefined) return
     ids.add(topic.id)
     this.partitionCounts.set(topic.id, topic.partitionCount)

@@ -6,7 +6,7 @@ import type { ConsumerGroup } from './consumer-group.ts'
 export function onTopicsChanged(state: GroupsState, names: ReadonlySet<string>): void {
   for (const group of state.groups.values()) {
     if (group.type !== 'consumer') continue
-    for (const name of names) mark(state.world.topics, group, name)
+    for (const name of names) mark(state.deps.topics, group, name)
   }
 }
 

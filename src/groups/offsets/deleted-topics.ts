@@ -1,8 +1,8 @@
 import type { GroupRecord } from '../records/fact.ts'
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
 import { cleanupPauseMs } from './expiry.ts'
-import { BatchRoom } from './record-size.ts'
+import { BatchSpace } from './record-size.ts'
 import { offsetTombstone } from './tombstones.ts'
 import { isOfAnotherTopic } from './topic-offsets.ts'
 
@@ -13,16 +13,16 @@ import { isOfAnotherTopic } from './topic-offsets.ts'
  * Subscriptions are ignored, because further commits for a deleted topic are rejected before they reach the coordinator. Writes one batch,
  * and schedules the remainder if the batch is full.
  */
-export function deleteOffsetsOfTopics(state: GroupsState, turn: Turn, names: Iterable<string>): void {
+export function deleteOffsetsOfTopics(state: GroupsState, result: ResultBuilder, names: Iterable<string>): void {
   const changed = [...names]
-  const room = new BatchRoom(state.world.settings.recordBatchBytesMax)
+  const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
   for (const record of staleOffsets(state, changed)) {
-    if (!room.take([record])) {
+    if (!space.take([record])) {
       const key = `offsets/deletedTopics/${changed.join()}`
-      state.deadlines.set(key, turn.now + cleanupPauseMs, { kind: 'offsetsOfDeletedTopics', names: changed })
+      state.deadlines.set(key, result.now + cleanupPauseMs, { kind: 'offsetsOfDeletedTopics', names: changed })
       return
     }
-    turn.write(record)
+    result.write(record)
   }
 }
 
@@ -38,14 +38,14 @@ function* staleOffsets(state: GroupsState, names: readonly string[]): Generator<
 function* staleCommitted(state: GroupsState, groupId: string, topic: string): Generator<GroupRecord> {
   const offsets = state.offsets.topicsOf(groupId).get(topic)
   if (offsets === undefined) return
-  const present = state.world.topics.byName(topic)
+  const present = state.deps.topics.byName(topic)
   for (const [partition, committed] of offsets.entries()) {
     if (present === undefined || isOfAnotherTopic(committed, present.id)) yield offsetTombstone(groupId, topic, partition)
   }
 }
 
 function* stalePending(state: GroupsState, groupId: string, topic: string): Generator<GroupRecord> {
-  const present = state.world.topics.byName(topic)
+  const present = state.deps.topics.byName(topic)
   for (const [partition, pending] of state.offsets.transactional.ofTopic(groupId, topic)) {
     const isStale = present === undefined || [...pending].every(({ value }) => isOfAnotherTopic(value, present.id))
     if (isStale && !state.offsets.has(groupId, topic, partition)) yield offsetTombstone(groupId, topic, partition)

@@ -2,9 +2,9 @@ import type { Millis, Timestamp } from '../../base/units.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
 import type { ExpiryBasis, Group } from '../group.ts'
 import type { GroupRecord } from '../records/fact.ts'
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Turn } from '../turn.ts'
-import { BatchRoom } from './record-size.ts'
+import { BatchSpace } from './record-size.ts'
 import { offsetTombstone } from './tombstones.ts'
 import type { CommittedOffset } from './topic-offsets.ts'
 
@@ -20,36 +20,36 @@ const noTimestamp: Timestamp = -1
  *
  * Writes one batch, and schedules the remaining groups if the batch is full.
  */
-export function expireOffsets(state: GroupsState, turn: Turn, wallTime: Timestamp): void {
-  expireIn(state, turn, [...state.groups.keys()], wallTime)
+export function expireOffsets(state: GroupsState, result: ResultBuilder, wallTime: Timestamp): void {
+  expireIn(state, result, [...state.groups.keys()], wallTime)
 }
 
 /** Like `expireOffsets`, for the given groups only. */
-export function expireIn(state: GroupsState, turn: Turn, groupIds: readonly string[], wallTime: Timestamp): void {
-  const room = new BatchRoom(state.world.settings.recordBatchBytesMax)
+export function expireIn(state: GroupsState, result: ResultBuilder, groupIds: readonly string[], wallTime: Timestamp): void {
+  const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
   for (const [i, groupId] of groupIds.entries()) {
     const group = state.groups.get(groupId)
-    if (group === undefined || expireGroup(state, turn, room, group, wallTime)) continue
+    if (group === undefined || expireGroup(state, result, space, group, wallTime)) continue
     // The records do not fit even in an empty batch, so a retry cannot succeed
-    if (turn.records.length === 0) continue
-    const due = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i) } as const
-    state.deadlines.set('offsets/expiry', turn.now + cleanupPauseMs, due)
+    if (result.records.length === 0) continue
+    const deadline = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i) } as const
+    state.deadlines.set('offsets/expiry', result.now + cleanupPauseMs, deadline)
     return
   }
 }
 
 /** Returns false if the batch is full. */
-function expireGroup(state: GroupsState, turn: Turn, room: BatchRoom, group: Group, wallTime: Timestamp): boolean {
+function expireGroup(state: GroupsState, result: ResultBuilder, space: BatchSpace, group: Group, wallTime: Timestamp): boolean {
   const { groupId } = group
   let left = state.offsets.isPendingInGroup(groupId)
   for (const { topic, partition, isExpired } of offsetsOf(state, group, wallTime)) {
     left ||= !isExpired
     if (!isExpired) continue
-    if (!write(turn, room, [offsetTombstone(groupId, topic, partition)])) return false
+    if (!write(result, space, [offsetTombstone(groupId, topic, partition)])) return false
   }
   // Deleting the group between the two JoinGroup requests of a new member would invalidate its id, every time if the check interval is short.
   const hasPendingMembers = group instanceof ClassicGroup && group.members.pendingJoin.size > 0
-  return left || !group.isEmpty || hasPendingMembers || write(turn, room, group.tombstones())
+  return left || !group.isEmpty || hasPendingMembers || write(result, space, group.tombstones())
 }
 
 interface OffsetVerdict {
@@ -60,7 +60,7 @@ interface OffsetVerdict {
 
 function* offsetsOf(state: GroupsState, group: Group, wallTime: Timestamp): Generator<OffsetVerdict> {
   const { groupId, expiryBasis: basis } = group
-  const { offsetsRetentionMs } = state.world.settings
+  const { offsetsRetentionMs } = state.deps.settings
   for (const [topic, offsets] of state.offsets.topicsOf(groupId)) {
     const isKept = basis.kind === 'never' || group.isSubscribedTo(topic)
     for (const [partition, committed] of offsets.entries()) {
@@ -83,8 +83,8 @@ function expiresAt({ commitTimestamp, expireTimestamp }: CommittedOffset, basis:
   }
 }
 
-function write(turn: Turn, room: BatchRoom, records: readonly GroupRecord[]): boolean {
-  if (!room.take(records)) return false
-  for (const record of records) turn.write(record)
+function write(result: ResultBuilder, space: BatchSpace, records: readonly GroupRecord[]): boolean {
+  if (!space.take(records)) return false
+  for (const record of records) result.write(record)
   return true
 }

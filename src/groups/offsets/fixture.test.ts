@@ -11,12 +11,12 @@ import type { ApiReply } from '../commands.ts'
 import type { AnyGroup, Group } from '../group.ts'
 import type { GroupFact, GroupKey, GroupRecord, GroupValue } from '../records/fact.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
+import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
 import type { GroupSettings } from '../settings.ts'
-import type { Due, GroupsState, GroupTopic } from '../state.ts'
-import { type Asked, Turn } from '../turn.ts'
+import type { GroupDeadline, GroupsState, GroupTopic } from '../state.ts'
+import { onOffsetsDeadline } from './deadlines.ts'
 import { deleteGroups } from './delete-groups.ts'
 import { deleteOffsetsOfTopics } from './deleted-topics.ts'
-import { offsetsDue } from './due.ts'
 import { expireOffsets } from './expiry.ts'
 import { listGroups } from './list-groups.ts'
 import { offsetCommit } from './offset-commit.ts'
@@ -29,7 +29,7 @@ const entries = { offsetCommit, offsetFetch, offsetDelete, deleteGroups, listGro
 export type OffsetsApi = keyof typeof entries
 type Request<K extends OffsetsApi> = Draft<(typeof apis)[K]['request']>
 export type Response<K extends OffsetsApi> = Message<(typeof apis)[K]['response']>
-type Entry = (state: GroupsState, turn: Turn, asked: Asked<OffsetsApi>) => void
+type Entry = (state: GroupsState, result: ResultBuilder, command: TicketedCommand<OffsetsApi>) => void
 
 const settings: GroupSettings = {
   consumerProtocolEnabled: true,
@@ -57,20 +57,20 @@ function topic(name: string, id: string): GroupTopic {
  * Runs the offsets code without the rest of the state machine, on a fake clock. Records are replayed immediately, and records and requests
  * are encoded and decoded. The topics are `orders` and `clicks`.
  */
-export class OffsetsBench {
+export class OffsetsHarness {
   now = 0
   wall = wallStart
   readonly ids = ids
   readonly topics = new Map<string, GroupTopic>(Object.entries(ids).map(([name, id]) => [name, topic(name, id)]))
   readonly state: GroupsState
   /** Ids of the stub groups. */
-  private readonly told = new Set<string>()
+  private readonly overrides = new Set<string>()
   /** The records of the last operation. */
   written: readonly GroupRecord[] = []
 
   constructor(changed: Partial<GroupSettings> = {}) {
     this.state = {
-      world: {
+      deps: {
         settings: { ...settings, ...changed },
         consumerConfig: () => ({ sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000, assignmentIntervalMs: 0 }),
         topics: {
@@ -83,7 +83,7 @@ export class OffsetsBench {
       },
       groups: new Map(),
       offsets: new OffsetStore(),
-      deadlines: new Deadlines<Due>(),
+      deadlines: new Deadlines<GroupDeadline>(),
     }
   }
 
@@ -93,7 +93,7 @@ export class OffsetsBench {
   }
 
   /** Adds a stub group whose behaviour the test overrides. */
-  group(groupId: string, told: Partial<AnyGroup>): void {
+  group(groupId: string, overrides: Partial<AnyGroup>): void {
     const group: AnyGroup = {
       groupId,
       type: 'classic',
@@ -107,22 +107,22 @@ export class OffsetsBench {
       deleteError: () => ErrorCode.NON_EMPTY_GROUP,
       tombstones: () => [{ type: 'groupMetadata', key: { group: groupId }, value: null }],
       expiryBasis: { kind: 'commit' },
-      ...told,
+      ...overrides,
     }
     this.state.groups.set(groupId, group as Group)
-    this.told.add(groupId)
+    this.overrides.add(groupId)
   }
 
-  ask<K extends OffsetsApi>(api: K, request: Request<K>, version: number = apis[api].versionMax): Response<K> {
+  call<K extends OffsetsApi>(api: K, request: Request<K>, version: number = apis[api].versionMax): Response<K> {
     const schemas: { readonly request: Schema; readonly response: Schema } = apis[api]
-    const asked = {
+    const command = {
       api,
       request: decode(schemas.request, version, encode(schemas.request, version, request)),
       context: { version, clientId: 'client', clientHost: '/127.0.0.1' },
       ticket: 1,
     }
     const entry = entries[api] as unknown as Entry
-    const answers = this.turn((turn) => entry(this.state, turn, asked as unknown as Asked<OffsetsApi>))
+    const answers = this.result((result) => entry(this.state, result, command as unknown as TicketedCommand<OffsetsApi>))
     assert.equal(answers.length, 1)
     const reply = answers[0]?.reply as ApiReply
     assert.equal(reply.api, api)
@@ -131,37 +131,37 @@ export class OffsetsBench {
   }
 
   expire(): void {
-    this.turn((turn) => expireOffsets(this.state, turn, this.wall))
+    this.result((result) => expireOffsets(this.state, result, this.wall))
   }
 
   topicsChanged(...names: readonly string[]): void {
-    this.turn((turn) => deleteOffsetsOfTopics(this.state, turn, names))
+    this.result((result) => deleteOffsetsOfTopics(this.state, result, names))
   }
 
   /** Runs the next deadline. Returns false if there is none. */
   wake(): boolean {
     this.now = Math.max(this.now, Math.min(this.state.deadlines.wakeAt(), Number.MAX_SAFE_INTEGER))
-    const due = this.state.deadlines.take(this.now)
-    if (due === null) return false
-    assert.ok(due.kind === 'offsetsExpiry' || due.kind === 'offsetsOfDeletedTopics', due.kind)
-    this.turn((turn) => offsetsDue(this.state, turn, due))
+    const deadline = this.state.deadlines.take(this.now)
+    if (deadline === null) return false
+    assert.ok(deadline.kind === 'offsetsExpiry' || deadline.kind === 'offsetsOfDeletedTopics', deadline.kind)
+    this.result((result) => onOffsetsDeadline(this.state, result, deadline))
     return true
   }
 
-  private turn(run: (turn: Turn) => void): readonly { readonly to: Ticket; readonly reply: unknown }[] {
-    const turn = new Turn(this.now)
-    run(turn)
-    this.written = turn.records
-    for (const record of turn.records) this.replay(throughBytes(record))
-    return turn.answers
+  private result(run: (result: ResultBuilder) => void): readonly { readonly to: Ticket; readonly reply: unknown }[] {
+    const result = new ResultBuilder(this.now)
+    run(result)
+    this.written = result.records
+    for (const record of result.records) this.replay(throughBytes(record))
+    return result.answers
   }
 
-  replay(fact: GroupFact): void {
-    if (fact.type === 'offsetCommit' || fact.type === 'pendingOffset') replayOffset(this.state, fact)
-    else if (fact.type === 'endTransaction') this.state.offsets.endTransaction(fact)
-    else if (fact.type !== 'groupMetadata') assert.fail(`unexpected ${fact.type} record in an offsets test`)
-    else if (this.told.has(fact.key.group)) this.state.groups.delete(fact.key.group)
-    else replayGroupMetadata(this.state, fact)
+  replay(record: GroupFact): void {
+    if (record.type === 'offsetCommit' || record.type === 'pendingOffset') replayOffset(this.state, record)
+    else if (record.type === 'endTransaction') this.state.offsets.endTransaction(record)
+    else if (record.type !== 'groupMetadata') assert.fail(`unexpected ${record.type} record in an offsets test`)
+    else if (this.overrides.has(record.key.group)) this.state.groups.delete(record.key.group)
+    else replayGroupMetadata(this.state, record)
   }
 
   /** The keys of the last operation's records. Tombstones are prefixed with '-'. */
@@ -171,7 +171,7 @@ export class OffsetsBench {
 
   /** Returns `offset@metadata`, 'none' or the error code for each partition. */
   fetch(groupId: string, name: string, partitions: readonly number[], requireStable = false): readonly string[] {
-    const response = this.ask('offsetFetch', { groups: [{ groupId, topics: [{ name, partitionIndexes: partitions }] }], requireStable }, 9)
+    const response = this.call('offsetFetch', { groups: [{ groupId, topics: [{ name, partitionIndexes: partitions }] }], requireStable }, 9)
     const [group] = response.groups
     assert.ok(group !== undefined)
     if (group.errorCode !== ErrorCode.NONE) return [`group error ${group.errorCode}`]
@@ -191,7 +191,7 @@ export class OffsetsBench {
         },
       ],
     }
-    return errorsOf(this.ask('offsetCommit', request, 9))
+    return errorsOf(this.call('offsetCommit', request, 9))
   }
 }
 

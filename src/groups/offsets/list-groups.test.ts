@@ -1,23 +1,23 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { OffsetsBench } from './fixture.test.ts'
+import { OffsetsHarness } from './fixture.test.ts'
 
-function bench(): OffsetsBench {
-  const made = new OffsetsBench()
-  made.commit('simple', 'orders', [0], 5)
-  made.group('old', { stateName: 'PreparingRebalance' })
-  made.group('new', { type: 'consumer', stateName: 'Stable' })
-  made.group('others', { protocolType: 'connect', stateName: 'Empty' })
-  return made
+function harness(): OffsetsHarness {
+  const created = new OffsetsHarness()
+  created.commit('simple', 'orders', [0], 5)
+  created.group('old', { stateName: 'PreparingRebalance' })
+  created.group('new', { type: 'consumer', stateName: 'Stable' })
+  created.group('others', { protocolType: 'connect', stateName: 'Empty' })
+  return created
 }
 
-function list(made: OffsetsBench, statesFilter: readonly string[] = [], typesFilter: readonly string[] = []): readonly string[] {
-  return made.ask('listGroups', { statesFilter, typesFilter }).groups.map(({ groupId }) => groupId)
+function list(created: OffsetsHarness, statesFilter: readonly string[] = [], typesFilter: readonly string[] = []): readonly string[] {
+  return created.call('listGroups', { statesFilter, typesFilter }).groups.map(({ groupId }) => groupId)
 }
 
 describe('ListGroups', () => {
   test('lists all groups with type, state and protocol type, including simple groups', () => {
-    assert.deepEqual(bench().ask('listGroups', {}), {
+    assert.deepEqual(harness().call('listGroups', {}), {
       errorCode: 0,
       groups: [
         { groupId: 'simple', protocolType: '', groupState: 'Empty', groupType: 'classic' },
@@ -29,15 +29,15 @@ describe('ListGroups', () => {
   })
 
   test('filters by state and type, ignoring case', () => {
-    assert.deepEqual(list(bench(), ['empty']), ['simple', 'others'])
-    assert.deepEqual(list(bench(), [' PREPARINGREBALANCE ', 'Stable']), ['old', 'new'])
-    assert.deepEqual(list(bench(), [], ['Consumer']), ['new'])
-    assert.deepEqual(list(bench(), ['stable'], ['classic']), [])
+    assert.deepEqual(list(harness(), ['empty']), ['simple', 'others'])
+    assert.deepEqual(list(harness(), [' PREPARINGREBALANCE ', 'Stable']), ['old', 'new'])
+    assert.deepEqual(list(harness(), [], ['Consumer']), ['new'])
+    assert.deepEqual(list(harness(), ['stable'], ['classic']), [])
   })
 
   test('unknown states and types match nothing and cause no error', () => {
-    assert.deepEqual(list(bench(), ['Confused']), [])
-    assert.deepEqual(list(bench(), [], ['share', 'nonsense']), [])
-    assert.deepEqual(list(bench(), ['Confused', 'stable']), ['new'])
+    assert.deepEqual(list(harness(), ['Confused']), [])
+    assert.deepEqual(list(harness(), [], ['share', 'nonsense']), [])
+    assert.deepEqual(list(harness(), ['Confused', 'stable']), ['new'])
   })
 })

@@ -1,13 +1,13 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Group } from '../group.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
 
 /**
  * ListGroups 0 to 5, including simple groups. An empty filter matches everything, and filters ignore case. Unknown states and types match
  * nothing and cause no error.
  */
-export function listGroups(state: GroupsState, turn: Turn, { ticket, request }: Asked<'listGroups'>): void {
+export function listGroups(state: GroupsState, result: ResultBuilder, { ticket, request }: TicketedCommand<'listGroups'>): void {
   const states = lowerCased(request.statesFilter)
   const types = lowerCased(request.typesFilter)
   const isWanted = ({ stateName, type }: Group): boolean => passes(states, stateName) && passes(types, type)
@@ -17,7 +17,7 @@ export function listGroups(state: GroupsState, turn: Turn, { ticket, request }: 
     const { groupId, protocolType, stateName: groupState, type: groupType } = group
     groups.push({ groupId, protocolType, groupState, groupType })
   }
-  turn.answer(ticket, { api: 'listGroups', response: { errorCode: ErrorCode.NONE, groups } })
+  result.respond(ticket, { api: 'listGroups', response: { errorCode: ErrorCode.NONE, groups } })
 }
 
 function lowerCased(filter: readonly string[]): ReadonlySet<string> {

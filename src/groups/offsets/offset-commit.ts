@@ -4,8 +4,8 @@ import { refreshSession } from '../classic/session.ts'
 import type { GroupRequest } from '../commands.ts'
 import type { Group, OffsetsCaller } from '../group.ts'
 import type { GroupRecord } from '../records/fact.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import type { Asked, Turn } from '../turn.ts'
 import { fitInOneBatch } from './record-size.ts'
 
 type Request = GroupRequest<'offsetCommit'>
@@ -23,31 +23,31 @@ const noTimestamp: Timestamp = -1
  * OFFSET_METADATA_TOO_LARGE fails a single partition. As in Kafka, any other error fails all partitions and commits nothing. That includes
  * STALE_MEMBER_EPOCH for just one partition (KIP-1251), and UNKNOWN_SERVER_ERROR for records that do not fit in one batch.
  */
-export function offsetCommit(state: GroupsState, turn: Turn, asked: Asked<'offsetCommit'>): void {
-  const { request, context } = asked
-  const { offsetMetadataMaxBytes, recordBatchBytesMax } = state.world.settings
+export function offsetCommit(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'offsetCommit'>): void {
+  const { request, context } = command
+  const { offsetMetadataMaxBytes, recordBatchBytesMax } = state.deps.settings
   const caller: OffsetsCaller = { ...request, version: context.version }
   const group = state.groups.get(request.groupId)
   const refusal = group === undefined ? errorWithoutGroup(caller) : group.commitError(caller, null)
-  if (refusal !== ErrorCode.NONE) return answer(turn, asked, () => refusal)
-  if (group?.type === 'classic') refreshSession(state, turn, group, request.memberId)
+  if (refusal !== ErrorCode.NONE) return respond(result, command, () => refusal)
+  if (group?.type === 'classic') refreshSession(state, result, group, request.memberId)
 
   const isTooLarge = (partition: Partition): boolean => (partition.committedMetadata?.length ?? 0) > offsetMetadataMaxBytes
-  const offered = request.topics.map((topic) => ({
+  const commits = request.topics.map((topic) => ({
     name: topic.name,
     topicId: topicIdOf(state, topic),
     partitions: topic.partitions.filter((partition) => !isTooLarge(partition)),
   }))
-  const targetRefusal = group?.type === 'consumer' ? errorOfTargets(group, caller, offered) : ErrorCode.NONE
-  if (targetRefusal !== ErrorCode.NONE) return answer(turn, asked, () => targetRefusal)
+  const targetRefusal = group?.type === 'consumer' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
+  if (targetRefusal !== ErrorCode.NONE) return respond(result, command, () => targetRefusal)
 
-  const records = recordsOf(request, offered, state.world.wallTime())
-  if (!fitInOneBatch(records, recordBatchBytesMax)) return answer(turn, asked, () => ErrorCode.UNKNOWN_SERVER_ERROR)
-  for (const record of records) turn.write(record)
-  answer(turn, asked, (partition) => (isTooLarge(partition) ? ErrorCode.OFFSET_METADATA_TOO_LARGE : ErrorCode.NONE))
+  const records = recordsOf(request, commits, state.deps.wallTime())
+  if (!fitInOneBatch(records, recordBatchBytesMax)) return respond(result, command, () => ErrorCode.UNKNOWN_SERVER_ERROR)
+  for (const record of records) result.write(record)
+  respond(result, command, (partition) => (isTooLarge(partition) ? ErrorCode.OFFSET_METADATA_TOO_LARGE : ErrorCode.NONE))
 }
 
-interface Offered {
+interface TopicCommit {
   readonly name: string
   readonly topicId: Uuid
   readonly partitions: readonly Partition[]
@@ -59,11 +59,11 @@ function errorWithoutGroup({ generationIdOrMemberEpoch, version }: OffsetsCaller
 }
 
 /** Requests before version 10 have no topic id. The topic's current id is used, so that the offset does not outlive the topic. */
-function topicIdOf({ world }: GroupsState, { name, topicId }: Topic): Uuid {
-  return topicId === NO_UUID ? (world.topics.byName(name)?.id ?? NO_UUID) : topicId
+function topicIdOf({ deps }: GroupsState, { name, topicId }: Topic): Uuid {
+  return topicId === NO_UUID ? (deps.topics.byName(name)?.id ?? NO_UUID) : topicId
 }
 
-function errorOfTargets(group: Group, caller: OffsetsCaller, topics: readonly Offered[]): ErrorCode {
+function errorOfTargets(group: Group, caller: OffsetsCaller, topics: readonly TopicCommit[]): ErrorCode {
   for (const { name: topic, topicId, partitions } of topics) {
     for (const { partitionIndex: partition } of partitions) {
       const error = group.commitError(caller, { topic, topicId, partition })
@@ -73,7 +73,7 @@ function errorOfTargets(group: Group, caller: OffsetsCaller, topics: readonly Of
   return ErrorCode.NONE
 }
 
-function recordsOf({ groupId, retentionTimeMs }: Request, topics: readonly Offered[], commitTimestamp: Timestamp): GroupRecord[] {
+function recordsOf({ groupId, retentionTimeMs }: Request, topics: readonly TopicCommit[], commitTimestamp: Timestamp): GroupRecord[] {
   const expireTimestamp = retentionTimeMs === -1 ? noTimestamp : commitTimestamp + retentionTimeMs
   const records: GroupRecord[] = []
   for (const { name: topic, topicId, partitions } of topics) {
@@ -88,11 +88,15 @@ function recordsOf({ groupId, retentionTimeMs }: Request, topics: readonly Offer
   return records
 }
 
-function answer(turn: Turn, { ticket, request }: Asked<'offsetCommit'>, errorOf: (partition: Partition) => ErrorCode): void {
+function respond(
+  result: ResultBuilder,
+  { ticket, request }: TicketedCommand<'offsetCommit'>,
+  errorOf: (partition: Partition) => ErrorCode,
+): void {
   const topics = request.topics.map(({ name, topicId, partitions }) => ({
     name,
     topicId,
     partitions: partitions.map((partition) => ({ partitionIndex: partition.partitionIndex, errorCode: errorOf(partition) })),
   }))
-  turn.answer(ticket, { api: 'offsetCommit', response: { topics } })
+  result.respond(ticket, { api: 'offsetCommit', response: { topics } })
 }

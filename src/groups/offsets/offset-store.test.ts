@@ -8,9 +8,9 @@ import { OffsetStore } from './offset-store.ts'
 type Value = GroupValue<'offsetCommit'>
 
 function store(): OffsetStore & { commit(partition: number, offset: number): void } {
-  const made = new OffsetStore()
-  return Object.assign(made, {
-    commit: (partition: number, offset: number) => made.replay(offsetKey('g', 'orders', partition), offsetValue(offset)),
+  const created = new OffsetStore()
+  return Object.assign(created, {
+    commit: (partition: number, offset: number) => created.replay(offsetKey('g', 'orders', partition), offsetValue(offset)),
   })
 }
 

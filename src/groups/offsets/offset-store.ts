@@ -1,4 +1,4 @@
-import type { EndTransactionFact, GroupKey, GroupValue, PendingOffsetFact } from '../records/fact.ts'
+import type { EndTransactionRecord, GroupKey, GroupValue, PendingOffsetRecord } from '../records/fact.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import { type CommittedOffset, TopicOffsets } from './topic-offsets.ts'
 
@@ -29,22 +29,22 @@ export class OffsetStore {
       this.pending.drop(key)
       return
     }
-    this.pending.overtake(key)
+    this.pending.supersede(key)
     this.set(key, value)
   }
 
-  replayPending(fact: PendingOffsetFact): void {
-    if (fact.value === null) this.replay(fact.key, null)
-    else this.pending.put(fact, fact.value)
+  replayPending(record: PendingOffsetRecord): void {
+    if (record.value === null) this.replay(record.key, null)
+    else this.pending.put(record, record.value)
   }
 
   /** A commit applies the transaction's offsets, except those superseded by a later record. An abort discards them. */
-  endTransaction(fact: EndTransactionFact): void {
-    const ended = this.pending.end(fact.producerId)
-    if (!fact.committed) return
-    for (const { key, value, order, overtaken } of ended) {
-      if (overtaken) continue
-      this.pending.overtake(key, order)
+  endTransaction(record: EndTransactionRecord): void {
+    const ended = this.pending.end(record.producerId)
+    if (!record.committed) return
+    for (const { key, value, order, superseded } of ended) {
+      if (superseded) continue
+      this.pending.supersede(key, order)
       this.set(key, value)
     }
   }

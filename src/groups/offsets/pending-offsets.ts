@@ -1,5 +1,5 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
-import type { GroupKey, GroupValue, PendingOffsetFact } from '../records/fact.ts'
+import type { GroupKey, GroupValue, PendingOffsetRecord } from '../records/fact.ts'
 
 type Key = GroupKey<'offsetCommit'>
 type Value = GroupValue<'offsetCommit'>
@@ -12,7 +12,7 @@ export interface PendingOffset {
   /** Increases in log order, to compare two pending offsets. */
   readonly order: number
   /** Set when a later record for the partition has taken effect. Committing the transaction then leaves the partition unchanged. */
-  overtaken: boolean
+  superseded: boolean
 }
 
 /**
@@ -35,10 +35,10 @@ export class PendingOffsets {
   private readonly byProducer = new Map<number, Set<PendingOffset>>()
   private nextOrder = 0
 
-  put({ producerId, key }: PendingOffsetFact, value: Value): void {
-    const pending = { producerId, key, value, order: this.nextOrder, overtaken: false }
+  put({ producerId, key }: PendingOffsetRecord, value: Value): void {
+    const pending = { producerId, key, value, order: this.nextOrder, superseded: false }
     this.nextOrder += 1
-    const byProducer = this.makeAt(key)
+    const byProducer = this.getOrCreate(key)
     const before = byProducer.get(producerId)
     if (before !== undefined) this.byProducer.get(producerId)?.delete(before)
     byProducer.set(producerId, pending)
@@ -56,9 +56,9 @@ export class PendingOffsets {
   }
 
   /** Marks the key's earlier pending offsets as superseded by a plain commit, or by a committed transactional record with this `order`. */
-  overtake(key: Key, order = this.nextOrder): void {
+  supersede(key: Key, order = this.nextOrder): void {
     for (const pending of this.at(key.group, key.topic, key.partition)?.values() ?? []) {
-      if (pending.order < order) pending.overtaken = true
+      if (pending.order < order) pending.superseded = true
     }
   }
 
@@ -81,9 +81,9 @@ export class PendingOffsets {
   }
 
   /** Whether an open transaction may still change the committed offset. */
-  mayCount(groupId: string, topic: string, partition: number, wallTime: Timestamp): boolean {
-    for (const { overtaken, value } of this.at(groupId, topic, partition)?.values() ?? []) {
-      if (!overtaken && wallTime - value.commitTimestamp < openMsMax) return true
+  mayStillCommit(groupId: string, topic: string, partition: number, wallTime: Timestamp): boolean {
+    for (const { superseded, value } of this.at(groupId, topic, partition)?.values() ?? []) {
+      if (!superseded && wallTime - value.commitTimestamp < openMsMax) return true
     }
     return false
   }
@@ -105,7 +105,7 @@ export class PendingOffsets {
     return this.byGroup.get(groupId)?.get(topic)?.get(partition)
   }
 
-  private makeAt({ group, topic, partition }: Key): ByProducer {
+  private getOrCreate({ group, topic, partition }: Key): ByProducer {
     let byTopic = this.byGroup.get(group)
     if (byTopic === undefined) this.byGroup.set(group, (byTopic = new Map()))
     let byPartition = byTopic.get(topic)

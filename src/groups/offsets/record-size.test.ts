@@ -5,7 +5,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import type { GroupRecord } from '../records/fact.ts'
 import { encodeGroupRecord } from '../records/record-bytes.ts'
 import { offsetKey, offsetValue } from './fixture.test.ts'
-import { BatchRoom, fitInOneBatch } from './record-size.ts'
+import { BatchSpace, fitInOneBatch } from './record-size.ts'
 import { offsetTombstone } from './tombstones.ts'
 
 function records(prng: Prng, count: number): readonly GroupRecord[] {
@@ -17,9 +17,9 @@ function records(prng: Prng, count: number): readonly GroupRecord[] {
 }
 
 function bytesOf(all: readonly GroupRecord[]): number {
-  const place = { baseOffset: 0, leaderEpoch: 0, timestamp: 1 }
+  const header = { baseOffset: 0, leaderEpoch: 0, timestamp: 1 }
   return buildBatch(
-    place,
+    header,
     all.map((record) => ({ ...encodeGroupRecord(record), headers: [] })),
   ).length
 }
@@ -38,9 +38,9 @@ describe('batch capacity', () => {
   test('adding records one by one uses the same capacity', () => {
     const all = records(new Prng(2), 200)
     const size = bytesOf(all)
-    const room = new BatchRoom(size)
-    for (const record of all) assert.equal(room.take([record]), true)
-    assert.equal(room.take([offsetTombstone('g', 't', 0)]), false)
-    assert.equal(room.take([]), true)
+    const space = new BatchSpace(size)
+    for (const record of all) assert.equal(space.take([record]), true)
+    assert.equal(space.take([offsetTombstone('g', 't', 0)]), false)
+    assert.equal(space.take([]), true)
   })
 })

@@ -5,7 +5,7 @@ import { encodeGroupRecord } from '../records/record-bytes.ts'
 /** The header size of a v2 record batch. */
 const batchHeaderBytes = 61
 /** Upper bound on an offset record's size without its strings: framing, lengths, numbers and the topic id. */
-const offsetRecordBytesBeside = 100
+const offsetRecordOverheadBytes = 100
 const utf8BytesPerCharMax = 3
 
 /** The record's size at `offsetDelta` in an uncompressed batch. */
@@ -17,17 +17,17 @@ function bytesOf(record: GroupRecord, offsetDelta: number): number {
 function recordBytesMax(record: GroupRecord): number {
   if (record.type !== 'offsetCommit') return Infinity
   const chars = record.key.group.length + record.key.topic.length + (record.value?.metadata.length ?? 0)
-  return offsetRecordBytesBeside + utf8BytesPerCharMax * chars
+  return offsetRecordOverheadBytes + utf8BytesPerCharMax * chars
 }
 
 /** Whether the records fit in one batch, even uncompressed. A bound from the string lengths usually avoids encoding them. */
 export function fitInOneBatch(records: readonly GroupRecord[], recordBatchBytesMax: number): boolean {
   const bound = records.reduce((sum, record) => sum + recordBytesMax(record), batchHeaderBytes)
-  return bound <= recordBatchBytesMax || new BatchRoom(recordBatchBytesMax).take(records)
+  return bound <= recordBatchBytesMax || new BatchSpace(recordBatchBytesMax).take(records)
 }
 
 /** Tracks the free space in the single batch that an operation may write. */
-export class BatchRoom {
+export class BatchSpace {
   private leftBytes: number
   private records = 0
 

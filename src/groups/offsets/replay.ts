@@ -1,14 +1,14 @@
-import { createSimpleGroup } from '../classic/simple-group.ts'
-import type { GroupRecordOf, PendingOffsetFact } from '../records/fact.ts'
+import { createSimpleGroup } from '../classic/classic-group.ts'
+import type { GroupRecordOf, PendingOffsetRecord } from '../records/fact.ts'
 import type { GroupsState } from '../state.ts'
 
 /**
  * Replays a committed or pending offset. The first offset of an unknown group creates a simple group, which stays until a group tombstone
  * deletes it (OffsetMetadataManager.replay).
  */
-export function replayOffset(state: GroupsState, fact: GroupRecordOf<'offsetCommit'> | PendingOffsetFact): void {
-  const groupId = fact.key.group
-  if (fact.value !== null && !state.groups.has(groupId)) state.groups.set(groupId, createSimpleGroup(groupId))
-  if (fact.type === 'pendingOffset') state.offsets.replayPending(fact)
-  else state.offsets.replay(fact.key, fact.value)
+export function replayOffset(state: GroupsState, record: GroupRecordOf<'offsetCommit'> | PendingOffsetRecord): void {
+  const groupId = record.key.group
+  if (record.value !== null && !state.groups.has(groupId)) state.groups.set(groupId, createSimpleGroup(groupId))
+  if (record.type === 'pendingOffset') state.offsets.replayPending(record)
+  else state.offsets.replay(record.key, record.value)
 }

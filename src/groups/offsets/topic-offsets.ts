@@ -34,7 +34,7 @@ const indexedFromCount = 8
  */
 export class TopicOffsets {
   private readonly numbers: number[]
-  private places: Map<number, number> | null = null
+  private positions: Map<number, number> | null = null
   private texts: string[] | null = null
   private readonly topicId: Uuid
 
@@ -49,93 +49,93 @@ export class TopicOffsets {
   }
 
   has(partition: number): boolean {
-    return this.placeOf(partition) >= 0
+    return this.positionOf(partition) >= 0
   }
 
   get(partition: number): CommittedOffset | null {
-    const place = this.placeOf(partition)
-    return place < 0 ? null : this.at(place)
+    const position = this.positionOf(partition)
+    return position < 0 ? null : this.at(position)
   }
 
   *partitions(): Generator<number> {
-    for (let place = 0; place < this.numbers.length; place += stride) yield this.numberAt(place)
+    for (let position = 0; position < this.numbers.length; position += stride) yield this.numberAt(position)
   }
 
   *entries(): Generator<readonly [partition: number, committed: CommittedOffset]> {
-    for (let place = 0; place < this.numbers.length; place += stride) yield [this.numberAt(place), this.at(place)]
+    for (let position = 0; position < this.numbers.length; position += stride) yield [this.numberAt(position), this.at(position)]
   }
 
   /** Returns true if the partition had no offset before. */
   set(partition: number, value: OffsetCommitValue): boolean {
     const { numbers } = this
-    const found = this.placeOf(partition)
-    const place = found < 0 ? numbers.length : found
-    numbers[place] = partition
-    numbers[place + 1] = value.offset
-    numbers[place + 2] = value.leaderEpoch
-    numbers[place + 3] = value.commitTimestamp
-    numbers[place + 4] = value.expireTimestamp
-    this.setTexts(place, value)
-    if (found < 0) this.setPlace(partition, place)
+    const found = this.positionOf(partition)
+    const position = found < 0 ? numbers.length : found
+    numbers[position] = partition
+    numbers[position + 1] = value.offset
+    numbers[position + 2] = value.leaderEpoch
+    numbers[position + 3] = value.commitTimestamp
+    numbers[position + 4] = value.expireTimestamp
+    this.setTexts(position, value)
+    if (found < 0) this.setPosition(partition, position)
     return found < 0
   }
 
   /** Returns true if the partition had an offset. */
   delete(partition: number): boolean {
     const { numbers } = this
-    const place = this.placeOf(partition)
-    if (place < 0) return false
+    const position = this.positionOf(partition)
+    if (position < 0) return false
     const last = numbers.length - stride
-    if (place !== last) {
-      numbers.copyWithin(place, last)
-      this.texts?.copyWithin(textPlace(place), textPlace(last))
-      this.places?.set(this.numberAt(place), place)
+    if (position !== last) {
+      numbers.copyWithin(position, last)
+      this.texts?.copyWithin(textPosition(position), textPosition(last))
+      this.positions?.set(this.numberAt(position), position)
     }
     numbers.length = last
-    if (this.texts !== null) this.texts.length = textPlace(last)
-    this.places?.delete(partition)
+    if (this.texts !== null) this.texts.length = textPosition(last)
+    this.positions?.delete(partition)
     return true
   }
 
-  private setPlace(partition: number, place: number): void {
-    if (this.places !== null) {
-      this.places.set(partition, place)
+  private setPosition(partition: number, position: number): void {
+    if (this.positions !== null) {
+      this.positions.set(partition, position)
       return
     }
     if (this.size < indexedFromCount) return
-    const places = new Map<number, number>()
-    for (let at = 0; at < this.numbers.length; at += stride) places.set(this.numberAt(at), at)
-    this.places = places
+    const positions = new Map<number, number>()
+    for (let at = 0; at < this.numbers.length; at += stride) positions.set(this.numberAt(at), at)
+    this.positions = positions
   }
 
   /** The offset's numbers must already be stored. */
-  private setTexts(place: number, { metadata, topicId }: OffsetCommitValue): void {
+  private setTexts(position: number, { metadata, topicId }: OffsetCommitValue): void {
     if (this.texts === null) {
       if (metadata === '' && topicId === this.topicId) return
       this.texts = Array.from({ length: this.size * textStride }, (_, at) => (at % textStride === 0 ? '' : this.topicId))
     }
-    const at = textPlace(place)
+    const at = textPosition(position)
     this.texts[at] = metadata
     // Share one string instance instead of keeping one per decoded record
     this.texts[at + 1] = topicId === this.topicId ? this.topicId : topicId
   }
 
   /** Returns -1 if the partition has no offset. */
-  private placeOf(partition: number): number {
+  private positionOf(partition: number): number {
     const { numbers } = this
-    if (this.places !== null) return this.places.get(partition) ?? -1
-    for (let place = 0; place < numbers.length; place += stride) if (numbers[place] === partition) return place
+    if (this.positions !== null) return this.positions.get(partition) ?? -1
+    for (let position = 0; position < numbers.length; position += stride) if (numbers[position] === partition) return position
     return -1
   }
 
-  private at(place: number): CommittedOffset {
+  private at(position: number): CommittedOffset {
     return {
-      offset: this.numberAt(place + 1),
-      leaderEpoch: this.numberAt(place + 2),
-      metadata: this.texts?.[textPlace(place)] ?? '',
-      commitTimestamp: this.numberAt(place + 3),
-      expireTimestamp: this.numberAt(place + 4),
-      topicId: this.texts?.[textPlace(place) + 1] ?? this.topicId,
+      offset: this.numberAt(position + 1),
+      leaderEpoch: this.numberAt(position + 2),
+      metadata: this.texts?.[textPosition(position)] ?? '',
+      commitTimestamp: this.numberAt(position + 3),
+      expireTimestamp: this.numberAt(position + 4),
+      topicId: this.texts?.[textPosition(position) + 1] ?? this.topicId,
     }
   }
 
@@ -146,8 +146,8 @@ export class TopicOffsets {
   }
 }
 
-function textPlace(place: number): number {
-  return (place / stride) * textStride
+function textPosition(position: number): number {
+  return (position / stride) * textStride
 }
 
 /** Whether the offset was committed for another topic with the same name (KIP-848 topic ids; OffsetMetadataManager.isMismatchedTopicId). */

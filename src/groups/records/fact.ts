@@ -49,7 +49,7 @@ export interface GroupRecordOf<K extends GroupRecordType> {
 export type GroupRecord = { [K in GroupRecordType]: GroupRecordOf<K> }[GroupRecordType]
 
 /** An offset written in a transaction. It takes effect when the transaction commits. */
-export interface PendingOffsetFact {
+export interface PendingOffsetRecord {
   readonly type: 'pendingOffset'
   readonly producerId: number
   readonly key: GroupKey<'offsetCommit'>
@@ -57,11 +57,11 @@ export interface PendingOffsetFact {
 }
 
 /** The marker that ends the open transaction of `producerId` in this partition. */
-export interface EndTransactionFact {
+export interface EndTransactionRecord {
   readonly type: 'endTransaction'
   readonly producerId: number
   readonly committed: boolean
 }
 
 /** Any entry of a coordinator's log. The transactional ones are only read, because Odradek writes no transactions. */
-export type GroupFact = GroupRecord | PendingOffsetFact | EndTransactionFact
+export type GroupFact = GroupRecord | PendingOffsetRecord | EndTransactionRecord

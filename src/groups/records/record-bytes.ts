@@ -2,7 +2,7 @@ import { codec } from '../../protocol/codec.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
 import { type Schema, within } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import { type GroupRecord, groupRecordTypes, type GroupRecordType } from './fact.ts'
+import { type GroupRecord, type GroupRecordType, groupRecordTypes } from './fact.ts'
 
 /**
  * Record encoding (CoordinatorRecordSerde): the key is an int16 record type followed by the key message, and the value is an int16 version
@@ -31,7 +31,7 @@ export interface RecordBytes {
   readonly value: Buffer | null
 }
 
-/** @throws If the record has a value that its version cannot encode. */
+/** @throws UnsayableError if the record has a value that its version cannot encode. */
 export function encodeGroupRecord(record: GroupRecord): RecordBytes {
   const { key, value }: { readonly key: Schema; readonly value: Schema } = groupRecordTypes[record.type]
   return {

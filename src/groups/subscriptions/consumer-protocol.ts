@@ -59,12 +59,12 @@ export function readAssignment(assignment: Buffer): Versioned<ConsumerProtocolAs
   return read(consumerProtocolAssignment, assignment)
 }
 
-/** @throws If a name is longer than 32767 bytes. */
+/** @throws UnsayableError if a name is longer than 32767 bytes. */
 export function writeSubscription(version: number, subscription: ConsumerProtocolSubscriptionDraft): Buffer {
   return write(consumerProtocolSubscription, version, subscription)
 }
 
-/** @throws If a name is longer than 32767 bytes. */
+/** @throws UnsayableError if a name is longer than 32767 bytes. */
 export function writeAssignment(version: number, assignment: ConsumerProtocolAssignmentDraft): Buffer {
   return write(consumerProtocolAssignment, version, assignment)
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { compileRegex, isInvalid, matchingTopics, regexCharactersMax, regexStepsMax } from './regex.ts'
 import { stepsOf } from './regex-steps.ts'
+import { compileRegex, isInvalid, matchingTopics, regexCharactersMax, regexStepsMax } from './regex.ts'
 
 function errorOf(expression: string): string | null {
   const regex = compileRegex(expression)

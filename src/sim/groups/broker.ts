@@ -5,7 +5,7 @@ import type { ApiCommand } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
 import type { GroupsWorld } from '../../groups/state.ts'
-import { type CoordinatorBroker, type CoordinatorWorld, type ServedReply, SimulatedCoordinator } from './coordinator.ts'
+import { type CoordinatorBroker, type CoordinatorDeps, type ServedReply, SimulatedCoordinator } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { Actor, type Scheduler } from './scheduler.ts'
@@ -24,7 +24,7 @@ export class SimulatedBroker implements CoordinatorBroker {
   readonly actor: Actor
   readonly topics = new TopicsView()
   readonly coordinators: readonly SimulatedCoordinator[]
-  readonly groupsWorld: GroupsWorld
+  readonly groupsDeps: GroupsWorld
   /** Requests that arrived while the broker was paused. */
   readonly unread = new Set<ApiCommand>()
   private readonly leaders = new Map<number, KnownLeader>()
@@ -32,14 +32,14 @@ export class SimulatedBroker implements CoordinatorBroker {
   private readonly monoOffset: Millis
   private readonly wallSkew: Millis
 
-  constructor(id: NodeId, options: GroupsOptions, world: CoordinatorWorld) {
+  constructor(id: NodeId, options: GroupsOptions, world: CoordinatorDeps) {
     this.id = id
     this.actor = new Actor(`b${id}`)
     this.scheduler = world.scheduler
     const { random } = this.scheduler
     this.monoOffset = random.below(1_000_000)
     this.wallSkew = Math.round((random.fraction() - 0.5) * options.wallSkewMaxMs)
-    this.groupsWorld = {
+    this.groupsDeps = {
       settings: settingsOf(options),
       consumerConfig: () => consumerConfigOf(options),
       topics: this.topics,
@@ -72,12 +72,12 @@ export class SimulatedBroker implements CoordinatorBroker {
   }
 
   /** Like the real request handlers, resolves topic ids to names and rejects unknown ids. */
-  submit(partition: number, command: ApiCommand, answer: (served: ServedReply) => void): void {
+  submit(partition: number, command: ApiCommand, respond: (served: ServedReply) => void): void {
     const coordinator = this.coordinators[partition]
     assert(coordinator !== undefined, `no partition ${partition}`)
     const named = this.withNames(command)
-    if (named === null) answer({ reply: refusedReply(command, 'UNKNOWN_TOPIC_ID'), deposedAt: null })
-    else coordinator.submit(named, answer)
+    if (named === null) respond({ reply: refusedReply(command, 'UNKNOWN_TOPIC_ID'), deposedAt: null })
+    else coordinator.submit(named, respond)
   }
 
   private withNames(command: ApiCommand): ApiCommand | null {
@@ -107,9 +107,9 @@ export class SimulatedBroker implements CoordinatorBroker {
   }
 
   /** Crashes the broker. After a restart it must learn the leaders again. */
-  die(): void {
-    this.actor.die()
-    for (const coordinator of this.coordinators) coordinator.die()
+  crash(): void {
+    this.actor.crash()
+    for (const coordinator of this.coordinators) coordinator.crash()
     this.leaders.clear()
     this.unread.clear()
   }

@@ -6,7 +6,7 @@ import type { GroupsOptions } from './options.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
 
 /** The outcome of a request, as its sender sees it. `copy` identifies the duplicate that got the response. */
-export type Outcome = { readonly kind: 'answer'; readonly served: ServedReply; readonly copy: number } | { readonly kind: 'lost' }
+export type Outcome = { readonly kind: 'response'; readonly served: ServedReply; readonly copy: number } | { readonly kind: 'lost' }
 
 export interface Call {
   readonly from: Actor
@@ -75,9 +75,9 @@ export class Channel {
     const copy = this.copies
     call.onCopy(copy)
     if (this.isLost()) return this.maybeNotice(call, over)
-    const { life } = to.actor
+    const { incarnation } = to.actor
     scheduler.after(this.delay(), () => {
-      if (!to.actor.isUp || to.actor.life !== life) return this.maybeNotice(call, over)
+      if (!to.actor.isUp || to.actor.incarnation !== incarnation) return this.maybeNotice(call, over)
       if (to.actor.pausedUntil <= scheduler.now) return this.arrive(call, copy, over)
       to.unread.add(call.command)
       scheduler.afterFor(to.actor, 0, () => {
@@ -107,12 +107,12 @@ export class Channel {
     const { from, to, partition, command } = call
     if (this.isOvertaken(call, copy)) return
     // Deliver the response only if the sender has not restarted
-    const { life } = from
+    const { incarnation } = from
     to.submit(partition, command, (served) => {
       this.scheduler.note(`${to.id} responds to ${command.api} ${copy}`)
       if (this.isLost()) return this.maybeNotice(call, over)
       this.scheduler.after(this.delay(), () => {
-        if (from.isUp && from.life === life) this.scheduler.afterFor(from, 0, () => over({ kind: 'answer', served, copy }))
+        if (from.isUp && from.incarnation === incarnation) this.scheduler.afterFor(from, 0, () => over({ kind: 'response', served, copy }))
       })
     })
   }

@@ -3,36 +3,36 @@ import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import type { GroupsWorld } from '../../groups/state.ts'
-import { type HostedLedger, StateMachineHost, type LedgerLog } from '../../state-machine/state-machine-host.ts'
-import { factsOf, type LogCopy, type StoredBatch } from './replicated-log.ts'
-import type { Sabotage } from './sabotage.ts'
+import { type HostedLedger, type LedgerLog, StateMachineHost } from '../../state-machine/state-machine-host.ts'
+import type { BugSwitches } from './bug-switches.ts'
+import { decodeBatch, type LogCopy, type StoredBatch } from './replicated-log.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
 
 /** The dependencies of a `SimulatedCoordinator`. */
-export interface CoordinatorWorld {
+export interface CoordinatorDeps {
   readonly scheduler: Scheduler
-  readonly sabotage: Sabotage
+  readonly bugs: BugSwitches
   readonly commitTimeoutMs: Millis
   loadTime(): Millis
-  makeLedger(broker: CoordinatorBroker): HostedLedger<GroupCommand, GroupFact, GroupReply>
+  createStateMachine(broker: CoordinatorBroker): HostedLedger<GroupCommand, GroupFact, GroupReply>
   /** Schedules replication, which advances the high watermark if the copy still belongs to the current leader. */
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void
-  append(coordinator: SimulatedCoordinator, copy: LogCopy, facts: readonly GroupFact[], cause: GroupCommand | null): StoredBatch
+  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupFact[], cause: GroupCommand | null): StoredBatch
   onActive(coordinator: SimulatedCoordinator, copy: LogCopy): void
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void
-  onAnswered(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void
+  onResponded(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void
 }
 
 export interface CoordinatorBroker {
   readonly id: NodeId
   readonly actor: Actor
-  readonly groupsWorld: GroupsWorld
+  readonly groupsDeps: GroupsWorld
   mono(): Millis
 }
 
 export type Host = StateMachineHost<GroupCommand, GroupFact, GroupReply>
 
-type Standing =
+type CoordinatorState =
   { readonly kind: 'idle' } | { readonly kind: 'loading'; readonly copy: LogCopy } | { readonly kind: 'active'; readonly copy: LogCopy }
 
 /** A reply, with the time at which its coordinator was deposed (null if it was still the leader), for the checkers. */
@@ -42,7 +42,7 @@ export interface ServedReply {
 }
 
 /** The maximum number of wake-ups in one event. More indicates a loop. */
-const wakesPerTurnMax = 500
+const wakesPerEventMax = 500
 
 /**
  * One partition of the offsets topic on one broker. It drives a `StateMachineHost` as `broker/coordinators/` does, but synchronously and
@@ -51,27 +51,27 @@ const wakesPerTurnMax = 500
 export class SimulatedCoordinator {
   readonly broker: CoordinatorBroker
   readonly partition: number
-  private readonly world: CoordinatorWorld
-  private standing: Standing = { kind: 'idle' }
+  private readonly deps: CoordinatorDeps
+  private state: CoordinatorState = { kind: 'idle' }
   private host: Host
   private wakeOrder = 0
   /** The command being decided; null during a wake-up. */
   private cause: GroupCommand | null = null
 
-  constructor(broker: CoordinatorBroker, partition: number, world: CoordinatorWorld) {
+  constructor(broker: CoordinatorBroker, partition: number, deps: CoordinatorDeps) {
     this.broker = broker
     this.partition = partition
-    this.world = world
+    this.deps = deps
     this.host = this.newHost()
   }
 
   get isActive(): boolean {
-    return this.standing.kind === 'active'
+    return this.state.kind === 'active'
   }
 
   /** The log copy that this coordinator is loading or writing. */
   get copy(): LogCopy | null {
-    return this.standing.kind === 'idle' ? null : this.standing.copy
+    return this.state.kind === 'idle' ? null : this.state.copy
   }
 
   get waiting(): number {
@@ -80,49 +80,49 @@ export class SimulatedCoordinator {
 
   private newHost(): Host {
     return new StateMachineHost<GroupCommand, GroupFact, GroupReply>({
-      make: () => this.world.makeLedger(this.broker),
+      make: () => this.deps.createStateMachine(this.broker),
       refuse: (command) => refusedReply(command, 'NOT_COORDINATOR'),
-      commitTimeout: { afterMs: this.world.commitTimeoutMs, answer: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },
+      commitTimeout: { afterMs: this.deps.commitTimeoutMs, answer: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },
     })
   }
 
   lead(copy: LogCopy): void {
     this.resign()
-    this.standing = { kind: 'loading', copy }
-    const { scheduler, sabotage } = this.world
+    this.state = { kind: 'loading', copy }
+    const { scheduler, bugs } = this.deps
     const { host } = this
     const batches = [...copy.batches]
     const half = scheduler.random.below(batches.length + 1)
-    const time = this.world.loadTime()
-    if (sabotage.servesWhileLoading) return this.take(host, copy, batches.slice(half), () => this.activate(copy))
+    const time = this.deps.loadTime()
+    if (bugs.servesWhileLoading) return this.take(host, copy, batches.slice(half), () => this.activate(copy))
     this.take(host, copy, batches.slice(0, half), () => {
       scheduler.afterFor(this.broker.actor, time, () => this.take(host, copy, batches.slice(half), () => this.activate(copy)))
     })
   }
 
   private take(host: Host, copy: LogCopy, batches: readonly StoredBatch[], then: () => void): void {
-    if (this.host !== host || this.standing.kind !== 'loading') return
-    const { sabotage } = this.world
+    if (this.host !== host || this.state.kind !== 'loading') return
+    const { bugs } = this.deps
     for (const batch of batches) {
       const isTail = batch.baseOffset >= copy.highWatermark
-      const facts = factsOf(batch).filter((fact) => sabotage.replaysAtLoad(fact, isTail))
-      host.onTail(batch.baseOffset, batch.lastOffset, facts.map(sabotage.loadedFact))
+      const records = decodeBatch(batch).filter((record) => bugs.replaysAtLoad(record, isTail))
+      host.onTail(batch.baseOffset, batch.lastOffset, records.map(bugs.loadedRecord))
     }
     then()
   }
 
   private activate(copy: LogCopy): void {
-    this.standing = { kind: 'active', copy }
+    this.state = { kind: 'active', copy }
     this.host.lead(this.end(copy))
     this.host.commitTo(copy.highWatermark)
-    this.world.onActive(this, copy)
-    if (this.world.sabotage.activates) this.decide(this.host, { api: 'activate' }, () => {})
-    this.world.replicate(this, copy)
+    this.deps.onActive(this, copy)
+    if (this.deps.bugs.activates) this.decide(this.host, { api: 'activate' }, () => {})
+    this.deps.replicate(this, copy)
   }
 
   resign(): void {
-    if (this.standing.kind === 'idle') return
-    this.standing = { kind: 'idle' }
+    if (this.state.kind === 'idle') return
+    this.state = { kind: 'idle' }
     this.wakeOrder += 1
     const { host } = this
     this.host = this.newHost()
@@ -130,8 +130,8 @@ export class SimulatedCoordinator {
   }
 
   /** Crashes the coordinator: its state is lost and pending requests get no response. */
-  die(): void {
-    this.standing = { kind: 'idle' }
+  crash(): void {
+    this.state = { kind: 'idle' }
     this.wakeOrder += 1
     this.host = this.newHost()
   }
@@ -139,49 +139,48 @@ export class SimulatedCoordinator {
   private end(copy: LogCopy): LedgerLog<GroupFact> {
     return {
       nextOffset: () => copy.endOffset,
-      append: (facts) => (copy.isSealed ? null : this.append(copy, facts)),
+      append: (records) => (copy.isSealed ? null : this.append(copy, records)),
     }
   }
 
-  private append(copy: LogCopy, facts: readonly GroupFact[]): Offset {
-    const batch = this.world.append(this, copy, facts, this.cause)
-    this.world.replicate(this, copy)
+  private append(copy: LogCopy, records: readonly GroupFact[]): Offset {
+    const batch = this.deps.append(this, copy, records, this.cause)
+    this.deps.replicate(this, copy)
     return batch.lastOffset
   }
 
   onHighWatermark(copy: LogCopy): void {
-    if (this.standing.kind !== 'active' || this.standing.copy !== copy) return
+    if (this.state.kind !== 'active' || this.state.copy !== copy) return
     this.host.commitTo(copy.highWatermark)
     this.arm()
   }
 
-  submit(command: GroupCommand, answer: (served: ServedReply) => void): void {
-    const { standing } = this
+  submit(command: GroupCommand, respond: (served: ServedReply) => void): void {
+    const { state } = this
     const refuse = (error: 'NOT_COORDINATOR' | 'COORDINATOR_LOAD_IN_PROGRESS'): void =>
-      answer({ reply: refusedReply(command, error), deposedAt: null })
-    if (standing.kind === 'idle') return refuse('NOT_COORDINATOR')
-    if (standing.kind === 'loading') return refuse('COORDINATOR_LOAD_IN_PROGRESS')
-    const { copy } = standing
-    const { now } = this.world.scheduler
-    this.world.onDecided(this, command)
+      respond({ reply: refusedReply(command, error), deposedAt: null })
+    if (state.kind === 'idle') return refuse('NOT_COORDINATOR')
+    if (state.kind === 'loading') return refuse('COORDINATOR_LOAD_IN_PROGRESS')
+    const { copy } = state
+    const { now } = this.deps.scheduler
+    this.deps.onDecided(this, command)
     this.decide(this.host, command, (reply) => {
-      this.world.onAnswered(copy, command, reply, now)
-      answer({ reply, deposedAt: copy.deposedAt })
+      this.deps.onResponded(copy, command, reply, now)
+      respond({ reply, deposedAt: copy.deposedAt })
     })
   }
 
-  private decide(host: Host, command: GroupCommand, answer: (reply: GroupReply) => void): void {
+  private decide(host: Host, command: GroupCommand, respond: (reply: GroupReply) => void): void {
     const outer = this.cause
     this.cause = command
-    host.submit(this.broker.mono(), command, answer)
+    host.submit(this.broker.mono(), command, respond)
     this.cause = outer
     this.releaseEarly(host)
     this.arm()
   }
 
   private releaseEarly(host: Host): void {
-    if (this.world.sabotage.answersBeforeCommit && host === this.host && this.standing.kind === 'active')
-      host.commitTo(this.standing.copy.endOffset)
+    if (this.deps.bugs.respondsBeforeCommit && host === this.host && this.state.kind === 'active') host.commitTo(this.state.copy.endOffset)
   }
 
   private arm(): void {
@@ -189,7 +188,7 @@ export class SimulatedCoordinator {
     const order = this.wakeOrder
     const at = this.host.wakeAt()
     if (at === NEVER) return
-    this.world.scheduler.afterFor(this.broker.actor, at - this.broker.mono(), () => {
+    this.deps.scheduler.afterFor(this.broker.actor, at - this.broker.mono(), () => {
       if (order === this.wakeOrder) this.wake()
     })
   }
@@ -199,7 +198,7 @@ export class SimulatedCoordinator {
     const now = this.broker.mono()
     // Times are floating-point sums, so `now` can fall just short of the deadline.
     const due = Math.max(now, host.wakeAt() - now < 0.001 ? host.wakeAt() : now)
-    for (let count = 0; host === this.host && host.wakeAt() <= due && count < wakesPerTurnMax; count += 1) host.wake(due)
+    for (let count = 0; host === this.host && host.wakeAt() <= due && count < wakesPerEventMax; count += 1) host.wake(due)
     this.releaseEarly(host)
     this.arm()
   }

@@ -9,12 +9,12 @@ const noticeMinMs: Millis = 50
 const noticeMaxMs: Millis = 1_500
 const sealChance = 0.1
 /** Exceeds the longest broker pause and the longest message delay. */
-export const calmAfterMs: Millis = 6_500
+export const recoverAfterMs: Millis = 6_500
 
 /** Injects faults, member churn and admin operations. */
 export class Faults {
   private readonly world: World
-  private topicsMade = 0
+  private topicChanges = 0
 
   constructor(world: World) {
     this.world = world
@@ -43,14 +43,14 @@ export class Faults {
 
   /** Stops injecting faults. Pauses and delayed messages take up to `calmAfterMs` more to end. */
   end(): void {
-    this.world.scheduler.tell('faults end')
+    this.world.scheduler.trace('faults end')
     this.world.channel.isFaulty = false
   }
 
   /** Restarts crashed brokers, propagates all metadata, and gives every partition a leader that knows of its leadership. */
-  calm(): void {
+  recover(): void {
     const { world } = this
-    for (const broker of world.brokers) if (!broker.actor.isUp) world.rise(broker)
+    for (const broker of world.brokers) if (!broker.actor.isUp) world.restart(broker)
     for (const log of world.logs) {
       const leader = world.brokers.find(({ id }) => id === log.copy.leader)
       if (leader?.coordinators[log.partition]?.copy !== log.copy) this.move(log, 'moves')
@@ -72,7 +72,7 @@ export class Faults {
     world.elected(log)
     world.count(why)
     if (lost > 0) world.count('tails lost')
-    world.scheduler.tell(`partition ${log.partition} moves from b${leader} to b${next} in epoch ${epoch + 1}: ${lost} records are lost`)
+    world.scheduler.trace(`partition ${log.partition} moves from b${leader} to b${next} in epoch ${epoch + 1}: ${lost} records are lost`)
     world.announce(log)
   }
 
@@ -80,29 +80,29 @@ export class Faults {
     const { world } = this
     const broker = world.scheduler.random.pick(world.brokers)
     if (!broker.actor.isUp) return
-    world.scheduler.tell(`${broker.actor.name} crashes`)
+    world.scheduler.trace(`${broker.actor.name} crashes`)
     world.count('broker crashes')
-    broker.die()
+    broker.crash()
     this.electLater(broker)
     world.scheduler.after(world.scheduler.between(100, 5000), () => {
       if (broker.actor.isUp || !world.isFaulty) return
-      world.scheduler.tell(`${broker.actor.name} restarts`)
-      world.rise(broker)
+      world.scheduler.trace(`${broker.actor.name} restarts`)
+      world.restart(broker)
     })
   }
 
   private electLater(broker: SimulatedBroker): void {
     const { world } = this
-    const led = world.logs.filter(({ copy }) => copy.leader === broker.id)
-    for (const log of led) this.electUntilLed(log, log.copy.epoch)
+    const leaderLogs = world.logs.filter(({ copy }) => copy.leader === broker.id)
+    for (const log of leaderLogs) this.retryElection(log, log.copy.epoch)
   }
 
-  private electUntilLed(log: ReplicatedLog, epoch: number): void {
+  private retryElection(log: ReplicatedLog, epoch: number): void {
     const { scheduler } = this.world
     scheduler.after(scheduler.between(noticeMinMs, noticeMaxMs), () => {
       if (log.copy.epoch !== epoch) return
       this.move(log, 'moves')
-      if (log.copy.epoch === epoch) this.electUntilLed(log, epoch)
+      if (log.copy.epoch === epoch) this.retryElection(log, epoch)
     })
   }
 
@@ -113,7 +113,7 @@ export class Faults {
     const broker = scheduler.random.pick(world.brokers)
     if (!broker.actor.isUp) return
     const ms = scheduler.between(100, 6000)
-    scheduler.tell(`${broker.actor.name} pauses for ${ms.toFixed(0)} ms`)
+    scheduler.trace(`${broker.actor.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('broker freezes')
     broker.actor.pausedUntil = scheduler.now + ms
     if (ms > noticeMaxMs && scheduler.random.chance(0.7)) this.electLater(broker)
@@ -140,7 +140,7 @@ export class Faults {
   private crashMember(member: Member): void {
     const { world } = this
     const { scheduler } = world
-    scheduler.tell(`${member.name} crashes`)
+    scheduler.trace(`${member.name} crashes`)
     world.count('member crashes')
     member.crash()
     if (!scheduler.random.chance(0.6)) return
@@ -152,9 +152,9 @@ export class Faults {
 
   private freezeMember(member: Member): void {
     const { world } = this
-    const calmAt = world.options.faultsMs + calmAfterMs
+    const calmAt = world.options.faultsMs + recoverAfterMs
     const ms = Math.min(world.scheduler.between(0.2, 3) * world.options.sessionTimeoutMs, calmAt - world.scheduler.now)
-    world.scheduler.tell(`${member.name} pauses for ${ms.toFixed(0)} ms`)
+    world.scheduler.trace(`${member.name} pauses for ${ms.toFixed(0)} ms`)
     world.count('member freezes')
     member.link.actor.pausedUntil = world.scheduler.now + ms
   }
@@ -166,12 +166,12 @@ export class Faults {
     const { random } = world.scheduler
     const name = `t${random.below(world.options.topics)}`
     const topic = world.topics.current.get(name)
-    this.topicsMade += 1
+    this.topicChanges += 1
     if (topic === undefined) world.topics.create(name, random.between(1, world.options.topicPartitionsMax))
     else if (random.chance(0.6)) world.topics.grow(name, Math.min(topic.partitionCount + random.between(1, 3), 9))
     else world.topics.remove(name)
     const after = world.topics.current.get(name)
-    world.scheduler.tell(`${name} now has ${after?.partitionCount ?? 'no'} partitions`)
+    world.scheduler.trace(`${name} now has ${after?.partitionCount ?? 'no'} partitions`)
     world.count('topic changes')
     world.announceTopics()
   }

@@ -1,7 +1,7 @@
 import type { Millis, Offset } from '../../base/units.ts'
 import { type RegisterOp, type RegisterValue, whyNotLinearizable } from './register.ts'
 import type { PartitionKey } from './shadow.ts'
-import { hold } from './violation.ts'
+import { checkRule } from './violation.ts'
 
 interface Op {
   readonly kind: 'read' | 'write'
@@ -64,7 +64,7 @@ export class OffsetHistory {
   }
 
   /** Whether a read that starts now must return an offset (G-3). */
-  mustBeThere(groupId: string, partition: PartitionKey): boolean {
+  mustExist(groupId: string, partition: PartitionKey): boolean {
     const key = `${groupId} ${partition}`
     return this.acked.has(key) && !this.everDeleted.has(key)
   }
@@ -80,13 +80,13 @@ export class OffsetHistory {
   }
 
   /** @throws Violation */
-  judge(): void {
+  check(): void {
     for (const [key, ops] of this.ops) {
       const history = ops.filter(({ failed }) => !failed)
       const stuck = whyNotLinearizable(history, null)
-      hold(stuck === null, 'G-2', () => {
-        const around = history.filter(({ start, end }) => stuck !== null && start <= stuck.end + 500 && end >= stuck.start - 2000)
-        return `${key} is not linearizable at: ${stuck === null ? '' : shown(stuck)}; nearby operations: ${around.map(shown).join('; ')}`
+      checkRule(stuck === null, 'G-2', () => {
+        const nearby = history.filter(({ start, end }) => stuck !== null && start <= stuck.end + 500 && end >= stuck.start - 2000)
+        return `${key} is not linearizable at: ${stuck === null ? '' : shown(stuck)}; nearby operations: ${nearby.map(shown).join('; ')}`
       })
     }
   }

@@ -50,7 +50,7 @@ test('a deletion is a write of null, and may repeat', () => {
 })
 
 /** Generates the history of a correct register: each operation takes effect at one instant between its start and end. */
-function lived(prng: Prng, count: number): RegisterOp[] {
+function validHistory(prng: Prng, count: number): RegisterOp[] {
   const moments = Array.from({ length: count }, () => prng.fraction() * 4 * count).sort((a, b) => a - b)
   let value: RegisterValue = null
   return moments.flatMap((moment, at) => {
@@ -71,13 +71,13 @@ test('accepts random valid histories, and rejects many in which one read was cha
   const prng = new Prng(20)
   let bad = 0
   for (let round = 0; round < 300; round += 1) {
-    const history = lived(prng, prng.between(1, 120))
+    const history = validHistory(prng, prng.between(1, 120))
     assert.equal(whyNotLinearizable(history, null), null, `round ${round}`)
     const reads = history.filter(({ kind }) => kind === 'read')
     const last = reads.at(-1)
     if (last === undefined) continue
-    const spoilt = history.map((op) => (op === last ? { ...op, value: 12345 } : op))
-    assert.notEqual(whyNotLinearizable(spoilt, null), null, `round ${round}: a value that was never written`)
+    const corrupted = history.map((op) => (op === last ? { ...op, value: 12345 } : op))
+    assert.notEqual(whyNotLinearizable(corrupted, null), null, `round ${round}: a value that was never written`)
     const older = reads.at(-8)
     if (older === undefined || older.value === last.value) continue
     if (

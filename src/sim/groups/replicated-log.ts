@@ -40,7 +40,7 @@ export class LogCopy {
     this.epoch = epoch
     this.batches = [...batches]
     this.highWatermark = highWatermark
-    for (const batch of batches) for (const fact of factsOf(batch)) this.shadow.apply(fact)
+    for (const batch of batches) for (const record of decodeBatch(batch)) this.shadow.apply(record)
   }
 
   get endOffset(): Offset {
@@ -48,7 +48,7 @@ export class LogCopy {
   }
 }
 
-export function factsOf(batch: StoredBatch): GroupFact[] {
+export function decodeBatch(batch: StoredBatch): GroupFact[] {
   return batch.records.map(({ key, value }) => {
     const record = decodeGroupRecord(key, value)
     assert(record.type !== 'unknown', 'the simulated log contains a record of unknown type')
@@ -96,18 +96,18 @@ export class ReplicatedLog {
     this.committedEnd = Math.max(this.committedEnd, end)
   }
 
-  append(copy: LogCopy, facts: readonly GroupFact[]): StoredBatch {
+  append(copy: LogCopy, groupRecords: readonly GroupFact[]): StoredBatch {
     const baseOffset = copy.endOffset
-    const records = facts.map((fact) => encodeGroupRecord(asRecord(fact)))
+    const records = groupRecords.map((record) => encodeGroupRecord(asRecord(record)))
     const batch = { baseOffset, lastOffset: baseOffset + records.length - 1, records }
     copy.batches.push(batch)
     return batch
   }
 }
 
-function asRecord(fact: GroupFact): GroupRecord {
-  assert(fact.type !== 'pendingOffset' && fact.type !== 'endTransaction', 'the group coordinator writes no transactions')
-  return fact
+function asRecord(record: GroupFact): GroupRecord {
+  assert(record.type !== 'pendingOffset' && record.type !== 'endTransaction', 'the group coordinator writes no transactions')
+  return record
 }
 
 /** Keeps the last record of each key at its position, and drops tombstones if `dropsTombstones` is set. Emptied batches are kept. */

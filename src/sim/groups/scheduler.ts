@@ -6,7 +6,7 @@ interface Event {
   readonly at: Millis
   readonly order: number
   readonly actor: Actor | null
-  readonly life: number
+  readonly incarnation: number
   readonly run: () => void
 }
 
@@ -14,7 +14,7 @@ interface Event {
 export class Actor {
   readonly name: string
   /** Incremented on every crash. Events of earlier incarnations are dropped. */
-  life = 0
+  incarnation = 0
   isUp = true
   pausedUntil: Millis = 0
 
@@ -22,18 +22,18 @@ export class Actor {
     this.name = name
   }
 
-  die(): void {
+  crash(): void {
     this.isUp = false
-    this.life += 1
+    this.incarnation += 1
     this.pausedUntil = 0
   }
 
-  rise(): void {
+  restart(): void {
     this.isUp = true
   }
 }
 
-const storyLinesMax = 400
+const traceLinesMax = 400
 const hashPrime = 0x01000193
 const hashStart = 0x811c9dc5
 
@@ -53,17 +53,17 @@ export class Scheduler {
   }
 
   after(delay: Millis, run: () => void): void {
-    this.enter(this.now + Math.max(0, delay), null, run)
+    this.enqueue(this.now + Math.max(0, delay), null, run)
   }
 
   /** Schedules an event that is dropped if the actor crashes, and delayed while it is paused. */
   afterFor(actor: Actor, delay: Millis, run: () => void): void {
-    this.enter(this.now + Math.max(0, delay), actor, run)
+    this.enqueue(this.now + Math.max(0, delay), actor, run)
   }
 
-  private enter(at: Millis, actor: Actor | null, run: () => void): void {
+  private enqueue(at: Millis, actor: Actor | null, run: () => void): void {
     this.order += 1
-    this.queue.push({ at, order: this.order, actor, life: actor?.life ?? 0, run })
+    this.queue.push({ at, order: this.order, actor, incarnation: actor?.incarnation ?? 0, run })
   }
 
   /** Runs all events up to `until`, and calls `check` after each. */
@@ -72,9 +72,9 @@ export class Scheduler {
       this.queue.pop()
       this.now = event.at
       const { actor } = event
-      if (actor !== null && (actor.life !== event.life || !actor.isUp)) continue
+      if (actor !== null && (actor.incarnation !== event.incarnation || !actor.isUp)) continue
       if (actor !== null && actor.pausedUntil > this.now) {
-        this.enter(actor.pausedUntil, actor, event.run)
+        this.enqueue(actor.pausedUntil, actor, event.run)
         continue
       }
       this.events += 1
@@ -96,14 +96,14 @@ export class Scheduler {
   }
 
   /** Adds a line to the trace and to the digest. */
-  tell(line: string): void {
+  trace(line: string): void {
     this.note(line)
     this.lines.push(`${this.now.toFixed(0).padStart(7)}  ${line}`)
-    if (this.lines.length > 2 * storyLinesMax) this.lines = this.lines.slice(-storyLinesMax)
+    if (this.lines.length > 2 * traceLinesMax) this.lines = this.lines.slice(-traceLinesMax)
   }
 
   /** The last trace lines that match `wanted`. */
-  story(linesMax: number, wanted: (line: string) => boolean): string {
+  traceTail(linesMax: number, wanted: (line: string) => boolean): string {
     return this.lines.filter(wanted).slice(-linesMax).join('\n')
   }
 }

@@ -68,24 +68,24 @@ export class Shadow {
   /** By group, then by topic name and partition. */
   readonly offsets = new Map<string, Map<PartitionKey, ShadowOffset>>()
 
-  apply(fact: GroupFact): void {
-    switch (fact.type) {
+  apply(record: GroupFact): void {
+    switch (record.type) {
       case 'offsetCommit':
-        return this.applyOffset(fact)
+        return this.applyOffset(record)
       case 'groupMetadata':
-        return this.applyClassic(fact)
+        return this.applyClassic(record)
       case 'consumerGroupMetadata':
-        return this.applyEpoch(fact)
+        return this.applyEpoch(record)
       case 'consumerGroupMemberMetadata':
-        return this.applyMember(fact)
+        return this.applyMember(record)
       case 'consumerGroupCurrentMemberAssignment':
-        return this.applyCurrent(fact)
+        return this.applyCurrent(record)
       case 'consumerGroupTargetAssignmentMetadata':
-        if (fact.value !== null) this.group(fact.key.groupId).assignmentEpoch = fact.value.assignmentEpoch
+        if (record.value !== null) this.group(record.key.groupId).assignmentEpoch = record.value.assignmentEpoch
         return
       case 'consumerGroupTargetAssignmentMember':
-        this.member(fact.key).target = new Set(keysOf(fact.value?.topicPartitions ?? []).keys())
-        return this.sweep(fact.key)
+        this.member(record.key).target = new Set(keysOf(record.value?.topicPartitions ?? []).keys())
+        return this.sweep(record.key)
       default:
         return
     }

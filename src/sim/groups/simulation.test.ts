@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { optionsFor, type PlantedBug, plantedBugs } from './planted-bugs.ts'
+import { type InjectedBug, injectedBugs, optionsFor } from './injected-bugs.ts'
 import { finderOf, simulateGroups } from './simulate-groups.ts'
 
 const seeds = Number(process.env['GROUPS_SEEDS'] ?? 40)
@@ -10,12 +10,12 @@ test('groups keep their guarantees under random faults', () => {
   const counts = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1)
     for (const [what, count] of simulateGroups(seed).counts) counts.set(what, (counts.get(what) ?? 0) + count)
-  for (const what of happenings)
+  for (const what of requiredEvents)
     assert.ok((counts.get(what) ?? 0) >= Math.ceil(seeds / 10), `${what} happened only ${counts.get(what) ?? 0} times`)
 })
 
 /** Events that the runs must cover for the test to be meaningful. */
-const happenings = [
+const requiredEvents = [
   'joinGroup',
   'syncGroup',
   'heartbeat',
@@ -45,12 +45,12 @@ test('the same seed gives the same run', () => {
 })
 
 /** The first seed that detects the bug, through a rule or an assertion in the state machine. */
-function firstThatFinds(bug: PlantedBug): { readonly seed: number; readonly by: string } | null {
+function firstThatFinds(bug: InjectedBug): { readonly seed: number; readonly by: string } | null {
   for (let seed = 1; seed <= bug.seedsMax; seed += 1) {
     const options = optionsFor(bug, seed)
     if (options === null) continue
     try {
-      simulateGroups(seed, bug.sabotage, options)
+      simulateGroups(seed, bug.bugs, options)
     } catch (error) {
       return { seed, by: finderOf(error) }
     }
@@ -58,11 +58,11 @@ function firstThatFinds(bug: PlantedBug): { readonly seed: number; readonly by: 
   return null
 }
 
-for (const [name, bug] of Object.entries(plantedBugs)) {
+for (const [name, bug] of Object.entries(injectedBugs)) {
   test(`detects an injected bug: ${name}`, (context) => {
     const found = firstThatFinds(bug)
     assert.ok(found !== null, `not detected in ${bug.seedsMax} seeds`)
-    assert.match(found.by, /^(G-[1-8]|fold|AssertionError)$/)
+    assert.match(found.by, /^(G-[1-8]|replay|AssertionError)$/)
     context.diagnostic(`detected in seed ${found.seed} by ${found.by}`)
   })
 }

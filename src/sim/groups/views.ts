@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Schema } from '../../protocol/schema.ts'
 import type { Request, Response } from './clients/link.ts'
 import { assignedIn, type PartitionKey, partitionKey } from './shadow.ts'
-import { hold } from './violation.ts'
+import { checkRule } from './violation.ts'
 
 /** A group of either type, as its coordinator describes it. */
 export interface GroupView {
@@ -20,7 +20,7 @@ export type Described = keyof typeof versions
 export function commandOf<K extends Described>(api: K, request: Request<K>): ApiCommand {
   const version = versions[api]
   const schema: Schema = apis[api].request
-  const context = { version, clientId: 'judge', clientHost: '/judge' }
+  const context = { version, clientId: 'checker', clientHost: '/checker' }
   return { api, request: decode(schema, version, encode(schema, version, request)), context } as unknown as ApiCommand
 }
 
@@ -49,7 +49,7 @@ export function consumerView({ groups }: Response<'consumerGroupDescribe'>): Gro
 }
 
 /** G-5: a described group lists no partition twice. */
-export function holdDisjoint(groupId: string, { state, assigned }: GroupView): void {
+export function checkDisjoint(groupId: string, { state, assigned }: GroupView): void {
   const all = [...assigned.values()].flatMap((keys) => [...keys])
-  hold(new Set(all).size === all.length, 'G-5', () => `${groupId} in state ${state} lists a partition twice: ${all.sort().join(' ')}`)
+  checkRule(new Set(all).size === all.length, 'G-5', () => `${groupId} in state ${state} lists a partition twice: ${all.sort().join(' ')}`)
 }

@@ -9,8 +9,8 @@ export class Violation extends Error {
   }
 }
 
-export type Rule = 'G-1' | 'G-2' | 'G-3' | 'G-4' | 'G-5' | 'G-6' | 'G-7' | 'G-8' | 'fold' | 'answers'
+export type Rule = 'G-1' | 'G-2' | 'G-3' | 'G-4' | 'G-5' | 'G-6' | 'G-7' | 'G-8' | 'replay' | 'responses'
 
-export function hold(condition: boolean, rule: Rule, text: () => string): asserts condition {
+export function checkRule(condition: boolean, rule: Rule, text: () => string): asserts condition {
   if (!condition) throw new Violation(rule, text())
 }

@@ -5,24 +5,24 @@ import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { GroupFact } from '../../groups/records/fact.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SimulatedBroker } from './broker.ts'
+import type { BugSwitches, HostedGroups } from './bug-switches.ts'
 import { Channel } from './channel.ts'
 import { ClassicClient } from './clients/classic-client.ts'
 import { ConsumerClient } from './clients/consumer-client.ts'
-import type { CoordinatorBroker, CoordinatorWorld, SimulatedCoordinator } from './coordinator.ts'
 import { Link } from './clients/link.ts'
-import { LogJudge } from './log-judge.ts'
-import type { Member, MemberWorld } from './clients/member.ts'
+import type { Member, MemberDeps } from './clients/member.ts'
+import { SimpleClient } from './clients/simple-client.ts'
+import type { CoordinatorBroker, CoordinatorDeps, SimulatedCoordinator } from './coordinator.ts'
+import { LogChecker } from './log-checker.ts'
 import { OffsetHistory, type PendingOp } from './offset-history.ts'
 import type { GroupOptions, GroupsOptions } from './options.ts'
 import { Ownership } from './ownership.ts'
 import { type LogCopy, ReplicatedLog, type StoredBatch } from './replicated-log.ts'
-import type { HostedGroups, Sabotage } from './sabotage.ts'
 import { Actor, Scheduler } from './scheduler.ts'
 import { type PartitionKey, partitionKey } from './shadow.ts'
-import { SimpleClient } from './clients/simple-client.ts'
 import { SimulatedTopics } from './topics.ts'
-import { classicView, commandOf, consumerView, holdDisjoint, responseOf } from './views.ts'
-import { hold } from './violation.ts'
+import { checkDisjoint, classicView, commandOf, consumerView, responseOf } from './views.ts'
+import { checkRule } from './violation.ts'
 
 const stallMinMs: Millis = 500
 const stallMaxMs: Millis = 6_000
@@ -36,9 +36,9 @@ interface PendingDeletion {
 }
 
 /** The simulated cluster: brokers, logs, topics and members under one scheduler. `Faults` injects the failures. */
-export class World implements CoordinatorWorld, MemberWorld {
+export class World implements CoordinatorDeps, MemberDeps {
   readonly options: GroupsOptions
-  readonly sabotage: Sabotage
+  readonly bugs: BugSwitches
   readonly scheduler: Scheduler
   readonly channel: Channel
   readonly topics: SimulatedTopics
@@ -47,21 +47,21 @@ export class World implements CoordinatorWorld, MemberWorld {
   readonly members: Member[] = []
   readonly ownership = new Ownership()
   readonly history = new OffsetHistory()
-  readonly judge: LogJudge
+  readonly checker: LogChecker
   readonly assignedFrom = new Map<string, string>()
   readonly counts = new Map<string, number>()
   isQuiet = false
   private deletions: PendingDeletion[] = []
   private offsetsGiven = 0
 
-  constructor(seed: number, options: GroupsOptions, sabotage: Sabotage) {
+  constructor(seed: number, options: GroupsOptions, bugs: BugSwitches) {
     this.options = options
-    this.sabotage = sabotage
+    this.bugs = bugs
     this.scheduler = new Scheduler(seed)
     const { random } = this.scheduler
     this.channel = new Channel(this.scheduler, options)
     this.topics = new SimulatedTopics(random)
-    this.judge = new LogJudge(options, this.ownership)
+    this.checker = new LogChecker(options, this.ownership)
     this.brokers = Array.from({ length: options.brokers }, (_, at) => new SimulatedBroker(at + 1, options, this))
     this.logs = Array.from({ length: options.partitions }, (_, partition) => {
       const log = new ReplicatedLog(partition, random.between(1, options.brokers), random, options.compaction)
@@ -107,9 +107,9 @@ export class World implements CoordinatorWorld, MemberWorld {
       return
     }
     for (let at = 0; at < group.clients; at += 1) {
-      const member = this.makeMember(group, partition, at)
+      const member = this.createMember(group, partition, at)
       this.members.push(member)
-      member.link.actor.die()
+      member.link.actor.crash()
       this.scheduler.after(this.scheduler.between(0, 4000), () => {
         if (!member.link.actor.isUp) member.start()
       })
@@ -118,7 +118,7 @@ export class World implements CoordinatorWorld, MemberWorld {
     if (this.scheduler.random.chance(0.3)) new SimpleClient(groupId, this.link(`${groupId}/s`, partition), this).start()
   }
 
-  private makeMember(group: GroupOptions, partition: number, at: number): Member {
+  private createMember(group: GroupOptions, partition: number, at: number): Member {
     const { random } = this.scheduler
     const { groupId, kind } = group
     const instanceId = at < group.statics ? `${groupId}-i${at}` : null
@@ -138,11 +138,11 @@ export class World implements CoordinatorWorld, MemberWorld {
   }
 
   /** G-4: an epoch returned to a member must be in the current leader's log. */
-  onEpochTold(groupId: string, epoch: number): void {
+  onEpochReceived(groupId: string, epoch: number): void {
     const { shadow } = this.logOf(groupId).copy
-    if (this.judge.incarnationOf(groupId) > 0) return
+    if (this.checker.incarnationOf(groupId) > 0) return
     const known = Math.max(shadow.consumer.get(groupId)?.epoch ?? -1, shadow.classic.get(groupId)?.generation ?? -1)
-    hold(epoch <= known, 'G-4', () => `a member of ${groupId} got epoch ${epoch}, but the log has only ${known}`)
+    checkRule(epoch <= known, 'G-4', () => `a member of ${groupId} got epoch ${epoch}, but the log has only ${known}`)
   }
 
   onTaken(member: Member, added: readonly PartitionKey[]): void {
@@ -154,9 +154,9 @@ export class World implements CoordinatorWorld, MemberWorld {
     }
     for (const key of added) {
       for (const other of this.ownership.others(groupId, member.memberId, key)) {
-        if (this.judge.isMisled(groupId, other, key)) continue
+        if (this.checker.isStaleRelease(groupId, other, key)) continue
         const both = isAllowed(member.memberId, key) && isAllowed(other, key)
-        hold(both, 'G-5', () => `${member.name} consumes ${key}, which '${other}' has not revoked`)
+        checkRule(both, 'G-5', () => `${member.name} consumes ${key}, which '${other}' has not revoked`)
       }
     }
   }
@@ -173,27 +173,27 @@ export class World implements CoordinatorWorld, MemberWorld {
     return this.scheduler.between(0, this.options.loadMaxMs)
   }
 
-  makeLedger(broker: CoordinatorBroker): HostedGroups {
-    return this.sabotage.wrap(new GroupStateMachine(broker.groupsWorld))
+  createStateMachine(broker: CoordinatorBroker): HostedGroups {
+    return this.bugs.wrap(new GroupStateMachine(broker.groupsDeps))
   }
 
-  append(coordinator: SimulatedCoordinator, copy: LogCopy, facts: readonly GroupFact[], cause: GroupCommand | null): StoredBatch {
+  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupFact[], cause: GroupCommand | null): StoredBatch {
     const { scheduler } = this
     const log = this.logAt(coordinator.partition)
     const broker = this.brokerOf(coordinator)
-    const isInOffice = log.copy === copy
-    if (isInOffice) this.noteDeletions(log.partition, copy, facts)
-    this.judge.onAppend({ copy, broker, facts, cause, now: scheduler.now })
-    const batch = log.append(copy, facts)
-    scheduler.note(`append ${coordinator.partition} ${copy.epoch} ${batch.lastOffset} ${facts.map(({ type }) => type).join()}`)
-    this.count(isInOffice ? 'batches' : 'batches of deposed leaders')
+    const isCurrentLeader = log.copy === copy
+    if (isCurrentLeader) this.noteDeletions(log.partition, copy, records)
+    this.checker.onAppend({ copy, broker, records, cause, now: scheduler.now })
+    const batch = log.append(copy, records)
+    scheduler.note(`append ${coordinator.partition} ${copy.epoch} ${batch.lastOffset} ${records.map(({ type }) => type).join()}`)
+    this.count(isCurrentLeader ? 'batches' : 'batches of deposed leaders')
     return batch
   }
 
-  private noteDeletions(log: number, copy: LogCopy, facts: readonly GroupFact[]): void {
-    facts.forEach((fact, at) => {
-      if (fact.type !== 'offsetCommit' || fact.value !== null) return
-      const { group, topic, partition } = fact.key
+  private noteDeletions(log: number, copy: LogCopy, records: readonly GroupFact[]): void {
+    records.forEach((record, at) => {
+      if (record.type !== 'offsetCommit' || record.value !== null) return
+      const { group, topic, partition } = record.key
       const offset = copy.shadow.offsets.get(group)?.get(partitionKey(topic, partition))
       if (offset === undefined) return
       const op = this.history.deleted(group, partitionKey(offset.topicId, partition), this.scheduler.now)
@@ -214,21 +214,21 @@ export class World implements CoordinatorWorld, MemberWorld {
   }
 
   onActive(coordinator: SimulatedCoordinator, copy: LogCopy): void {
-    this.judge.onActive(copy, this.scheduler.now)
-    this.scheduler.tell(
+    this.checker.onActive(copy, this.scheduler.now)
+    this.scheduler.trace(
       `b${coordinator.broker.id} coordinates partition ${coordinator.partition} in epoch ${copy.epoch}, ${copy.endOffset} records`,
     )
   }
 
-  onAnswered(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void {
+  onResponded(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void {
     if (command.api !== 'consumerGroupHeartbeat' || reply.api !== 'consumerGroupHeartbeat') return
     const { groupId, memberId, memberEpoch } = command.request
-    if (reply.response.errorCode === ErrorCode.NONE && memberEpoch >= 0) this.judge.onHeard(copy, groupId, memberId, decidedAt)
+    if (reply.response.errorCode === ErrorCode.NONE && memberEpoch >= 0) this.checker.onHeartbeat(copy, groupId, memberId, decidedAt)
   }
 
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void {
     this.count(command.api)
-    hold(coordinator.waiting <= waitingMax, 'answers', () => `${coordinator.waiting} commands and responses are pending`)
+    checkRule(coordinator.waiting <= waitingMax, 'responses', () => `${coordinator.waiting} commands and responses are pending`)
   }
 
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void {
@@ -245,22 +245,22 @@ export class World implements CoordinatorWorld, MemberWorld {
       if (end <= copy.highWatermark) return
       if (log.copy !== copy) return this.commitOfDeposed(coordinator, copy, end)
       log.commit(copy, end)
-      this.settleDeletions(log.partition, end)
+      this.commitDeletions(log.partition, end)
       coordinator.onHighWatermark(copy)
     })
   }
 
   /** Happens only as an injected bug, because followers fetch from the new leader. */
   private commitOfDeposed(coordinator: SimulatedCoordinator, copy: LogCopy, end: Offset): void {
-    if (!this.sabotage.deposedLeadersCommit) return
+    if (!this.bugs.deposedLeadersCommit) return
     copy.highWatermark = end
     coordinator.onHighWatermark(copy)
   }
 
-  private settleDeletions(partition: number, end: Offset): void {
-    const isSettled = (deletion: PendingDeletion): boolean => deletion.partition === partition && deletion.end <= end
-    for (const { op } of this.deletions.filter(isSettled)) op.op.end = this.scheduler.now
-    this.deletions = this.deletions.filter((deletion) => !isSettled(deletion))
+  private commitDeletions(partition: number, end: Offset): void {
+    const isCommitted = (deletion: PendingDeletion): boolean => deletion.partition === partition && deletion.end <= end
+    for (const { op } of this.deletions.filter(isCommitted)) op.op.end = this.scheduler.now
+    this.deletions = this.deletions.filter((deletion) => !isCommitted(deletion))
   }
 
   /** After a leader change, marks the deletions that the new leader lacks as failed. */
@@ -277,9 +277,9 @@ export class World implements CoordinatorWorld, MemberWorld {
     const partition = this.partitionOf(groupId)
     this.scheduler.afterFor(broker.actor, 0, () => {
       const classic = commandOf('describeGroups', { groups: [groupId], includeAuthorizedOperations: false })
-      broker.submit(partition, classic, ({ reply }) => holdDisjoint(groupId, classicView(responseOf('describeGroups', reply))))
+      broker.submit(partition, classic, ({ reply }) => checkDisjoint(groupId, classicView(responseOf('describeGroups', reply))))
       const consumer = commandOf('consumerGroupDescribe', { groupIds: [groupId], includeAuthorizedOperations: false })
-      broker.submit(partition, consumer, ({ reply }) => holdDisjoint(groupId, consumerView(responseOf('consumerGroupDescribe', reply))))
+      broker.submit(partition, consumer, ({ reply }) => checkDisjoint(groupId, consumerView(responseOf('consumerGroupDescribe', reply))))
       broker.submit(partition, commandOf('listGroups', { statesFilter: [], typesFilter: [] }), () => {})
     })
   }
@@ -288,12 +288,12 @@ export class World implements CoordinatorWorld, MemberWorld {
 
   /** Sends the partition's leader to all brokers, each after its own delay. */
   announce(log: ReplicatedLog): void {
-    for (const broker of this.brokers) this.tellLeader(broker, log)
+    for (const broker of this.brokers) this.sendLeader(broker, log)
   }
 
-  tellLeader(broker: SimulatedBroker, { partition, copy }: ReplicatedLog): void {
+  sendLeader(broker: SimulatedBroker, { partition, copy }: ReplicatedLog): void {
     const { version, current } = this.topics
-    this.scheduler.afterFor(broker.actor, this.newsDelay(), () => {
+    this.scheduler.afterFor(broker.actor, this.metadataDelay(), () => {
       // Both come from one metadata log, so a broker that knows of its leadership also knows the topics at that time
       broker.learnTopics(version, current)
       broker.learnLeader(partition, copy.epoch, copy.leader, copy)
@@ -301,21 +301,21 @@ export class World implements CoordinatorWorld, MemberWorld {
   }
 
   announceTopics(): void {
-    for (const broker of this.brokers) this.tellTopics(broker)
+    for (const broker of this.brokers) this.sendTopics(broker)
   }
 
-  tellTopics(broker: SimulatedBroker): void {
+  sendTopics(broker: SimulatedBroker): void {
     const { version, current } = this.topics
-    this.scheduler.afterFor(broker.actor, this.newsDelay(), () => broker.learnTopics(version, current))
+    this.scheduler.afterFor(broker.actor, this.metadataDelay(), () => broker.learnTopics(version, current))
   }
 
-  private newsDelay(): Millis {
+  private metadataDelay(): Millis {
     return this.scheduler.between(0.1, this.isFaulty ? this.options.noticeMaxMs : 5)
   }
 
-  rise(broker: SimulatedBroker): void {
-    broker.actor.rise()
-    for (const log of this.logs) this.tellLeader(broker, log)
-    this.tellTopics(broker)
+  restart(broker: SimulatedBroker): void {
+    broker.actor.restart()
+    for (const log of this.logs) this.sendLeader(broker, log)
+    this.sendTopics(broker)
   }
 }

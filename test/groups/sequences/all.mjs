@@ -1,5 +1,5 @@
 // Every sequence, by subject.
-import { beatingAndLeaving } from './beating-and-leaving.mjs'
+import { heartbeatsAndLeaving } from './heartbeats-and-leaving.mjs'
 import { committing } from './committing.mjs'
 import { consumerMembers } from './consumer-members.mjs'
 import { describing } from './describing.mjs'
@@ -17,7 +17,7 @@ export const subjects = {
   'finding coordinators': findingCoordinators,
   joining,
   syncing,
-  'heartbeats and leaving': beatingAndLeaving,
+  'heartbeats and leaving': heartbeatsAndLeaving,
   'static members': staticMembers,
   committing,
   'fetching offsets': fetchingOffsets,

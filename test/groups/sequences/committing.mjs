@@ -49,7 +49,7 @@ export const committing = [
       commit({ topics: [{ name: 't4', partitions: [] }] }),
       commit(
         { topics: [...offsetsOf({ 0: 20 }), ...offsetsOf({ 0: 21 })] },
-        { apart: 'Odradek returns one entry for a topic that is named twice' },
+        { differs: 'Odradek returns one entry for a topic that is named twice' },
       ),
       fetch(),
     ],
@@ -177,7 +177,7 @@ export const committing = [
       fetch({ topics: null, memberId: '', memberEpoch: -1 }),
       fetch(
         { topics: null, memberId: null, memberEpoch: 4 },
-        { apart: 'Kafka fails with UNKNOWN_SERVER_ERROR; Odradek returns UNKNOWN_MEMBER_ID' },
+        { differs: 'Kafka fails with UNKNOWN_SERVER_ERROR; Odradek returns UNKNOWN_MEMBER_ID' },
       ),
       cbeat({ memberEpoch: -1 }),
       commit({ memberId: 'member-1', generationIdOrMemberEpoch: '$epoch' }),

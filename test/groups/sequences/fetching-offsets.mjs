@@ -6,7 +6,7 @@ const old = (version, body = {}) => ({
   body: { groupId: '@', topics: [{ name: 't4', partitionIndexes: [0, 3] }], ...body },
 })
 
-const wipe = (body) => ({ call: 'offsetDelete', version: 0, body: { groupId: '@', ...body } })
+const deleteOffsets = (body) => ({ call: 'offsetDelete', version: 0, body: { groupId: '@', ...body } })
 const partitions = (name, ...numbers) => ({ name, partitions: numbers.map((partitionIndex) => ({ partitionIndex })) })
 
 export const fetchingOffsets = [
@@ -96,15 +96,15 @@ export const fetchingOffsets = [
     name: 'deleting offsets',
     steps: [
       commit({ topics: offsetsOf({ 0: 1, 1: 1, 2: 1 }) }),
-      wipe({ topics: [partitions('t4', 0, 3, 9)] }),
+      deleteOffsets({ topics: [partitions('t4', 0, 3, 9)] }),
       fetch({ topics: null }),
-      wipe({ topics: [partitions('nowhere', 0)] }),
-      wipe({ topics: [partitions('t1', 0)] }),
-      wipe({ topics: [] }),
-      wipe({ topics: [partitions('t4')] }),
-      wipe({ groupId: '@-none', topics: [partitions('t4', 0)] }),
-      wipe({ groupId: '', topics: [partitions('t4', 0)] }),
-      wipe({ topics: [partitions('t4', 1, 2)] }),
+      deleteOffsets({ topics: [partitions('nowhere', 0)] }),
+      deleteOffsets({ topics: [partitions('t1', 0)] }),
+      deleteOffsets({ topics: [] }),
+      deleteOffsets({ topics: [partitions('t4')] }),
+      deleteOffsets({ groupId: '@-none', topics: [partitions('t4', 0)] }),
+      deleteOffsets({ groupId: '', topics: [partitions('t4', 0)] }),
+      deleteOffsets({ topics: [partitions('t4', 1, 2)] }),
       fetch({ topics: null }),
     ],
   },
@@ -113,7 +113,7 @@ export const fetchingOffsets = [
     steps: [
       ...stable(),
       commit({ memberId: '$m1', generationIdOrMemberEpoch: '$generation', topics: [...offsetsOf({ 0: 1 }), ...offsetsOf({ 0: 1 }, 't1')] }),
-      wipe({ topics: [partitions('t4', 0), partitions('t1', 0)] }),
+      deleteOffsets({ topics: [partitions('t4', 0), partitions('t1', 0)] }),
       fetch({ topics: null }),
       remove(),
       fetch({ topics: null }),
@@ -126,7 +126,7 @@ export const fetchingOffsets = [
         step.call === 'syncGroup' ? { ...step, body: { ...step.body, protocolType: 'connect' } } : step,
       ),
       commit({ memberId: '$m1', generationIdOrMemberEpoch: '$generation' }),
-      wipe({ topics: [partitions('t4', 0)] }),
+      deleteOffsets({ topics: [partitions('t4', 0)] }),
       fetch({ topics: null }),
     ],
   },
@@ -135,7 +135,7 @@ export const fetchingOffsets = [
     steps: [
       ...consumer(),
       commit({ memberId: 'member-1', generationIdOrMemberEpoch: '$epoch', topics: [...offsetsOf({ 0: 1 }), ...offsetsOf({ 0: 1 }, 't1')] }),
-      wipe({ topics: [partitions('t4', 0), partitions('t1', 0)] }),
+      deleteOffsets({ topics: [partitions('t4', 0), partitions('t1', 0)] }),
       fetch({ topics: null }),
       remove(),
       fetch({ topics: null }),

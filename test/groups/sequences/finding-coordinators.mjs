@@ -2,7 +2,7 @@ import { longest, versions } from './steps.mjs'
 
 const find = (version, body, step = {}) => ({ call: 'findCoordinator', version, body, ...step })
 /** Odradek's message for an invalid key type differs from Kafka's. */
-const ownWords = { omit: ['errorMessage'] }
+const differentMessage = { omit: ['errorMessage'] }
 
 export const findingCoordinators = [
   {
@@ -22,12 +22,12 @@ export const findingCoordinators = [
       find(6, { coordinatorKeys: ['@', '@'] }),
       find(6, { coordinatorKeys: [longest] }),
       find(3, { key: longest }),
-      find(1, { key: '@', keyType: 3 }, ownWords),
-      find(1, { key: '@', keyType: -1 }, ownWords),
-      find(4, { coordinatorKeys: ['@'], keyType: 9 }, ownWords),
-      find(6, { coordinatorKeys: ['@'], keyType: 2 }, ownWords),
-      find(5, { coordinatorKeys: ['@'], keyType: 2 }, ownWords),
-      find(1, { key: '@', keyType: 2 }, ownWords),
+      find(1, { key: '@', keyType: 3 }, differentMessage),
+      find(1, { key: '@', keyType: -1 }, differentMessage),
+      find(4, { coordinatorKeys: ['@'], keyType: 9 }, differentMessage),
+      find(6, { coordinatorKeys: ['@'], keyType: 2 }, differentMessage),
+      find(5, { coordinatorKeys: ['@'], keyType: 2 }, differentMessage),
+      find(1, { key: '@', keyType: 2 }, differentMessage),
     ],
   },
 ]

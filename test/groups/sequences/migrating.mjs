@@ -22,7 +22,7 @@ import {
 const shared = [{ memberId: '$m1', assignment: assignment({ t4: [0, 1, 2, 3] }) }]
 
 /** A classic member's partitions depend on the hash of its random id. */
-const whoHasWhat = ['assignment', 'targetAssignment']
+const assignmentFields = ['assignment', 'targetAssignment']
 
 export const migrating = [
   {
@@ -105,11 +105,11 @@ export const migrating = [
       join({ protocols: [{ name: 'range', metadata: Buffer.from('x') }] }, { on: 'b' }),
       join({ protocols: [{ name: 'other', metadata: subscription(['t4']) }] }, { on: 'b' }),
       join({ protocols: [] }, { on: 'b' }),
-      cdescribe(['@'], { omit: whoHasWhat }),
+      cdescribe(['@'], { omit: assignmentFields }),
       leave([{ memberId: '$m1' }, { memberId: 'who' }], {}, { on: 'b' }),
-      cdescribe(['@'], { omit: whoHasWhat }),
+      cdescribe(['@'], { omit: assignmentFields }),
       leave([{ memberId: 'member-1' }], {}, { on: 'b' }),
-      cdescribe(['@'], { omit: whoHasWhat }),
+      cdescribe(['@'], { omit: assignmentFields }),
     ],
   },
   {

@@ -1,17 +1,20 @@
 import { cbeat, cdescribe, cjoin } from './steps.mjs'
 
 /** Kafka resolves a regex asynchronously and returns the result in a later heartbeat and epoch. Odradek resolves it at once. */
-const byAndBy = ['memberEpoch', 'groupEpoch', 'assignmentEpoch']
-const atFirst = [...byAndBy, 'assignment']
+const epochFields = ['memberEpoch', 'groupEpoch', 'assignmentEpoch']
+const firstResponseFields = [...epochFields, 'assignment']
 
 const withRegex = (subscribedTopicRegex, rest = {}, step = {}) =>
-  cjoin({ subscribedTopicNames: null, subscribedTopicRegex, ...rest }, { omit: atFirst, save: { epoch: 'memberEpoch' }, ...step })
+  cjoin(
+    { subscribedTopicNames: null, subscribedTopicRegex, ...rest },
+    { omit: firstResponseFields, save: { epoch: 'memberEpoch' }, ...step },
+  )
 
 /** A full heartbeat, whose response contains the whole assignment. */
-const again = (subscribedTopicRegex, rest = {}, step = {}) =>
+const fullHeartbeat = (subscribedTopicRegex, rest = {}, step = {}) =>
   cbeat(
     { rebalanceTimeoutMs: 10_000, subscribedTopicNames: null, subscribedTopicRegex, topicPartitions: [], ...rest },
-    { omit: byAndBy, save: { epoch: 'memberEpoch' }, ...step },
+    { omit: epochFields, save: { epoch: 'memberEpoch' }, ...step },
   )
 
 const invalid = [
@@ -35,7 +38,7 @@ const invalid = [
   ...['a*+', 'a*?+', 'a{2}*', '[[:alpha:', '\\x{110000}', '\\x', '\\u0041', '\\c', '\\e', '\\i', '(?#comment)'],
 ]
 /** These get the same error code as in Kafka, with a different message. */
-const ownWords = new Set([')', '\\x{110000}'])
+const differentMessage = new Set([')', '\\x{110000}'])
 /** Valid regexes, each with the number of topics that it matches among regex-a and regex-b. */
 const valid = {
   'regex-.*': 2,
@@ -69,7 +72,7 @@ const valid = {
   'r{1}e{0,1000}gex-(a{,3}|b)': 1,
 }
 /** Valid regexes that match no topic. */
-const idle = [
+const unmatched = [
   'egex',
   '',
   'regex',
@@ -92,29 +95,29 @@ export const regularExpressions = [
     name: 'invalid regular expressions',
     steps: [
       ...invalid.map((regex, index) =>
-        withRegex(regex, { groupId: `@-${index}` }, ownWords.has(regex) ? { omit: [...atFirst, 'errorMessage'] } : {}),
+        withRegex(regex, { groupId: `@-${index}` }, differentMessage.has(regex) ? { omit: [...firstResponseFields, 'errorMessage'] } : {}),
       ),
-      withRegex('((a{100}){100}){100}', {}, { apart: 'Odradek rejects a regex that expands to a million steps' }),
+      withRegex('((a{100}){100}){100}', {}, { differs: 'Odradek rejects a regex that expands to a million steps' }),
     ],
   },
   {
     name: 'valid regular expressions and their matches',
     steps: Object.entries(valid).flatMap(([regex, count], index) => [
       withRegex(regex, { groupId: `@-${index}` }),
-      again(regex, { groupId: `@-${index}` }, { until: { path: 'assignment.topicPartitions.length', is: count } }),
-      cdescribe([`@-${index}`], { omit: byAndBy }),
+      fullHeartbeat(regex, { groupId: `@-${index}` }, { until: { path: 'assignment.topicPartitions.length', is: count } }),
+      cdescribe([`@-${index}`], { omit: epochFields }),
     ]),
   },
   {
     name: 'regular expressions that match nothing',
     steps: [
-      ...idle.map((regex, index) =>
-        withRegex(regex, { groupId: `@-${index}` }, { omit: atFirst, save: { [`epoch${index}`]: 'memberEpoch' } }),
+      ...unmatched.map((regex, index) =>
+        withRegex(regex, { groupId: `@-${index}` }, { omit: firstResponseFields, save: { [`epoch${index}`]: 'memberEpoch' } }),
       ),
       { pauseMs: 500 },
-      ...idle.flatMap((regex, index) => [
-        cbeat({ groupId: `@-${index}`, memberEpoch: `$epoch${index}` }, { omit: byAndBy }),
-        cdescribe([`@-${index}`], { omit: byAndBy }),
+      ...unmatched.flatMap((regex, index) => [
+        cbeat({ groupId: `@-${index}`, memberEpoch: `$epoch${index}` }, { omit: epochFields }),
+        cdescribe([`@-${index}`], { omit: epochFields }),
       ]),
     ],
   },
@@ -122,11 +125,11 @@ export const regularExpressions = [
     name: 'combining topic names with a regular expression, and removing it',
     steps: [
       withRegex('regex-a', { subscribedTopicNames: ['t1'] }),
-      again('regex-a', { subscribedTopicNames: ['t1'] }, { until: { path: 'assignment.topicPartitions.length', is: 2 } }),
-      cdescribe(['@'], { omit: byAndBy }),
+      fullHeartbeat('regex-a', { subscribedTopicNames: ['t1'] }, { until: { path: 'assignment.topicPartitions.length', is: 2 } }),
+      cdescribe(['@'], { omit: epochFields }),
       cbeat({ subscribedTopicRegex: '[' }),
-      cbeat({ subscribedTopicRegex: '' }, { omit: byAndBy }),
-      cdescribe(['@'], { omit: byAndBy }),
+      cbeat({ subscribedTopicRegex: '' }, { omit: epochFields }),
+      cdescribe(['@'], { omit: epochFields }),
     ],
   },
   {

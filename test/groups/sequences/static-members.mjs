@@ -52,13 +52,13 @@ export const staticMembers = [
       join({ groupInstanceId: 'one', protocols: both() }, { save: { m2: 'memberId', generation: 'generationId' } }),
       join(
         { groupInstanceId: 'one', protocols: range(['t1']) },
-        { save: { m3: 'memberId', generation: 'generationId' }, apart: rebalancesForOtherTopics },
+        { save: { m3: 'memberId', generation: 'generationId' }, differs: rebalancesForOtherTopics },
       ),
       join(
         { groupInstanceId: 'one', protocols: [{ name: 'roundrobin', metadata: Buffer.alloc(0) }] },
         { save: { m4: 'memberId', generation: 'generationId' } },
       ),
-      describe(undefined, { apart: rebalancesForOtherTopics }),
+      describe(undefined, { differs: rebalancesForOtherTopics }),
     ],
   },
   {

@@ -69,7 +69,7 @@ export const groupsMutants = [
     edits: [
       {
         file: reconcile,
-        find: 'if (revoked.size > 0 && uses(to.owned, revoked)) return assigned(member, memberEpoch',
+        find: 'if (revoked.size > 0 && ownsAny(to.owned, revoked)) return assigned(member, memberEpoch',
         replace: 'if (revoked.size < 0) return assigned(member, memberEpoch',
       },
     ],
@@ -81,7 +81,7 @@ export const groupsMutants = [
     rule: 'G-6',
     edits: [
       {
-        file: 'groups/consumer/leaving.ts',
+        file: 'groups/consumer/membership.ts',
         find: 'draft.setEpoch(draft.groupEpoch + 1, metadataHash(draft))',
         replace: 'draft.setEpoch(draft.groupEpoch, metadataHash(draft))',
       },
@@ -135,7 +135,7 @@ export const groupsMutants = [
     edits: [
       {
         file: 'groups/classic/activation.ts',
-        find: 'for (const member of group.members.all()) keepMember(state, turn.now, group.groupId, member)',
+        find: 'for (const member of group.members.all()) renewSession(state, result.now, group.groupId, member)',
         replace: '',
       },
     ],
@@ -145,7 +145,7 @@ export const groupsMutants = [
     name: 'a new coordinator starts no session timers for consumer groups',
     history: 'A member that died with its coordinator is never removed',
     rule: 'G-6',
-    edits: [{ file: 'groups/consumer/activation.ts', find: '      keepMember(state, turn, group.groupId, member)\n', replace: '' }],
+    edits: [{ file: 'groups/consumer/activation.ts', find: '      renewSession(state, result, group.groupId, member)\n', replace: '' }],
     hunters: [groups(200, consumer)],
   },
   {
@@ -173,8 +173,8 @@ export const groupsMutants = [
     edits: [
       {
         file: 'groups/classic/replay.ts',
-        find: 'group.takeOver(value, true)',
-        replace: 'group.takeOver({ ...value, generation: Math.max(0, value.generation - 1) }, true)',
+        find: 'group.applyMetadata(value, true)',
+        replace: 'group.applyMetadata({ ...value, generation: Math.max(0, value.generation - 1) }, true)',
       },
     ],
     hunters: [groups(50, classic)],
@@ -225,8 +225,8 @@ export const groupsMutants = [
     edits: [
       {
         file: 'groups/consumer/sessions.ts',
-        find: 'turn.now + Math.max(timeoutMs, 0), {',
-        replace: 'turn.now + Math.max(timeoutMs, 0) / 2, {',
+        find: 'result.now + Math.max(timeoutMs, 0), {',
+        replace: 'result.now + Math.max(timeoutMs, 0) / 2, {',
       },
     ],
     hunters: [groups(200, consumer)],

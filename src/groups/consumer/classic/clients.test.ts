@@ -58,7 +58,7 @@ export class ClassicConsumer {
   }
 
   sendJoin(metadata = writeSubscription(3, this.subscription())): Ticket {
-    return this.coordinator.ask('joinGroup', 9, {
+    return this.coordinator.send('joinGroup', 9, {
       groupId: 'g',
       sessionTimeoutMs,
       rebalanceTimeoutMs,
@@ -73,11 +73,11 @@ export class ClassicConsumer {
   /** Sends JoinGroup, and repeats it after MEMBER_ID_REQUIRED. Returns the error code, or null while the response is pending. */
   startJoin(): ErrorCode | null {
     this.joining = this.sendJoin()
-    let response = this.coordinator.answer('joinGroup', this.joining)
+    let response = this.coordinator.responseFor('joinGroup', this.joining)
     if (response?.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
       this.memberId = response.memberId
       this.joining = this.sendJoin()
-      response = this.coordinator.answer('joinGroup', this.joining)
+      response = this.coordinator.responseFor('joinGroup', this.joining)
     }
     return (response?.errorCode ?? null) as ErrorCode | null
   }
@@ -85,7 +85,7 @@ export class ClassicConsumer {
   /** Null while the response is pending. */
   joinResponse(): GroupResponse<'joinGroup'> | null {
     assert.ok(this.joining !== null)
-    return this.coordinator.answer('joinGroup', this.joining)
+    return this.coordinator.responseFor('joinGroup', this.joining)
   }
 
   endJoin(): GroupResponse<'joinGroup'> {
@@ -100,7 +100,7 @@ export class ClassicConsumer {
   }
 
   sendSync(assignments: GroupRequest<'syncGroup'>['assignments'] = []): Ticket {
-    return this.coordinator.ask('syncGroup', 5, {
+    return this.coordinator.send('syncGroup', 5, {
       groupId: 'g',
       generationId: this.generationId,
       memberId: this.memberId,
@@ -113,11 +113,11 @@ export class ClassicConsumer {
 
   /** Null while the response is pending. */
   syncError(ticket: Ticket): ErrorCode | null {
-    return (this.coordinator.answer('syncGroup', ticket)?.errorCode ?? null) as ErrorCode | null
+    return (this.coordinator.responseFor('syncGroup', ticket)?.errorCode ?? null) as ErrorCode | null
   }
 
   takeSync(ticket: Ticket): ErrorCode {
-    const response = this.coordinator.answer('syncGroup', ticket)
+    const response = this.coordinator.responseFor('syncGroup', ticket)
     assert.ok(response !== null, 'the SyncGroup response is still pending')
     if (response.errorCode === ErrorCode.NONE) this.owned = ownedOf(response.assignment)
     return response.errorCode as ErrorCode
@@ -134,7 +134,7 @@ export class ClassicConsumer {
 
   heartbeat(): ErrorCode {
     const { memberId, generationId, instanceId: groupInstanceId } = this
-    return this.coordinator.asked('heartbeat', 4, { groupId: 'g', memberId, generationId, groupInstanceId }).errorCode as ErrorCode
+    return this.coordinator.call('heartbeat', 4, { groupId: 'g', memberId, generationId, groupInstanceId }).errorCode as ErrorCode
   }
 
   /** Sends a heartbeat, and rejoins on REBALANCE_IN_PROGRESS. */
@@ -145,7 +145,7 @@ export class ClassicConsumer {
 
   leave(): ErrorCode {
     const members = [{ memberId: this.memberId, groupInstanceId: this.instanceId, reason: null }]
-    const response = this.coordinator.asked('leaveGroup', 5, { groupId: 'g', memberId: '', members })
+    const response = this.coordinator.call('leaveGroup', 5, { groupId: 'g', memberId: '', members })
     return (response.members?.[0]?.errorCode ?? response.errorCode) as ErrorCode
   }
 }
@@ -157,7 +157,7 @@ export function ownedOf(assignment: Buffer): Owned {
 }
 
 /** A consumer that uses the consumer protocol. */
-export class NewConsumer {
+export class ModernConsumer {
   coordinator: Coordinator
   readonly instanceId: string | null
   topics: readonly string[]
@@ -174,7 +174,7 @@ export class NewConsumer {
 
   send(memberEpoch = this.memberEpoch): GroupResponse<'consumerGroupHeartbeat'> {
     const joins = memberEpoch === 0
-    return this.coordinator.asked('consumerGroupHeartbeat', 1, {
+    return this.coordinator.call('consumerGroupHeartbeat', 1, {
       groupId: 'g',
       memberId: this.memberId,
       memberEpoch,
@@ -222,7 +222,7 @@ export class NewConsumer {
 /** Builds a stable classic group. The first consumer leads and assigns the partitions of 'orders' round-robin. */
 export function classicGroup(coordinator: Coordinator, consumers: readonly ClassicConsumer[]): void {
   for (const consumer of consumers) assert.equal(consumer.startJoin(), null)
-  coordinator.pass(settings.groupInitialRebalanceDelayMs * 2)
+  coordinator.advance(settings.groupInitialRebalanceDelayMs * 2)
   for (const consumer of consumers) assert.equal(consumer.endJoin().errorCode, ErrorCode.NONE)
   const orders = coordinator.topics.find(({ name }) => name === 'orders')?.partitionCount ?? 0
   const assignments = consumers.map(({ memberId }, at) => {
@@ -244,7 +244,7 @@ export const allOrders = ['orders-0', 'orders-1', 'orders-2', 'orders-3']
 const quietRounds = 4
 
 /** Polls all members until their partitions stop changing. */
-export function settle(members: readonly (ClassicConsumer | NewConsumer)[]): void {
+export function stabilize(members: readonly (ClassicConsumer | ModernConsumer)[]): void {
   let before = ''
   for (let quiet = 0, round = 0; quiet < quietRounds; round++) {
     assert.ok(round < 50, 'the group does not stabilize')

@@ -3,23 +3,23 @@ import { describe, test } from 'node:test'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MigrationPolicy } from '../../settings.ts'
 import { writeAssignment } from '../../subscriptions/consumer-protocol.ts'
-import { allOrders, ClassicConsumer, classicGroup, NewConsumer, ownedBy, settle } from './clients.test.ts'
+import { allOrders, ClassicConsumer, classicGroup, ModernConsumer, ownedBy, stabilize } from './clients.test.ts'
 import { Coordinator, topic } from './fixture.test.ts'
 
 interface Mixed {
   readonly coordinator: Coordinator
   readonly first: ClassicConsumer
   readonly second: ClassicConsumer
-  readonly fresh: NewConsumer
+  readonly modern: ModernConsumer
 }
 
 function mixedGroup(options: ConstructorParameters<typeof Coordinator>[0] = {}, instanceId: string | null = null): Mixed {
   const coordinator = new Coordinator(options)
   const [first, second] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
   classicGroup(coordinator, [first, second])
-  const fresh = new NewConsumer(coordinator, { instanceId })
-  settle([first, second, fresh])
-  return { coordinator, first, second, fresh }
+  const modern = new ModernConsumer(coordinator, { instanceId })
+  stabilize([first, second, modern])
+  return { coordinator, first, second, modern }
 }
 
 /** Runs a classic rebalance: all members rejoin, the leader assigns, and all members sync. */
@@ -45,10 +45,10 @@ function rebalance(members: readonly ClassicConsumer[]): void {
 
 describe('a consumer group is downgraded to a classic group', () => {
   test('when its last consumer-protocol member leaves, and the remaining members rebalance', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
+    const { coordinator, first, second, modern } = mixedGroup()
     const generation = first.generationId
-    assert.equal(fresh.leave(), ErrorCode.NONE)
-    coordinator.pass(1)
+    assert.equal(modern.leave(), ErrorCode.NONE)
+    coordinator.advance(1)
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'PreparingRebalance' })
     rebalance([first, second])
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'Stable' })
@@ -57,10 +57,10 @@ describe('a consumer group is downgraded to a classic group', () => {
   })
 
   test('and a join before the scheduled rebalance starts one that waits for the other members', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const { coordinator, first, second, modern } = mixedGroup()
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.equal(first.startJoin(), null)
-    coordinator.pass(1)
+    coordinator.advance(1)
     assert.equal(second.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
     second.startJoin()
     assert.equal(first.endJoin().generationId, second.endJoin().generationId)
@@ -71,7 +71,7 @@ describe('a consumer group is downgraded to a classic group', () => {
     for (let ms = 0; ms < 45_000; ms += 5_000) {
       assert.equal(first.heartbeat(), ErrorCode.NONE)
       assert.equal(second.heartbeat(), ErrorCode.NONE)
-      coordinator.pass(5_000)
+      coordinator.advance(5_000)
     }
     assert.equal(coordinator.group()?.type, 'classic')
     rebalance([first, second])
@@ -79,31 +79,31 @@ describe('a consumer group is downgraded to a classic group', () => {
   })
 
   test('when an admin client removes its last consumer-protocol member', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    const members = [{ memberId: fresh.memberId, groupInstanceId: null, reason: null }]
-    assert.equal(coordinator.asked('leaveGroup', 5, { groupId: 'g', memberId: '', members }).members?.[0]?.errorCode, ErrorCode.NONE)
-    coordinator.pass(1)
+    const { coordinator, first, second, modern } = mixedGroup()
+    const members = [{ memberId: modern.memberId, groupInstanceId: null, reason: null }]
+    assert.equal(coordinator.call('leaveGroup', 5, { groupId: 'g', memberId: '', members }).members?.[0]?.errorCode, ErrorCode.NONE)
+    coordinator.advance(1)
     rebalance([first, second])
-    const { errorCode } = fresh.send()
+    const { errorCode } = modern.send()
     // A classic group does not accept a member epoch
     assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
   })
 
   test("and its members' sessions keep running", () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    assert.equal(fresh.leave(), ErrorCode.NONE)
-    coordinator.pass(1)
+    const { coordinator, first, second, modern } = mixedGroup()
+    assert.equal(modern.leave(), ErrorCode.NONE)
+    coordinator.advance(1)
     rebalance([first, second])
-    coordinator.pass(6_000)
+    coordinator.advance(6_000)
     assert.equal(first.heartbeat(), ErrorCode.NONE)
-    coordinator.pass(6_000)
+    coordinator.advance(6_000)
     assert.equal(second.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
     assert.equal(first.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
   })
 
   test('and if the coordinator fails right afterwards, the next one starts the rebalance', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const { coordinator, first, second, modern } = mixedGroup()
+    assert.equal(modern.leave(), ErrorCode.NONE)
     const next = coordinator.successor()
     assert.deepEqual(next.group(), { type: 'classic', stateName: 'PreparingRebalance' })
     for (const member of [first, second]) member.coordinator = next
@@ -112,27 +112,27 @@ describe('a consumer group is downgraded to a classic group', () => {
   })
 
   test('and can be upgraded again repeatedly without its epoch going back', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    let epoch = fresh.memberEpoch
+    const { coordinator, first, second, modern } = mixedGroup()
+    let epoch = modern.memberEpoch
     for (let round = 0; round < 3; round++) {
-      assert.equal(fresh.leave(), ErrorCode.NONE)
-      coordinator.pass(1)
+      assert.equal(modern.leave(), ErrorCode.NONE)
+      coordinator.advance(1)
       rebalance([first, second])
-      fresh.memberEpoch = 0
-      fresh.owned = []
-      settle([first, second, fresh])
-      assert.ok(fresh.memberEpoch > epoch)
-      epoch = fresh.memberEpoch
+      modern.memberEpoch = 0
+      modern.owned = []
+      stabilize([first, second, modern])
+      assert.ok(modern.memberEpoch > epoch)
+      epoch = modern.memberEpoch
     }
   })
 
   test('without a rebalance when its last consumer-protocol member is static and returns with the classic protocol', () => {
-    const { coordinator, first, second, fresh } = mixedGroup({}, 'i')
+    const { coordinator, first, second, modern } = mixedGroup({}, 'i')
     const back = new ClassicConsumer(coordinator, { instanceId: 'i' })
     assert.equal(back.rejoin(), ErrorCode.NONE)
-    coordinator.pass(1)
+    coordinator.advance(1)
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'Stable' })
-    assert.deepEqual(back.owned, fresh.owned)
+    assert.deepEqual(back.owned, modern.owned)
     for (const member of [first, second, back]) assert.equal(member.heartbeat(), ErrorCode.NONE)
     assert.deepEqual(ownedBy([first, second, back]), allOrders)
   })
@@ -142,7 +142,7 @@ describe('a consumer group is downgraded to a classic group', () => {
     const back = new ClassicConsumer(coordinator, { instanceId: 'i', topics: ['orders', 'more'] })
     assert.equal(back.startJoin(), ErrorCode.NONE)
     back.endJoin()
-    coordinator.pass(1)
+    coordinator.advance(1)
     assert.equal(back.takeSync(back.sendSync()), ErrorCode.REBALANCE_IN_PROGRESS)
     rebalance([first, second, back])
     assert.equal(coordinator.group()?.stateName, 'Stable')
@@ -154,48 +154,48 @@ describe('a consumer group is not downgraded', () => {
     const coordinator = new Coordinator({ settings: { groupConsumerMigrationPolicy: 'upgrade' satisfies MigrationPolicy } })
     const [first, second] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
     classicGroup(coordinator, [first, second])
-    const fresh = new NewConsumer(coordinator)
-    settle([first, second, fresh])
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    stabilize([first, second, modern])
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.equal(coordinator.group()?.type, 'consumer')
-    settle([first, second])
+    stabilize([first, second])
     assert.deepEqual(ownedBy([first, second]), allOrders)
     coordinator.setTopics(topic('orders', 6))
-    settle([first, second])
+    stabilize([first, second])
     assert.equal(ownedBy([first, second]).length, 6)
   })
 
   test('while another consumer-protocol member remains', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    const other = new NewConsumer(coordinator, { memberId: 'new-2' })
-    settle([first, second, fresh, other])
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const { coordinator, first, second, modern } = mixedGroup()
+    const other = new ModernConsumer(coordinator, { memberId: 'new-2' })
+    stabilize([first, second, modern, other])
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.equal(coordinator.group()?.type, 'consumer')
-    settle([first, second, other])
+    stabilize([first, second, other])
     assert.deepEqual(ownedBy([first, second, other]), allOrders)
   })
 
   test('when it exceeds group.max.size', () => {
-    const { coordinator, fresh } = mixedGroup({ settings: { groupMaxSize: 2 } })
+    const { coordinator, modern } = mixedGroup({ settings: { groupMaxSize: 2 } })
     const third = new ClassicConsumer(coordinator)
     assert.equal(third.rejoin(), ErrorCode.NONE)
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.equal(coordinator.group()?.type, 'consumer')
   })
 
   test('when a static member leaves temporarily', () => {
-    const { coordinator, first, second, fresh } = mixedGroup({}, 'i')
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const { coordinator, first, second, modern } = mixedGroup({}, 'i')
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.equal(coordinator.group()?.type, 'consumer')
-    settle([first, second])
-    const back = new NewConsumer(coordinator, { instanceId: 'i', memberId: 'new-2' })
-    settle([first, second, back])
-    assert.deepEqual(back.owned, fresh.owned)
+    stabilize([first, second])
+    const back = new ModernConsumer(coordinator, { instanceId: 'i', memberId: 'new-2' })
+    stabilize([first, second, back])
+    assert.deepEqual(back.owned, modern.owned)
   })
 
   test('when all members leave', () => {
-    const { coordinator, first, second, fresh } = mixedGroup()
-    for (const member of [first, second, fresh]) assert.equal(member.leave(), ErrorCode.NONE)
+    const { coordinator, first, second, modern } = mixedGroup()
+    for (const member of [first, second, modern]) assert.equal(member.leave(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Empty' })
   })
 })

@@ -2,18 +2,18 @@ import type { MemberAssignment } from '../../assignors/assign.ts'
 import { consumerProtocolType } from '../../classic/commit-rules.ts'
 import { type GroupMetadata, groupMetadataRecord } from '../../classic/group-metadata.ts'
 import { ProtocolVotes } from '../../classic/protocol-votes.ts'
-import { askForRebalance } from '../../classic/rebalance.ts'
-import { keepMemberFor } from '../../classic/session.ts'
+import { scheduleRebalance } from '../../classic/rebalance.ts'
+import { renewSessionFor } from '../../classic/session.ts'
 import { fitInOneBatch } from '../../offsets/record-size.ts'
+import type { ResultBuilder } from '../../result-builder.ts'
 import type { GroupsState } from '../../state.ts'
-import type { Turn } from '../../turn.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
-import { type ConsumerMember, isReconciledTo, speaksClassic } from '../consumer-member.ts'
-import { endDeadlines } from '../sessions.ts'
+import { type ConsumerMember, isReconciledTo, usesClassicProtocol } from '../consumer-member.ts'
+import { cancelMemberDeadlines } from '../sessions.ts'
 import { assignmentBytes, classicOf } from './assignment.ts'
 
 /** A member that remains after the downgrade. Its target assignment becomes its classic assignment. */
-interface Heir {
+interface RemainingMember {
   readonly member: ConsumerMember
   readonly target: MemberAssignment
 }
@@ -23,11 +23,16 @@ interface Heir {
  * (GroupMetadataManager.consumerGroupFenceMembers). Returns true if it did; `result` then holds all records, and the caller must write no
  * more. `result` must not already contain changes to `group`.
  */
-export function maybeDowngradeWithout(state: GroupsState, turn: Turn, group: ConsumerGroup, gone: ReadonlySet<string>): boolean {
-  const heirs = [...group.members.values()]
-    .filter(({ memberId }) => !gone.has(memberId))
+export function maybeDowngradeWithout(
+  state: GroupsState,
+  result: ResultBuilder,
+  group: ConsumerGroup,
+  removed: ReadonlySet<string>,
+): boolean {
+  const remaining = [...group.members.values()]
+    .filter(({ memberId }) => !removed.has(memberId))
     .map((member) => ({ member, target: group.target(member.memberId) }))
-  return mayDowngrade(state, heirs) && becomeClassic(state, turn, group, heirs, true) !== null
+  return mayDowngrade(state, remaining) && becomeClassic(state, result, group, remaining, true) !== null
 }
 
 /**
@@ -38,59 +43,59 @@ export function maybeDowngradeWithout(state: GroupsState, turn: Turn, group: Con
  */
 export function maybeDowngradeReplacing(
   state: GroupsState,
-  turn: Turn,
+  result: ResultBuilder,
   group: ConsumerGroup,
   { old, joined, isStale }: { readonly old: ConsumerMember; readonly joined: ConsumerMember; readonly isStale: boolean },
 ): GroupMetadata | null {
-  if (speaksClassic(old)) return null
+  if (usesClassicProtocol(old)) return null
   const others = [...group.members.values()].filter(({ memberId }) => memberId !== old.memberId)
-  const heirs = others.map((member) => ({ member, target: group.target(member.memberId) }))
-  heirs.push({ member: joined, target: group.target(old.memberId) })
-  if (!mayDowngrade(state, heirs)) return null
-  const isSettled = group.groupEpoch === group.assignmentEpoch && others.every((member) => isReconciledTo(member, group.assignmentEpoch))
-  return becomeClassic(state, turn, group, heirs, isStale || !isSettled)
+  const remaining = others.map((member) => ({ member, target: group.target(member.memberId) }))
+  remaining.push({ member: joined, target: group.target(old.memberId) })
+  if (!mayDowngrade(state, remaining)) return null
+  const isReconciled = group.groupEpoch === group.assignmentEpoch && others.every((member) => isReconciledTo(member, group.assignmentEpoch))
+  return becomeClassic(state, result, group, remaining, isStale || !isReconciled)
 }
 
 /** An empty group is not downgraded (GroupMetadataManager.validateOnlineDowngradeWithFencedMembers). */
-function mayDowngrade({ world }: GroupsState, heirs: readonly Heir[]): boolean {
-  const { groupConsumerMigrationPolicy: policy, groupMaxSize } = world.settings
+function mayDowngrade({ deps }: GroupsState, remaining: readonly RemainingMember[]): boolean {
+  const { groupConsumerMigrationPolicy: policy, groupMaxSize } = deps.settings
   if (policy !== 'downgrade' && policy !== 'bidirectional') return false
-  return heirs.length > 0 && heirs.length <= groupMaxSize && heirs.every(({ member }) => speaksClassic(member))
+  return remaining.length > 0 && remaining.length <= groupMaxSize && remaining.every(({ member }) => usesClassicProtocol(member))
 }
 
 /** Returns null if the records do not fit in one batch or the members have no protocol in common. */
 function becomeClassic(
   state: GroupsState,
-  turn: Turn,
+  result: ResultBuilder,
   group: ConsumerGroup,
-  heirs: readonly Heir[],
+  remaining: readonly RemainingMember[],
   needsRebalance: boolean,
 ): GroupMetadata | null {
   const { groupId } = group
-  const metadata = classicMetadata(state, group, heirs)
+  const metadata = classicMetadata(state, group, remaining)
   if (metadata === null) return null
   // A record without a leader marks the generation as unassigned, so the next coordinator rebalances if this one fails first
   const written = needsRebalance ? { ...metadata, leader: null } : metadata
   const records = [...group.tombstones(), groupMetadataRecord(groupId, written)]
-  if (!fitInOneBatch(records, state.world.settings.recordBatchBytesMax)) return null
-  turn.write(...records)
-  for (const memberId of group.members.keys()) endDeadlines(state, groupId, memberId)
-  for (const { member } of heirs) keepMemberFor(state, turn.now, groupId, member.memberId, classicOf(member).sessionTimeoutMs)
-  if (needsRebalance) askForRebalance(state, turn, groupId)
+  if (!fitInOneBatch(records, state.deps.settings.recordBatchBytesMax)) return null
+  result.write(...records)
+  for (const memberId of group.members.keys()) cancelMemberDeadlines(state, groupId, memberId)
+  for (const { member } of remaining) renewSessionFor(state, result.now, groupId, member.memberId, classicOf(member).sessionTimeoutMs)
+  if (needsRebalance) scheduleRebalance(state, result, groupId)
   return metadata
 }
 
 /** The group epoch becomes the generation (ClassicGroup.fromConsumerGroup). */
-function classicMetadata({ world }: GroupsState, group: ConsumerGroup, heirs: readonly Heir[]): GroupMetadata | null {
-  const protocol = protocolOfAll(heirs)
+function classicMetadata({ deps }: GroupsState, group: ConsumerGroup, remaining: readonly RemainingMember[]): GroupMetadata | null {
+  const protocol = protocolOfAll(remaining)
   if (protocol === null) return null
   return {
     protocolType: consumerProtocolType,
     generation: group.groupEpoch,
     protocol,
-    leader: heirs[0]?.member.memberId ?? null,
-    currentStateTimestamp: world.wallTime(),
-    members: heirs.map(({ member, target }) => {
+    leader: remaining[0]?.member.memberId ?? null,
+    currentStateTimestamp: deps.wallTime(),
+    members: remaining.map(({ member, target }) => {
       const { sessionTimeoutMs, supportedProtocols } = classicOf(member)
       const subscription = supportedProtocols.find(({ name }) => name === protocol)?.metadata ?? Buffer.alloc(0)
       return {
@@ -101,16 +106,16 @@ function classicMetadata({ world }: GroupsState, group: ConsumerGroup, heirs: re
         rebalanceTimeout: member.rebalanceTimeoutMs,
         sessionTimeout: sessionTimeoutMs,
         subscription,
-        assignment: assignmentBytes(world.topics, target, subscription),
+        assignment: assignmentBytes(deps.topics, target, subscription),
       }
     }),
   }
 }
 
 /** JoinGroup ensures a common protocol, but a log written by another implementation may not have one. */
-function protocolOfAll(heirs: readonly Heir[]): string | null {
+function protocolOfAll(remaining: readonly RemainingMember[]): string | null {
   const votes = new ProtocolVotes()
-  const voters = heirs.map(({ member }) => ({ protocols: classicOf(member).supportedProtocols }))
+  const voters = remaining.map(({ member }) => ({ protocols: classicOf(member).supportedProtocols }))
   for (const voter of voters) votes.add(voter)
   const [first] = voters
   return first !== undefined && votes.anyCommon(first.protocols, voters.length) ? votes.select(voters, voters.length) : null

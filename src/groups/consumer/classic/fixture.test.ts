@@ -3,8 +3,8 @@ import type { Ticket } from '../../../base/machine.ts'
 import { Prng } from '../../../base/prng.ts'
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import type { ApiCommand, GroupApi, GroupReply, GroupRequest, GroupResponse } from '../../commands.ts'
-import type { AnyGroup } from '../../group.ts'
 import { GroupStateMachine } from '../../group-state-machine.ts'
+import type { AnyGroup } from '../../group.ts'
 import type { GroupRecord } from '../../records/fact.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../records/record-bytes.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../settings.ts'
@@ -41,23 +41,23 @@ interface Options {
 /** Runs the full `GroupStateMachine` as its host does: it decides, replays the encoded records, and keeps a fake clock. */
 export class Coordinator {
   readonly log: GroupRecord[] = []
-  readonly ledger: GroupStateMachine
+  readonly stateMachine: GroupStateMachine
   readonly options: Options
   topics: readonly GroupTopic[]
   now: Millis = 1_000
   wall: Timestamp = 1_700_000_000_000
-  private readonly answers = new Map<Ticket, GroupReply>()
+  private readonly replies = new Map<Ticket, GroupReply>()
   private lastTicket = 0
 
   constructor(options: Options = {}) {
     this.options = options
     this.topics = options.topics ?? [topic('orders', 4)]
-    this.ledger = new GroupStateMachine(this.world())
+    this.stateMachine = new GroupStateMachine(this.deps())
     for (const record of options.log ?? []) this.replay(record)
-    this.carryOut(this.ledger.decide(this.now, this.ticket(), { api: 'activate' }))
+    this.applyDecision(this.stateMachine.decide(this.now, this.ticket(), { api: 'activate' }))
   }
 
-  private world(): GroupsWorld {
+  private deps(): GroupsWorld {
     const random = new Prng(11 + (this.options.log?.length ?? 0))
     const uuid = (): Uuid => random.uuid()
     const find = (wanted: (it: GroupTopic) => boolean): GroupTopic | undefined => this.topics.find(wanted)
@@ -81,40 +81,40 @@ export class Coordinator {
 
   private replay(record: GroupRecord): void {
     this.log.push(record)
-    this.ledger.replay(record)
+    this.stateMachine.replay(record)
   }
 
-  private carryOut({ records, answers }: ReturnType<GroupStateMachine['wake']>): void {
+  private applyDecision({ records, answers }: ReturnType<GroupStateMachine['wake']>): void {
     for (const record of records) this.replay(readBack(record as GroupRecord))
     for (const { to, reply } of answers) {
-      assert.ok(!this.answers.has(to), `ticket ${to} got two responses`)
-      this.answers.set(to, reply)
+      assert.ok(!this.replies.has(to), `ticket ${to} got two responses`)
+      this.replies.set(to, reply)
     }
   }
 
-  ask<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>): Ticket {
+  send<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>): Ticket {
     const ticket = this.ticket()
     const command = { api, request, context: { version, clientId: 'client', clientHost: '/10.0.0.1' } } as ApiCommand
-    this.carryOut(this.ledger.decide(this.now, ticket, command))
+    this.applyDecision(this.stateMachine.decide(this.now, ticket, command))
     return ticket
   }
 
   /** Null while the response is pending. */
-  answer<K extends GroupApi>(_api: K, ticket: Ticket): GroupResponse<K> | null {
-    return (this.answers.get(ticket)?.response ?? null) as GroupResponse<K> | null
+  responseFor<K extends GroupApi>(_api: K, ticket: Ticket): GroupResponse<K> | null {
+    return (this.replies.get(ticket)?.response ?? null) as GroupResponse<K> | null
   }
 
-  asked<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>): GroupResponse<K> {
-    const response = this.answer(api, this.ask(api, version, request))
+  call<K extends GroupApi>(api: K, version: number, request: GroupRequest<K>): GroupResponse<K> {
+    const response = this.responseFor(api, this.send(api, version, request))
     assert.ok(response !== null, `the ${api} response is still pending`)
     return response
   }
 
   /** Advances the clock and runs each deadline at its time. */
-  pass(ms: Millis): void {
+  advance(ms: Millis): void {
     const until = this.now + ms
     for (let count = 0; count < 10_000; count += 1) {
-      const at = this.ledger.wakeAt()
+      const at = this.stateMachine.wakeAt()
       if (at > until) {
         this.wall += until - this.now
         this.now = until
@@ -122,14 +122,16 @@ export class Coordinator {
       }
       this.wall += Math.max(at - this.now, 0)
       this.now = Math.max(at, this.now)
-      this.carryOut(this.ledger.wake(this.now))
+      this.applyDecision(this.stateMachine.wake(this.now))
     }
     assert.fail('deadlines keep firing without end')
   }
 
   setTopics(...topics: readonly GroupTopic[]): void {
     this.topics = topics
-    this.carryOut(this.ledger.decide(this.now, this.ticket(), { api: 'topicsChanged', names: new Set(topics.map(({ name }) => name)) }))
+    this.applyDecision(
+      this.stateMachine.decide(this.now, this.ticket(), { api: 'topicsChanged', names: new Set(topics.map(({ name }) => name)) }),
+    )
   }
 
   /** A new coordinator that loads the same log. */
@@ -141,7 +143,7 @@ export class Coordinator {
 
   /** The group as ListGroups reports it. */
   group(groupId = 'g'): Pick<AnyGroup, 'type' | 'stateName'> | null {
-    const response = this.asked('listGroups', 5, { statesFilter: [], typesFilter: [] })
+    const response = this.call('listGroups', 5, { statesFilter: [], typesFilter: [] })
     const found = response.groups.find((it) => it.groupId === groupId)
     if (found === undefined) return null
     return { type: found.groupType as AnyGroup['type'], stateName: found.groupState ?? '' }

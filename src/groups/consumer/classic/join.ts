@@ -1,24 +1,24 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { noMemberId, refuseJoin, waitingOf } from '../../classic/answers.ts'
 import { consumerProtocolType } from '../../classic/commit-rules.ts'
-import { joinError, termsOf, versionOfRequiredMemberId } from '../../classic/join.ts'
+import { joinError, joinSettings, versionOfRequiredMemberId } from '../../classic/join.ts'
+import { noMemberId, pendingResponse, refuseJoin } from '../../classic/responses.ts'
 import type { GroupRequest } from '../../commands.ts'
+import type { ResultBuilder, TicketedCommand } from '../../result-builder.ts'
 import type { GroupsState } from '../../state.ts'
 import { type ConsumerProtocolSubscription, parseSubscription } from '../../subscriptions/consumer-protocol.ts'
-import type { Asked, Turn } from '../../turn.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
 import { type ConsumerMember, hasRegex, isSameNames, joinEpoch, newMember, updatedMember } from '../consumer-member.ts'
 import { GroupDraft } from '../group-draft.ts'
-import { replaceMember } from '../joining.ts'
-import { maybeReconcile } from '../reconciling.ts'
-import { hasRevoked, keepMember } from '../sessions.ts'
-import { maybeBumpGroupEpoch, saveMember } from '../subscribing.ts'
+import { replaceMember } from '../membership.ts'
+import { maybeReconcile } from '../reconcile.ts'
+import { cancelRevocationDeadline, renewSession } from '../sessions.ts'
+import { maybeBumpGroupEpoch, saveMember } from '../subscriptions.ts'
 import { maybeAssign } from '../target-assignment.ts'
 import { classicOf, partitionsById, protocolOf } from './assignment.ts'
 import { maybeDowngradeReplacing } from './downgrade.ts'
-import { awaitSync, hasJoined } from './timeouts.ts'
+import { awaitSync, cancelJoinDeadline } from './timeouts.ts'
 
-type Join = Asked<'joinGroup'>
+type Join = TicketedCommand<'joinGroup'>
 
 /** The joining member. */
 interface Joiner {
@@ -33,26 +33,23 @@ interface Joiner {
  * subscription show what it has revoked, and it is reconciled towards its target. It gets an immediate response as a follower, with its
  * member epoch as the generation, and then fetches its assignment with SyncGroup.
  */
-export function join(state: GroupsState, turn: Turn, group: ConsumerGroup, asked: Join): void {
-  const { request, context } = asked
-  const invalid = joinError(state.world.settings, request)
-  if (invalid !== ErrorCode.NONE) return refuseJoin(turn, waitingOf(asked), invalid, request.memberId)
+export function join(state: GroupsState, result: ResultBuilder, group: ConsumerGroup, command: Join): void {
+  const { request, context } = command
+  const invalid = joinError(state.deps.settings, request)
+  if (invalid !== ErrorCode.NONE) return refuseJoin(result, pendingResponse(command), invalid, request.memberId)
   const error = errorOf(state, group, request)
-  if (error !== ErrorCode.NONE) return refuseJoin(turn, waitingOf(asked), error, noMemberId)
-  const memberId = request.memberId === noMemberId ? state.world.entropy.uuid() : request.memberId
+  if (error !== ErrorCode.NONE) return refuseJoin(result, pendingResponse(command), error, noMemberId)
+  const memberId = request.memberId === noMemberId ? state.deps.entropy.uuid() : request.memberId
   const mustKnowId = context.version >= versionOfRequiredMemberId && request.groupInstanceId === null
-  if (mustKnowId && request.memberId === noMemberId) return refuseJoin(turn, waitingOf(asked), ErrorCode.MEMBER_ID_REQUIRED, memberId)
+  if (mustKnowId && request.memberId === noMemberId)
+    return refuseJoin(result, pendingResponse(command), ErrorCode.MEMBER_ID_REQUIRED, memberId)
   const joiner = joinerOf(group, request, memberId)
-  if (typeof joiner === 'number') return refuseJoin(turn, waitingOf(asked), joiner, noMemberId)
-  joinWith(state, turn, group, asked, joiner)
+  if (typeof joiner === 'number') return refuseJoin(result, pendingResponse(command), joiner, noMemberId)
+  joinWith(state, result, group, command, joiner)
 }
 
-function errorOf(
-  { world }: GroupsState,
-  group: ConsumerGroup,
-  { memberId, protocolType, protocols }: GroupRequest<'joinGroup'>,
-): ErrorCode {
-  const { groupConsumerMigrationPolicy, groupConsumerMaxSize } = world.settings
+function errorOf({ deps }: GroupsState, group: ConsumerGroup, { memberId, protocolType, protocols }: GroupRequest<'joinGroup'>): ErrorCode {
+  const { groupConsumerMigrationPolicy, groupConsumerMaxSize } = deps.settings
   if (groupConsumerMigrationPolicy === 'disabled') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   if (group.members.size >= groupConsumerMaxSize && !group.members.has(memberId)) return ErrorCode.GROUP_MAX_SIZE_REACHED
   const isCommon = protocols.some(({ name }) => (group.classicMembersByProtocol.get(name) ?? 0) === group.classicMemberCount)
@@ -74,41 +71,41 @@ function joinerOf(group: ConsumerGroup, request: GroupRequest<'joinGroup'>, memb
   return { memberId, replaces: owner ?? null, subscription }
 }
 
-function joinWith(state: GroupsState, turn: Turn, group: ConsumerGroup, asked: Join, joiner: Joiner): void {
+function joinWith(state: GroupsState, result: ResultBuilder, group: ConsumerGroup, command: Join, joiner: Joiner): void {
   const { memberId, replaces } = joiner
   const before =
     replaces === null
       ? (group.members.get(memberId) ?? newMember(memberId))
       : { ...replaces, memberId, memberEpoch: joinEpoch, previousMemberEpoch: joinEpoch }
-  const updated = updatedWith(before, asked, joiner.subscription)
+  const updated = updatedWith(before, command, joiner.subscription)
   if (replaces !== null) {
     const isStale = hasRegex(replaces) || !isSameNames(replaces.subscribedTopicNames, updated.subscribedTopicNames)
-    const metadata = maybeDowngradeReplacing(state, turn, group, { old: replaces, joined: updated, isStale })
-    if (metadata !== null) return answer(turn, asked, memberId, metadata.generation, metadata.protocol)
+    const metadata = maybeDowngradeReplacing(state, result, group, { old: replaces, joined: updated, isStale })
+    if (metadata !== null) return respond(result, command, memberId, metadata.generation, metadata.protocol)
   }
-  const draft = new GroupDraft(state, turn, group)
+  const draft = new GroupDraft(state, result, group)
   if (replaces !== null) replaceMember(draft, replaces, memberId)
   const { subscription, needsTarget } = saveMember(draft, before, updated)
   maybeBumpGroupEpoch(draft, needsTarget)
   maybeAssign(draft)
-  const owned = [...partitionsById(state.world.topics, joiner.subscription.ownedPartitions)].map(([topicId, partitions]) => ({
+  const owned = [...partitionsById(state.deps.topics, joiner.subscription.ownedPartitions)].map(([topicId, partitions]) => ({
     topicId,
     partitions,
   }))
   const member = maybeReconcile(draft, updated, { owned, subscriptionChanged: subscription })
-  hasJoined(state, group.groupId, memberId)
+  cancelJoinDeadline(state, group.groupId, memberId)
   // The member may have used the consumer protocol until now, so cancel its revocation deadline
-  hasRevoked(state, group.groupId, memberId)
-  keepMember(state, turn, group.groupId, member)
-  awaitSync(state, turn, group.groupId, member)
-  answer(turn, asked, memberId, member.memberEpoch, protocolOf(classicOf(member)).name)
+  cancelRevocationDeadline(state, group.groupId, memberId)
+  renewSession(state, result, group.groupId, member)
+  awaitSync(state, result, group.groupId, member)
+  respond(result, command, memberId, member.memberEpoch, protocolOf(classicOf(member)).name)
 }
 
-function updatedWith(before: ConsumerMember, asked: Join, subscription: ConsumerProtocolSubscription): ConsumerMember {
-  const { protocols, rebalanceTimeoutMs, sessionTimeoutMs } = termsOf(asked)
-  const { clientId, clientHost } = asked.context
+function updatedWith(before: ConsumerMember, command: Join, subscription: ConsumerProtocolSubscription): ConsumerMember {
+  const { protocols, rebalanceTimeoutMs, sessionTimeoutMs } = joinSettings(command)
+  const { clientId, clientHost } = command.context
   return updatedMember(before, {
-    instanceId: asked.request.groupInstanceId,
+    instanceId: command.request.groupInstanceId,
     rackId: subscription.rackId,
     rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs,
     serverAssignor: null,
@@ -120,8 +117,8 @@ function updatedWith(before: ConsumerMember, asked: Join, subscription: Consumer
   })
 }
 
-function answer(turn: Turn, { ticket }: Join, memberId: string, generationId: number, protocolName: string | null): void {
-  turn.answer(ticket, {
+function respond(result: ResultBuilder, { ticket }: Join, memberId: string, generationId: number, protocolName: string | null): void {
+  result.respond(ticket, {
     api: 'joinGroup',
     response: {
       errorCode: ErrorCode.NONE,

@@ -1,7 +1,7 @@
 import type { Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
-import { type ConsumerMember, speaksClassic } from '../consumer-member.ts'
+import { type ConsumerMember, usesClassicProtocol } from '../consumer-member.ts'
 
 /** The sender of a classic-protocol request. */
 export interface ClassicCaller {
@@ -29,7 +29,7 @@ export function memberOf(
 export function memberInGeneration(group: ConsumerGroup, caller: ClassicCaller): ConsumerMember | ErrorCode {
   const member = memberOf(group, caller)
   if (typeof member === 'number') return member
-  if (!speaksClassic(member)) return ErrorCode.UNKNOWN_MEMBER_ID
+  if (!usesClassicProtocol(member)) return ErrorCode.UNKNOWN_MEMBER_ID
   return caller.generationId === member.memberEpoch ? member : ErrorCode.ILLEGAL_GENERATION
 }
 

@@ -5,7 +5,7 @@ import { Prng } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MigrationPolicy } from '../../settings.ts'
 import { writeAssignment } from '../../subscriptions/consumer-protocol.ts'
-import { ClassicConsumer, NewConsumer } from './clients.test.ts'
+import { ClassicConsumer, ModernConsumer } from './clients.test.ts'
 import { Coordinator, topic } from './fixture.test.ts'
 
 const partitionCount = 6
@@ -91,11 +91,11 @@ function share(at: number, members: number): number[] {
 }
 
 /** A consumer-protocol consumer that rejoins after any error. */
-class FreshConsumer {
-  readonly client: NewConsumer
+class RejoiningConsumer {
+  readonly client: ModernConsumer
 
   constructor(coordinator: Coordinator, memberId: string, instanceId: string | null) {
-    this.client = new NewConsumer(coordinator, { memberId, instanceId })
+    this.client = new ModernConsumer(coordinator, { memberId, instanceId })
   }
 
   get owned(): readonly string[] {
@@ -114,13 +114,13 @@ class FreshConsumer {
   }
 }
 
-type Consumer = EagerConsumer | FreshConsumer
+type Consumer = EagerConsumer | RejoiningConsumer
 
 class Run {
   readonly prng: Prng
   coordinator: Coordinator
   consumers: Consumer[] = []
-  private made = 0
+  private created = 0
   readonly types = new Set<string>()
 
   constructor(seed: number) {
@@ -140,24 +140,24 @@ class Run {
       consumer.step()
       this.check()
     }
-    this.coordinator.pass(stepMs)
+    this.coordinator.advance(stepMs)
     this.check()
   }
 
   private changeMembers(): void {
     if (this.consumers.length < 5 && this.prng.chance(0.6)) return this.add()
-    const gone = this.consumers.splice(this.prng.below(this.consumers.length), 1)
+    const removed = this.consumers.splice(this.prng.below(this.consumers.length), 1)
     // Otherwise the consumer crashes and its session expires
-    if (this.prng.chance(0.6)) for (const consumer of gone) consumer.leave()
+    if (this.prng.chance(0.6)) for (const consumer of removed) consumer.leave()
   }
 
   private add(): void {
-    this.made += 1
+    this.created += 1
     const instanceId = this.freeInstance()
     this.consumers.push(
       this.prng.chance(0.5)
         ? new EagerConsumer(this.coordinator, instanceId)
-        : new FreshConsumer(this.coordinator, `fresh-${this.made}`, instanceId),
+        : new RejoiningConsumer(this.coordinator, `fresh-${this.created}`, instanceId),
     )
   }
 
@@ -194,14 +194,14 @@ class Run {
   }
 
   /** Runs without membership changes, and checks that every partition ends up with an owner. */
-  settle(): void {
+  stabilize(): void {
     if (this.consumers.length === 0) this.add()
     for (let round = 0; round < 120; round++) {
       for (const consumer of this.consumers) {
         consumer.step()
         this.check()
       }
-      this.coordinator.pass(stepMs)
+      this.coordinator.advance(stepMs)
     }
     assert.equal(this.consumers.flatMap((consumer) => consumer.owned).length, partitionCount)
   }
@@ -213,7 +213,7 @@ test('under member churn, crashes and failovers with both protocols, no partitio
     const run = new Run(seed)
     try {
       for (let step = 0; step < 60; step++) run.step()
-      run.settle()
+      run.stabilize()
     } catch (error) {
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.stack : ''}`, { cause: error })
     }

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MigrationPolicy } from '../../settings.ts'
 import { writeAssignment } from '../../subscriptions/consumer-protocol.ts'
-import { allOrders, ClassicConsumer, classicGroup, NewConsumer, ownedBy, settle } from './clients.test.ts'
+import { allOrders, ClassicConsumer, classicGroup, ModernConsumer, ownedBy, stabilize } from './clients.test.ts'
 import { Coordinator, settings, topic } from './fixture.test.ts'
 
 function classics(coordinator: Coordinator, count = 2): ClassicConsumer[] {
@@ -18,55 +18,55 @@ describe('a classic group is upgraded to a consumer group', () => {
     const members = classics(coordinator)
     const owned = members.map((member) => member.owned)
     const generation = members[0]?.generationId ?? 0
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Reconciling' })
-    assert.ok(fresh.memberEpoch > generation)
-    assert.deepEqual(fresh.owned, [])
+    assert.ok(modern.memberEpoch > generation)
+    assert.deepEqual(modern.owned, [])
     assert.deepEqual(
       members.map((member) => member.owned),
       owned,
     )
     for (const member of members) assert.equal(member.heartbeat(), ErrorCode.REBALANCE_IN_PROGRESS)
-    settle([...members, fresh])
-    assert.deepEqual(ownedBy([...members, fresh]), allOrders)
+    stabilize([...members, modern])
+    assert.deepEqual(ownedBy([...members, modern]), allOrders)
     assert.equal(coordinator.group()?.stateName, 'Stable')
   })
 
   test('in one batch, from which the next coordinator can continue', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
     const next = coordinator.successor()
     assert.equal(next.group()?.type, 'consumer')
-    for (const member of [...members, fresh]) member.coordinator = next
-    settle([...members, fresh])
-    assert.deepEqual(ownedBy([...members, fresh]), allOrders)
+    for (const member of [...members, modern]) member.coordinator = next
+    stabilize([...members, modern])
+    assert.deepEqual(ownedBy([...members, modern]), allOrders)
   })
 
   test('with its static members and their instance ids', () => {
     const coordinator = new Coordinator()
-    const still = new ClassicConsumer(coordinator, { instanceId: 'i' })
-    classicGroup(coordinator, [still])
-    const fresh = new NewConsumer(coordinator)
-    settle([fresh, still])
-    const upgraded = new NewConsumer(coordinator, { instanceId: 'i', memberId: 'upgraded' })
-    settle([fresh, upgraded])
-    assert.deepEqual(upgraded.owned, still.owned)
-    assert.equal(still.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
+    const staticMember = new ClassicConsumer(coordinator, { instanceId: 'i' })
+    classicGroup(coordinator, [staticMember])
+    const modern = new ModernConsumer(coordinator)
+    stabilize([modern, staticMember])
+    const upgraded = new ModernConsumer(coordinator, { instanceId: 'i', memberId: 'upgraded' })
+    stabilize([modern, upgraded])
+    assert.deepEqual(upgraded.owned, staticMember.owned)
+    assert.equal(staticMember.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
   })
 
   test('when a static member returns with the consumer protocol', () => {
     const coordinator = new Coordinator()
-    const still = new ClassicConsumer(coordinator, { instanceId: 'i' })
+    const staticMember = new ClassicConsumer(coordinator, { instanceId: 'i' })
     const other = new ClassicConsumer(coordinator)
-    classicGroup(coordinator, [still, other])
-    const upgraded = new NewConsumer(coordinator, { instanceId: 'i', memberId: 'upgraded' })
+    classicGroup(coordinator, [staticMember, other])
+    const upgraded = new ModernConsumer(coordinator, { instanceId: 'i', memberId: 'upgraded' })
     assert.equal(upgraded.poll(), ErrorCode.NONE)
-    assert.deepEqual(upgraded.owned, still.owned)
-    assert.equal(still.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
-    settle([other, upgraded])
+    assert.deepEqual(upgraded.owned, staticMember.owned)
+    assert.equal(staticMember.heartbeat(), ErrorCode.FENCED_INSTANCE_ID)
+    stabilize([other, upgraded])
     assert.deepEqual(ownedBy([other, upgraded]), allOrders)
   })
 
@@ -76,26 +76,26 @@ describe('a classic group is upgraded to a consumer group', () => {
     const [first, second] = members
     const joiner = new ClassicConsumer(coordinator)
     assert.equal(joiner.startJoin(), null)
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
     const { errorCode, memberId } = joiner.endJoin()
     assert.deepEqual({ errorCode, memberId }, { errorCode: ErrorCode.REBALANCE_IN_PROGRESS, memberId: joiner.memberId })
     assert.equal(joiner.rejoin(), ErrorCode.NONE)
     assert.ok(first !== undefined && second !== undefined)
-    settle([first, second, joiner, fresh])
-    assert.deepEqual(ownedBy([first, second, joiner, fresh]), allOrders)
+    stabilize([first, second, joiner, modern])
+    assert.deepEqual(ownedBy([first, second, joiner, modern]), allOrders)
   })
 
   test('before its first generation', () => {
     const coordinator = new Coordinator()
     const joiner = new ClassicConsumer(coordinator)
     assert.equal(joiner.startJoin(), null)
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
     assert.equal(joiner.endJoin().errorCode, ErrorCode.REBALANCE_IN_PROGRESS)
     assert.equal(joiner.rejoin(), ErrorCode.NONE)
-    settle([joiner, fresh])
-    assert.deepEqual(ownedBy([joiner, fresh]), allOrders)
+    stabilize([joiner, modern])
+    assert.deepEqual(ownedBy([joiner, modern]), allOrders)
   })
 
   test('when all members left during the initial rebalance delay', () => {
@@ -103,26 +103,26 @@ describe('a classic group is upgraded to a consumer group', () => {
     const joiner = new ClassicConsumer(coordinator)
     assert.equal(joiner.startJoin(), null)
     assert.equal(joiner.leave(), ErrorCode.NONE)
-    const fresh = new NewConsumer(coordinator)
-    settle([fresh])
+    const modern = new ModernConsumer(coordinator)
+    stabilize([modern])
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Stable' })
-    coordinator.pass(settings.groupInitialRebalanceDelayMs)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    coordinator.advance(settings.groupInitialRebalanceDelayMs)
+    assert.equal(modern.poll(), ErrorCode.NONE)
   })
 
   test('in CompletingRebalance', () => {
     const coordinator = new Coordinator()
     const [leader, follower] = [new ClassicConsumer(coordinator), new ClassicConsumer(coordinator)]
     for (const consumer of [leader, follower]) assert.equal(consumer.startJoin(), null)
-    coordinator.pass(settings.groupInitialRebalanceDelayMs * 2)
+    coordinator.advance(settings.groupInitialRebalanceDelayMs * 2)
     for (const consumer of [leader, follower]) assert.equal(consumer.endJoin().errorCode, ErrorCode.NONE)
     const sync = follower.sendSync()
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
     assert.equal(follower.takeSync(sync), ErrorCode.REBALANCE_IN_PROGRESS)
     assert.equal(follower.rejoin(), ErrorCode.NONE)
-    settle([leader, follower, fresh])
-    assert.deepEqual(ownedBy([leader, follower, fresh]), allOrders)
+    stabilize([leader, follower, modern])
+    assert.deepEqual(ownedBy([leader, follower, modern]), allOrders)
   })
 
   test('after an abandoned generation, without reassigning partitions that its members still own', () => {
@@ -135,21 +135,21 @@ describe('a classic group is upgraded to a consumer group', () => {
     for (const member of [...members, joiner]) assert.equal(member.endJoin().errorCode, ErrorCode.NONE)
     assert.equal(joiner.leave(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'PreparingRebalance' })
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
-    assert.deepEqual([fresh.owned, ownedBy(members)], [[], allOrders])
-    settle([...members, fresh])
-    assert.deepEqual(ownedBy([...members, fresh]), allOrders)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
+    assert.deepEqual([modern.owned, ownedBy(members)], [[], allOrders])
+    stabilize([...members, modern])
+    assert.deepEqual(ownedBy([...members, modern]), allOrders)
   })
 
   test('and silent members expire after their own session timeouts', () => {
     const coordinator = new Coordinator()
     const members = classics(coordinator)
-    const fresh = new NewConsumer(coordinator)
-    assert.equal(fresh.poll(), ErrorCode.NONE)
-    coordinator.pass(10_001)
-    settle([fresh])
-    assert.deepEqual(fresh.owned, allOrders)
+    const modern = new ModernConsumer(coordinator)
+    assert.equal(modern.poll(), ErrorCode.NONE)
+    coordinator.advance(10_001)
+    stabilize([modern])
+    assert.deepEqual(modern.owned, allOrders)
     for (const member of members) assert.equal(member.heartbeat(), ErrorCode.UNKNOWN_MEMBER_ID)
   })
 
@@ -157,7 +157,7 @@ describe('a classic group is upgraded to a consumer group', () => {
     const coordinator = new Coordinator({ topics: [topic('orders', 4), topic('gone', 1)] })
     const consumer = new ClassicConsumer(coordinator, { topics: ['orders', 'gone'] })
     assert.equal(consumer.startJoin(), null)
-    coordinator.pass(settings.groupInitialRebalanceDelayMs * 2)
+    coordinator.advance(settings.groupInitialRebalanceDelayMs * 2)
     consumer.endJoin()
     const assignedPartitions = [
       { topic: 'orders', partitions: [0, 9, -1, 0] },
@@ -165,15 +165,15 @@ describe('a classic group is upgraded to a consumer group', () => {
     ]
     consumer.takeSync(consumer.sendSync([{ memberId: consumer.memberId, assignment: writeAssignment(3, { assignedPartitions }) }]))
     coordinator.setTopics(topic('orders', 4))
-    const fresh = new NewConsumer(coordinator)
-    settle([fresh, consumer])
-    assert.deepEqual(ownedBy([fresh, consumer]), allOrders)
+    const modern = new ModernConsumer(coordinator)
+    stabilize([modern, consumer])
+    assert.deepEqual(ownedBy([modern, consumer]), allOrders)
   })
 })
 
 describe('a classic group is not upgraded', () => {
   function refused(coordinator: Coordinator): string {
-    const { errorCode, errorMessage } = new NewConsumer(coordinator).send()
+    const { errorCode, errorMessage } = new ModernConsumer(coordinator).send()
     assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
     assert.equal(coordinator.group()?.type, 'classic')
     return errorMessage ?? ''
@@ -196,7 +196,7 @@ describe('a classic group is not upgraded', () => {
 
   test('when its members are not consumers', () => {
     const coordinator = new Coordinator()
-    coordinator.ask('joinGroup', 3, {
+    coordinator.send('joinGroup', 3, {
       groupId: 'g',
       sessionTimeoutMs: 10_000,
       rebalanceTimeoutMs: 10_000,
@@ -212,7 +212,7 @@ describe('a classic group is not upgraded', () => {
   test("when a member's metadata cannot be parsed", () => {
     const coordinator = new Coordinator()
     const odd = new ClassicConsumer(coordinator, { memberId: '' })
-    const id = coordinator.answer('joinGroup', odd.sendJoin(Buffer.from('x')))?.memberId ?? ''
+    const id = coordinator.responseFor('joinGroup', odd.sendJoin(Buffer.from('x')))?.memberId ?? ''
     odd.memberId = id
     odd.sendJoin(Buffer.from('x'))
     assert.match(refused(coordinator), /the embedded consumer protocol is malformed\.$/)
@@ -222,7 +222,7 @@ describe('a classic group is not upgraded', () => {
     const coordinator = new Coordinator()
     const consumer = new ClassicConsumer(coordinator)
     assert.equal(consumer.startJoin(), null)
-    coordinator.pass(settings.groupInitialRebalanceDelayMs * 2)
+    coordinator.advance(settings.groupInitialRebalanceDelayMs * 2)
     consumer.endJoin()
     const assignment = writeAssignment(3, { assignedPartitions: [{ topic: 'orders', partitions: [0] }], userData: Buffer.from('own') })
     assert.equal(consumer.takeSync(consumer.sendSync([{ memberId: consumer.memberId, assignment }])), ErrorCode.NONE)
@@ -236,17 +236,17 @@ describe('an empty group', () => {
     const [only] = classics(coordinator, 1)
     assert.equal(only?.leave(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'Empty' })
-    const fresh = new NewConsumer(coordinator)
-    settle([fresh])
+    const modern = new ModernConsumer(coordinator)
+    stabilize([modern])
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Stable' })
     assert.deepEqual(coordinator.successor().group(), { type: 'consumer', stateName: 'Stable' })
   })
 
   test('becomes a classic group when a classic member joins, under any migration policy', () => {
     const coordinator = new Coordinator({ settings: { groupConsumerMigrationPolicy: 'disabled' } })
-    const fresh = new NewConsumer(coordinator)
-    settle([fresh])
-    assert.equal(fresh.leave(), ErrorCode.NONE)
+    const modern = new ModernConsumer(coordinator)
+    stabilize([modern])
+    assert.equal(modern.leave(), ErrorCode.NONE)
     assert.deepEqual(coordinator.group(), { type: 'consumer', stateName: 'Empty' })
     classics(coordinator)
     assert.deepEqual(coordinator.group(), { type: 'classic', stateName: 'Stable' })

@@ -1,17 +1,17 @@
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MemberAssignment } from '../../assignors/assign.ts'
-import { refuseAllWaiting } from '../../classic/answers.ts'
 import type { ClassicGroup } from '../../classic/classic-group.ts'
 import type { ClassicMember } from '../../classic/classic-member.ts'
+import { failAllPendingRequests } from '../../classic/responses.ts'
+import type { ResultBuilder } from '../../result-builder.ts'
 import type { GroupsState, GroupTopic, GroupTopics } from '../../state.ts'
 import { type ConsumerProtocolSubscription, parseAssignment, parseSubscription } from '../../subscriptions/consumer-protocol.ts'
 import { topicsHash } from '../../subscriptions/topic-hash.ts'
-import type { Turn } from '../../turn.ts'
 import { ConsumerGroup } from '../consumer-group.ts'
-import { type ConsumerMember, newMember, noPartitions, sortedOnce } from '../consumer-member.ts'
+import { type ConsumerMember, newMember, noPartitions, sortedUnique } from '../consumer-member.ts'
 import { GroupDraft } from '../group-draft.ts'
-import { keepMember } from '../sessions.ts'
+import { renewSession } from '../sessions.ts'
 import { ownedAt, partitionsById, withoutEpochs } from './assignment.ts'
 
 /** GROUP_ID_NOT_FOUND, with Kafka's message. */
@@ -28,17 +28,17 @@ interface Embedded {
  * Returns the reason why a non-empty classic group cannot be upgraded, or null if it can (GroupMetadataManager.validateOnlineUpgrade and
  * the exceptions of convertToConsumerGroup). Has no side effects.
  */
-export function upgradeRefused(state: GroupsState, group: ClassicGroup): UpgradeRefused | null {
-  const { groupConsumerMigrationPolicy: policy, groupConsumerMaxSize } = state.world.settings
+export function validateUpgrade(state: GroupsState, group: ClassicGroup): UpgradeRefused | null {
+  const { groupConsumerMigrationPolicy: policy, groupConsumerMaxSize } = state.deps.settings
   const because = (reason: string): UpgradeRefused => ({
     errorMessage: `Cannot upgrade classic group ${group.groupId} to consumer group because ${reason}.`,
   })
   if (policy !== 'upgrade' && policy !== 'bidirectional') return because('online upgrade is disabled')
-  if (!group.isOfConsumers) return because('the group does not use the consumer embedded protocol')
+  if (!group.usesConsumerProtocolType) return because('the group does not use the consumer embedded protocol')
   if (group.members.size > groupConsumerMaxSize) return because('the group size exceeds the consumer group maximum size')
   const protocol = protocolOfMembers(group)
   for (const member of group.members.all()) {
-    const embedded = embeddedOf(state.world.topics, member, protocol)
+    const embedded = embeddedOf(state.deps.topics, member, protocol)
     if (embedded === 'malformed') return because('the embedded consumer protocol is malformed')
     if (embedded === 'custom') {
       const advice = 'Please refer to the documentation or switch to a default assignor before re-attempting the upgrade'
@@ -54,21 +54,21 @@ export function upgradeRefused(state: GroupsState, group: ClassicGroup): Upgrade
  * Pending joins and syncs get REBALANCE_IN_PROGRESS, so those members rejoin the consumer group. The caller must check `validateUpgrade`
  * first.
  */
-export function upgradeToConsumerGroup(state: GroupsState, turn: Turn, group: ClassicGroup): GroupDraft {
+export function upgradeToConsumerGroup(state: GroupsState, result: ResultBuilder, group: ClassicGroup): GroupDraft {
   const { groupId, generationId } = group
-  const { topics } = state.world
+  const { topics } = state.deps
   const protocol = protocolOfMembers(group)
   const members = [...group.members.all()].map((member) => convertedMember(topics, group, member, protocol))
-  refuseAllWaiting(turn, group, ErrorCode.REBALANCE_IN_PROGRESS)
-  turn.write(...group.tombstones())
-  const draft = new GroupDraft(state, turn, new ConsumerGroup(groupId))
+  failAllPendingRequests(result, group, ErrorCode.REBALANCE_IN_PROGRESS)
+  result.write(...group.tombstones())
+  const draft = new GroupDraft(state, result, new ConsumerGroup(groupId))
   for (const member of members) draft.putMember(member)
   draft.setEpoch(generationId, topicsHash(subscribedTopics(topics, members)))
   for (const { memberId, assigned } of members) draft.putTarget(memberId, withoutEpochs(assigned))
   draft.setAssignmentEpoch(generationId, 0)
   for (const member of members) {
     draft.putCurrentAssignment(member)
-    keepMember(state, turn, groupId, member)
+    renewSession(state, result, groupId, member)
   }
   return draft
 }
@@ -107,7 +107,7 @@ function convertedMember(topics: GroupTopics, group: ClassicGroup, member: Class
     rackId: subscription.rackId,
     clientId: member.clientId,
     clientHost: member.clientHost,
-    subscribedTopicNames: sortedOnce(subscription.topics),
+    subscribedTopicNames: sortedUnique(subscription.topics),
     rebalanceTimeoutMs: member.rebalanceTimeoutMs,
     classicMemberMetadata: { sessionTimeoutMs, supportedProtocols: protocols },
     memberEpoch: group.generationId,

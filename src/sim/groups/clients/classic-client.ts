@@ -1,11 +1,11 @@
 import type { Millis } from '../../../base/units.ts'
-import { writeAssignment, writeSubscription, parseSubscription } from '../../../groups/subscriptions/consumer-protocol.ts'
+import { parseSubscription, writeAssignment, writeSubscription } from '../../../groups/subscriptions/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { assignedIn, type PartitionKey, partitionKey } from '../shadow.ts'
 import { isOfCoordinator } from './coordinator-errors.ts'
 import type { Link, Response } from './link.ts'
-import { type Member, type MemberWorld, restartMinMs, type Signature } from './member.ts'
+import { type Member, type MemberDeps, type MemberIdentity, restartMinMs } from './member.ts'
 import { OffsetsClient } from './offsets-client.ts'
-import { assignedIn, type PartitionKey, partitionKey } from '../shadow.ts'
 
 type State = 'down' | 'joining' | 'syncing' | 'stable' | 'leaving'
 
@@ -14,7 +14,7 @@ const protocolName = 'range'
 const joinVersions = [5, 7, 9]
 const joinVersionOfStatics = 9
 /** A JoinGroup response arrives when the rebalance ends. The request timeout is the longest rebalance plus this margin. */
-const joinPatienceMs: Millis = 1_000
+const joinTimeoutMarginMs: Millis = 1_000
 
 export interface ClassicClientOptions {
   readonly groupId: string
@@ -43,17 +43,17 @@ export class ClassicClient implements Member {
   private round = 0
   private readonly version: number
   private readonly offsets: OffsetsClient
-  private readonly world: MemberWorld
+  private readonly deps: MemberDeps
 
-  constructor(link: Link, options: ClassicClientOptions, world: MemberWorld) {
+  constructor(link: Link, options: ClassicClientOptions, deps: MemberDeps) {
     this.link = link
     this.groupId = options.groupId
     this.instanceId = options.instanceId
     this.topics = options.topics
-    this.world = world
+    this.deps = deps
     // Static members use version 9. Before that, a returning leader does not learn that it leads, so no member watches the topics (KIP-814)
-    this.version = options.instanceId === null ? world.scheduler.random.pick(joinVersions) : joinVersionOfStatics
-    this.offsets = new OffsetsClient(this.groupId, link, world)
+    this.version = options.instanceId === null ? deps.scheduler.random.pick(joinVersions) : joinVersionOfStatics
+    this.offsets = new OffsetsClient(this.groupId, link, deps)
   }
 
   get name(): string {
@@ -64,7 +64,7 @@ export class ClassicClient implements Member {
     return this.generation
   }
 
-  get isIn(): boolean {
+  get isActive(): boolean {
     return this.state !== 'down' && this.state !== 'leaving'
   }
 
@@ -78,20 +78,20 @@ export class ClassicClient implements Member {
   }
 
   start(): void {
-    this.link.actor.rise()
-    this.forgetAll()
+    this.link.actor.restart()
+    this.reset()
     this.state = 'joining'
     this.commitSometimes()
     this.join()
   }
 
   crash(): void {
-    this.link.actor.die()
-    this.forgetAll()
+    this.link.actor.crash()
+    this.reset()
     this.state = 'down'
   }
 
-  private forgetAll(): void {
+  private reset(): void {
     this.own(nothing)
     this.round += 1
     this.memberId = ''
@@ -101,9 +101,9 @@ export class ClassicClient implements Member {
   }
 
   private own(partitions: ReadonlySet<PartitionKey>): void {
-    this.world.ownership.set(this.groupId, this.memberId, nothing)
+    this.deps.ownership.set(this.groupId, this.memberId, nothing)
     this.owned = partitions
-    this.world.ownership.set(this.groupId, this.memberId, new Set(this.known(partitions)))
+    this.deps.ownership.set(this.groupId, this.memberId, new Set(this.known(partitions)))
   }
 
   private become(memberId: string): void {
@@ -114,22 +114,22 @@ export class ClassicClient implements Member {
   }
 
   leave(): void {
-    if (!this.isIn) return
+    if (!this.isActive) return
     this.own(nothing)
     this.round += 1
     this.state = 'leaving'
     const members = [{ memberId: this.memberId, groupInstanceId: this.instanceId }]
     const gone = (): void => this.crash()
     if (this.memberId === '') return gone()
-    this.world.scheduler.tell(`${this.name} leaves`)
+    this.deps.scheduler.trace(`${this.name} leaves`)
     this.link.call({ api: 'leaveGroup', version: 4, request: { groupId: this.groupId, members } }, gone)
   }
 
   // --- JoinGroup ---
 
   private rejoin(): void {
-    if (!this.isIn) return
-    if (this.state === 'stable' && this.world.scheduler.random.chance(0.3)) this.commit()
+    if (!this.isActive) return
+    if (this.state === 'stable' && this.deps.scheduler.random.chance(0.3)) this.commit()
     this.own(nothing)
     this.round += 1
     this.state = 'joining'
@@ -144,18 +144,18 @@ export class ClassicClient implements Member {
     this.round += 1
     this.state = 'joining'
     const { round, version } = this
-    const { options, scheduler } = this.world
-    const timeoutMs = options.rebalanceTimeoutMs + options.initialRebalanceDelayMs + joinPatienceMs
-    scheduler.tell(`${this.name} joins ${this.groupId} as '${this.memberId}'`)
-    this.link.call({ api: 'joinGroup', version, request: this.joinRequest(), timeoutMs }, (answer) => {
+    const { options, scheduler } = this.deps
+    const timeoutMs = options.rebalanceTimeoutMs + options.initialRebalanceDelayMs + joinTimeoutMarginMs
+    scheduler.trace(`${this.name} joins ${this.groupId} as '${this.memberId}'`)
+    this.link.call({ api: 'joinGroup', version, request: this.joinRequest(), timeoutMs }, (received) => {
       if (round !== this.round) return
-      if (answer === null) return this.rejoin()
-      this.joined(answer.response)
+      if (received === null) return this.rejoin()
+      this.joined(received.response)
     })
   }
 
   private joinRequest() {
-    const { options } = this.world
+    const { options } = this.deps
     const metadata = writeSubscription(1, { topics: [...this.topics], userData: null, ownedPartitions: [] })
     return {
       groupId: this.groupId,
@@ -171,7 +171,7 @@ export class ClassicClient implements Member {
   private joined(response: Response<'joinGroup'>): void {
     const { errorCode } = response
     if (errorCode === ErrorCode.NONE) return this.sync(response)
-    this.world.scheduler.tell(`${this.name} gets JoinGroup error ${errorCode}`)
+    this.deps.scheduler.trace(`${this.name} gets JoinGroup error ${errorCode}`)
     if (errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
       this.become(response.memberId)
       return this.join()
@@ -197,9 +197,9 @@ export class ClassicClient implements Member {
 
   /** Restarts after FENCED_INSTANCE_ID, as an operator would. The only possible cause is a delayed request from an earlier incarnation. */
   private restart(): void {
-    this.world.scheduler.tell(`${this.name} is fenced and restarts`)
+    this.deps.scheduler.trace(`${this.name} is fenced and restarts`)
     this.crash()
-    this.link.actor.rise()
+    this.link.actor.restart()
     this.state = 'joining'
     this.commitSometimes()
     this.link.after(restartMinMs, () => this.join())
@@ -212,7 +212,7 @@ export class ClassicClient implements Member {
     this.generation = join.generationId
     this.state = 'syncing'
     this.isLeader = join.leader === join.memberId
-    this.world.onEpochTold(this.groupId, join.generationId)
+    this.deps.onEpochReceived(this.groupId, join.generationId)
     const { round, version } = this
     this.proposed = null
     const assignments = this.isLeader && !join.skipAssignment ? this.assign(join.members) : []
@@ -224,20 +224,20 @@ export class ClassicClient implements Member {
       ...(version >= 7 ? { protocolType: 'consumer', protocolName } : {}),
       assignments,
     }
-    const { options } = this.world
-    const timeoutMs = options.rebalanceTimeoutMs + joinPatienceMs
-    this.link.call({ api: 'syncGroup', version: version >= 7 ? 5 : 3, request, timeoutMs }, (answer) => {
+    const { options } = this.deps
+    const timeoutMs = options.rebalanceTimeoutMs + joinTimeoutMarginMs
+    this.link.call({ api: 'syncGroup', version: version >= 7 ? 5 : 3, request, timeoutMs }, (received) => {
       if (round !== this.round) return
-      if (answer === null) return this.rejoin()
-      const { errorCode, assignment } = answer.response
-      if (errorCode === ErrorCode.NONE) return this.settle(assignedIn(assignment))
-      this.world.scheduler.tell(`${this.name} gets SyncGroup error ${errorCode}`)
+      if (received === null) return this.rejoin()
+      const { errorCode, assignment } = received.response
+      if (errorCode === ErrorCode.NONE) return this.onAssigned(assignedIn(assignment))
+      this.deps.scheduler.trace(`${this.name} gets SyncGroup error ${errorCode}`)
       this.onError(errorCode)
     })
   }
 
   private topicsNow(topics: Iterable<string>): string {
-    const { current } = this.world.topics
+    const { current } = this.deps.topics
     return [...new Set(topics)]
       .sort()
       .map((name) => `${name}/${current.get(name)?.id ?? ''}/${current.get(name)?.partitionCount ?? 0}`)
@@ -256,7 +256,7 @@ export class ClassicClient implements Member {
     const assigned = new Map(wants.map(({ memberId }) => [memberId, new Map<string, number[]>()]))
     const all = new Set(wants.flatMap(({ topics }) => topics))
     for (const topic of all) {
-      const count = this.world.topics.current.get(topic)?.partitionCount ?? 0
+      const count = this.deps.topics.current.get(topic)?.partitionCount ?? 0
       const takers = wants.filter(({ topics }) => topics.includes(topic))
       for (let partition = 0; partition < count; partition += 1) {
         const taker = takers[Math.floor((partition * takers.length) / count)]
@@ -271,19 +271,19 @@ export class ClassicClient implements Member {
     })
   }
 
-  private settle(assigned: ReadonlySet<PartitionKey>): void {
+  private onAssigned(assigned: ReadonlySet<PartitionKey>): void {
     this.state = 'stable'
     this.own(assigned)
     // The coordinator ignores a returning leader's assignment if the group is already stable, so check that it was applied
     if (this.isLeader && this.proposed !== null && isSame(this.proposed.own, assigned))
-      this.world.assignedFrom.set(this.groupId, this.proposed.from)
-    this.world.scheduler.tell(`${this.name} owns [${[...assigned].join(' ')}] in generation ${this.generation}`)
+      this.deps.assignedFrom.set(this.groupId, this.proposed.from)
+    this.deps.scheduler.trace(`${this.name} owns [${[...assigned].join(' ')}] in generation ${this.generation}`)
     const { round } = this
     const known = this.known(assigned)
     if (known.length > 0)
       this.offsets.fetch(
         known,
-        this.signature(),
+        this.identity(),
         () => round === this.round,
         () => {},
       )
@@ -292,13 +292,13 @@ export class ClassicClient implements Member {
 
   // --- heartbeats and commits ---
 
-  private signature(): Signature {
+  private identity(): MemberIdentity {
     return { memberId: this.memberId, epoch: this.generation, instanceId: this.instanceId }
   }
 
   private heartbeatLater(): void {
     const { round } = this
-    this.link.after(this.world.options.heartbeatIntervalMs, () => {
+    this.link.after(this.deps.options.heartbeatIntervalMs, () => {
       if (round === this.round && this.state === 'stable') this.heartbeat()
     })
   }
@@ -312,9 +312,9 @@ export class ClassicClient implements Member {
       memberId: this.memberId,
       groupInstanceId: this.instanceId,
     }
-    this.link.call({ api: 'heartbeat', version: 4, request }, (answer) => {
+    this.link.call({ api: 'heartbeat', version: 4, request }, (received) => {
       if (round !== this.round) return
-      const errorCode = answer?.response.errorCode ?? ErrorCode.NONE
+      const errorCode = received?.response.errorCode ?? ErrorCode.NONE
       if (errorCode === ErrorCode.NONE) return this.heartbeatLater()
       if (isOfCoordinator(errorCode)) {
         this.link.forget()
@@ -322,32 +322,32 @@ export class ClassicClient implements Member {
           if (round === this.round) this.heartbeat()
         })
       }
-      this.world.scheduler.tell(`${this.name} gets Heartbeat error ${errorCode}`)
+      this.deps.scheduler.trace(`${this.name} gets Heartbeat error ${errorCode}`)
       this.onError(errorCode)
     })
   }
 
   private hasTopicsChanged(): boolean {
-    const assignedFrom = this.world.assignedFrom.get(this.groupId)
+    const assignedFrom = this.deps.assignedFrom.get(this.groupId)
     if (assignedFrom === undefined) return false
     const names = assignedFrom.split(',').map((entry) => entry.split('/')[0] ?? '')
     return this.topicsNow(names) !== assignedFrom
   }
 
   private commitSometimes(): void {
-    const { options, scheduler } = this.world
+    const { options, scheduler } = this.deps
     this.link.after(scheduler.between(0.5, 1.5) * options.commitEveryMs, () => {
-      if (this.state === 'stable' && !this.world.isQuiet) this.commit()
-      if (this.isIn) this.commitSometimes()
+      if (this.state === 'stable' && !this.deps.isQuiet) this.commit()
+      if (this.isActive) this.commitSometimes()
     })
   }
 
   private commit(): void {
-    const { random } = this.world.scheduler
+    const { random } = this.deps.scheduler
     const chosen = this.known(this.owned).filter(() => random.chance(0.5))
     const { round } = this
     if (chosen.length === 0) return
-    this.offsets.commit(chosen, this.signature(), (errorCode) => {
+    this.offsets.commit(chosen, this.identity(), (errorCode) => {
       if (round !== this.round || this.state !== 'stable' || errorCode === null || errorCode === ErrorCode.NONE) return
       if (
         errorCode === ErrorCode.UNKNOWN_MEMBER_ID ||
@@ -360,7 +360,7 @@ export class ClassicClient implements Member {
 
   /** Converts the keys to topic ids. Drops deleted topics, for which a client does not commit. */
   private known(keys: Iterable<PartitionKey>): PartitionKey[] {
-    const { topics } = this.world
+    const { topics } = this.deps
     return [...keys].map((key) => topics.byId(key)).filter((key) => key !== null)
   }
 }

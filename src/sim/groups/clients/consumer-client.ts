@@ -1,10 +1,10 @@
 import { NO_UUID } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { type PartitionKey, partitionKey } from '../shadow.ts'
 import { isOfCoordinator } from './coordinator-errors.ts'
 import type { Link, Response } from './link.ts'
-import { type Member, type MemberWorld, restartMinMs, type Signature } from './member.ts'
+import { type Member, type MemberDeps, type MemberIdentity, restartMinMs } from './member.ts'
 import { OffsetsClient } from './offsets-client.ts'
-import { type PartitionKey, partitionKey } from '../shadow.ts'
 
 type State = 'down' | 'in' | 'leaving'
 
@@ -40,34 +40,34 @@ export class ConsumerClient implements Member {
   private target: ReadonlySet<PartitionKey> = nothing
   private isReconciling = false
   /** Whether the next heartbeat is a full request instead of only the changes. */
-  private saysAll = true
+  private sendsFullRequest = true
   /** The owned partitions last reported to the coordinator. */
-  private told: ReadonlySet<PartitionKey> | null = null
-  private isAsking = false
+  private reported: ReadonlySet<PartitionKey> | null = null
+  private isInFlight = false
   private lastError: number = ErrorCode.NONE
   private heartbeatOrder = 0
   private intervalMs: number
   private readonly options: ConsumerClientOptions
   private readonly offsets: OffsetsClient
-  private readonly world: MemberWorld
+  private readonly deps: MemberDeps
 
-  constructor(link: Link, options: ConsumerClientOptions, world: MemberWorld) {
+  constructor(link: Link, options: ConsumerClientOptions, deps: MemberDeps) {
     this.link = link
     this.groupId = options.groupId
     this.instanceId = options.instanceId
     this.topics = options.topics
     this.options = options
-    this.world = world
-    this.intervalMs = world.options.heartbeatIntervalMs
-    this.offsets = new OffsetsClient(this.groupId, link, world)
-    this.offsets.signsFetches = true
+    this.deps = deps
+    this.intervalMs = deps.options.heartbeatIntervalMs
+    this.offsets = new OffsetsClient(this.groupId, link, deps)
+    this.offsets.identifiesFetches = true
   }
 
   get name(): string {
     return this.link.actor.name
   }
 
-  get isIn(): boolean {
+  get isActive(): boolean {
     return this.state === 'in'
   }
 
@@ -82,26 +82,26 @@ export class ConsumerClient implements Member {
   }
 
   private named(key: PartitionKey): PartitionKey {
-    return this.world.topics.byName(key)
+    return this.deps.topics.byName(key)
   }
 
   start(): void {
-    this.link.actor.rise()
-    this.forgetAll()
-    this.memberId = this.world.scheduler.random.uuid()
+    this.link.actor.restart()
+    this.reset()
+    this.memberId = this.deps.scheduler.random.uuid()
     this.state = 'in'
-    this.world.scheduler.tell(`${this.name} joins ${this.groupId} as ${this.memberId}`)
+    this.deps.scheduler.trace(`${this.name} joins ${this.groupId} as ${this.memberId}`)
     this.commitSometimes()
     this.heartbeat()
   }
 
   crash(): void {
-    this.link.actor.die()
-    this.forgetAll()
+    this.link.actor.crash()
+    this.reset()
     this.state = 'down'
   }
 
-  private forgetAll(): void {
+  private reset(): void {
     this.own(nothing)
     this.begin()
     this.link.forget()
@@ -113,23 +113,23 @@ export class ConsumerClient implements Member {
     this.target = nothing
     this.isReconciling = false
     this.epoch = joinEpoch
-    this.saysAll = true
-    this.told = null
-    this.isAsking = false
+    this.sendsFullRequest = true
+    this.reported = null
+    this.isInFlight = false
     this.heartbeatOrder += 1
   }
 
   private own(partitions: ReadonlySet<PartitionKey>): void {
     this.owned = partitions
-    this.world.ownership.set(this.groupId, this.memberId, partitions)
+    this.deps.ownership.set(this.groupId, this.memberId, partitions)
   }
 
-  leave(isTemporary = this.world.scheduler.random.chance(0.7)): void {
-    if (!this.isIn) return
+  leave(isTemporary = this.deps.scheduler.random.chance(0.7)): void {
+    if (!this.isActive) return
     this.begin()
     this.state = 'leaving'
     const memberEpoch = isTemporary && this.instanceId !== null ? leaveStaticEpoch : leaveEpoch
-    this.world.scheduler.tell(`${this.name} leaves with epoch ${memberEpoch}`)
+    this.deps.scheduler.trace(`${this.name} leaves with epoch ${memberEpoch}`)
     const request = { groupId: this.groupId, memberId: this.memberId, memberEpoch, instanceId: this.instanceId }
     this.link.call({ api: 'consumerGroupHeartbeat', version: heartbeatVersion, request }, () => this.crash())
   }
@@ -140,43 +140,43 @@ export class ConsumerClient implements Member {
     this.heartbeatOrder += 1
     const order = this.heartbeatOrder
     this.link.after(delay, () => {
-      if (order === this.heartbeatOrder && this.isIn) this.heartbeat()
+      if (order === this.heartbeatOrder && this.isActive) this.heartbeat()
     })
   }
 
   private heartbeat(): void {
-    if (this.isAsking) return
-    this.isAsking = true
+    if (this.isInFlight) return
+    this.isInFlight = true
     this.heartbeatOrder += 1
     const order = this.heartbeatOrder
-    const saying = this.owned
+    const reporting = this.owned
     const request = this.request()
-    this.link.call({ api: 'consumerGroupHeartbeat', version: heartbeatVersion, request }, (answer) => {
-      if (order !== this.heartbeatOrder || !this.isIn) return
-      this.isAsking = false
-      if (answer === null) {
-        this.saysAll = true
+    this.link.call({ api: 'consumerGroupHeartbeat', version: heartbeatVersion, request }, (received) => {
+      if (order !== this.heartbeatOrder || !this.isActive) return
+      this.isInFlight = false
+      if (received === null) {
+        this.sendsFullRequest = true
         return this.later(0)
       }
-      const { response } = answer
+      const { response } = received
       if (response.errorCode !== ErrorCode.NONE) return this.onError(response.errorCode)
       this.lastError = ErrorCode.NONE
-      this.saysAll = false
-      this.told = saying
+      this.sendsFullRequest = false
+      this.reported = reporting
       this.onHeartbeat(response)
     })
   }
 
   private request() {
     const common = { groupId: this.groupId, memberId: this.memberId, memberEpoch: this.epoch, instanceId: this.instanceId }
-    const saysOwned = this.saysAll || this.told !== this.owned
-    const topicPartitions = saysOwned ? topicPartitionsOf(this.owned) : null
-    if (!this.saysAll) return { ...common, topicPartitions }
+    const reportsOwned = this.sendsFullRequest || this.reported !== this.owned
+    const topicPartitions = reportsOwned ? topicPartitionsOf(this.owned) : null
+    if (!this.sendsFullRequest) return { ...common, topicPartitions }
     const { regex, assignor } = this.options
     return {
       ...common,
       topicPartitions,
-      rebalanceTimeoutMs: this.world.options.rebalanceTimeoutMs,
+      rebalanceTimeoutMs: this.deps.options.rebalanceTimeoutMs,
       subscribedTopicNames: regex === null ? [...this.topics] : [],
       subscribedTopicRegex: regex,
       serverAssignor: assignor,
@@ -184,7 +184,7 @@ export class ConsumerClient implements Member {
   }
 
   private onHeartbeat(response: Response<'consumerGroupHeartbeat'>): void {
-    if (response.memberEpoch !== this.epoch) this.world.onEpochTold(this.groupId, response.memberEpoch)
+    if (response.memberEpoch !== this.epoch) this.deps.onEpochReceived(this.groupId, response.memberEpoch)
     this.epoch = response.memberEpoch
     this.intervalMs = response.heartbeatIntervalMs
     if (response.assignment !== null) this.target = keysOf(response.assignment.topicPartitions)
@@ -195,21 +195,21 @@ export class ConsumerClient implements Member {
   private onError(errorCode: number): void {
     if (isOfCoordinator(errorCode)) {
       this.link.forget()
-      this.saysAll = true
-      return this.later(this.world.scheduler.between(30, 120))
+      this.sendsFullRequest = true
+      return this.later(this.deps.scheduler.between(30, 120))
     }
-    if (errorCode !== this.lastError) this.world.scheduler.tell(`${this.name} gets error ${errorCode} at epoch ${this.epoch}`)
+    if (errorCode !== this.lastError) this.deps.scheduler.trace(`${this.name} gets error ${errorCode} at epoch ${this.epoch}`)
     this.lastError = errorCode
     if (errorCode === ErrorCode.FENCED_INSTANCE_ID) return this.restart()
     // The member is fenced or unknown, or its instance id is not released yet, so it rejoins
     this.begin()
-    this.later(this.world.scheduler.between(50, 300))
+    this.later(this.deps.scheduler.between(50, 300))
   }
 
   private restart(): void {
     this.crash()
-    this.link.actor.rise()
-    this.memberId = this.world.scheduler.random.uuid()
+    this.link.actor.restart()
+    this.memberId = this.deps.scheduler.random.uuid()
     this.state = 'in'
     this.commitSometimes()
     this.later(restartMinMs)
@@ -220,7 +220,7 @@ export class ConsumerClient implements Member {
   private reconcile(): void {
     if (this.isReconciling || isSame(this.owned, this.target)) return
     const { target } = this
-    const { scheduler } = this.world
+    const { scheduler } = this.deps
     this.isReconciling = true
     const order = { memberId: this.memberId, epoch: this.epoch }
     const revoked = [...this.owned].filter((key) => !target.has(key))
@@ -229,43 +229,43 @@ export class ConsumerClient implements Member {
       if (!this.isReconciling || order.memberId !== this.memberId) return
       this.isReconciling = false
       const added = [...target].filter((key) => !this.owned.has(key))
-      this.world.scheduler.tell(
+      this.deps.scheduler.trace(
         `${this.name} at epoch ${this.epoch} revokes [${revoked.map((key) => this.named(key)).join(' ')}], adds [${added.map((key) => this.named(key)).join(' ')}]`,
       )
       this.own(target)
-      this.world.onTaken(this, added)
+      this.deps.onTaken(this, added)
       if (added.length > 0) this.fetch(added)
-      if (!this.isAsking) this.later(0)
+      if (!this.isInFlight) this.later(0)
     })
   }
 
-  private signature(): Signature {
+  private identity(): MemberIdentity {
     return { memberId: this.memberId, epoch: this.epoch, instanceId: this.instanceId }
   }
 
   private fetch(added: readonly PartitionKey[]): void {
     const { memberId } = this
-    const wanted = (): boolean => this.isIn && this.memberId === memberId && added.every((key) => this.owned.has(key))
-    this.offsets.fetch(added, this.signature(), wanted, (errorCode) => {
+    const wanted = (): boolean => this.isActive && this.memberId === memberId && added.every((key) => this.owned.has(key))
+    this.offsets.fetch(added, this.identity(), wanted, (errorCode) => {
       if (errorCode === ErrorCode.STALE_MEMBER_EPOCH && wanted()) this.link.backoff(() => this.fetch(added))
     })
   }
 
   private commitSometimes(): void {
-    const { options, scheduler } = this.world
+    const { options, scheduler } = this.deps
     this.link.after(scheduler.between(0.5, 1.5) * options.commitEveryMs, () => {
-      if (!this.isIn) return
-      if (!this.world.isQuiet) this.commit()
+      if (!this.isActive) return
+      if (!this.deps.isQuiet) this.commit()
       this.commitSometimes()
     })
   }
 
   private commit(): void {
     if (this.epoch <= 0) return
-    const { random } = this.world.scheduler
-    const { topics } = this.world
+    const { random } = this.deps.scheduler
+    const { topics } = this.deps
     const chosen = [...this.owned].filter((key) => topics.byId(topics.byName(key)) === key && random.chance(0.5))
-    if (chosen.length > 0) this.offsets.commit(chosen, this.signature(), () => {})
+    if (chosen.length > 0) this.offsets.commit(chosen, this.identity(), () => {})
   }
 }
 

@@ -11,14 +11,14 @@ export type Request<K extends GroupApi> = Draft<(typeof apis)[K]['request']>
 export type Response<K extends GroupApi> = Message<(typeof apis)[K]['response']>
 
 /** The dependencies of a `Link`. */
-export interface LinkWorld {
+export interface LinkDeps {
   readonly scheduler: Scheduler
   readonly channel: Channel
   readonly brokers: readonly SimulatedBroker[]
   readonly requestTimeoutMs: Millis
 }
 
-export interface Asking<K extends GroupApi> {
+export interface OutgoingRequest<K extends GroupApi> {
   readonly api: K
   readonly version: number
   readonly request: Request<K>
@@ -27,7 +27,7 @@ export interface Asking<K extends GroupApi> {
 }
 
 /** A received response. Callbacks get null instead if the outcome is unknown. */
-export interface Answer<K extends GroupApi> {
+export interface Received<K extends GroupApi> {
   readonly response: Response<K>
   readonly copy: number
   readonly deposedAt: Millis | null
@@ -41,13 +41,13 @@ const backoffMaxMs: Millis = 120
 export class Link {
   readonly actor: Actor
   private readonly partition: number
-  private readonly world: LinkWorld
+  private readonly deps: LinkDeps
   private coordinator: NodeId | null = null
 
-  constructor(actor: Actor, partition: number, world: LinkWorld) {
+  constructor(actor: Actor, partition: number, deps: LinkDeps) {
     this.actor = actor
     this.partition = partition
-    this.world = world
+    this.deps = deps
   }
 
   /** Makes the next call rediscover the coordinator. */
@@ -57,40 +57,40 @@ export class Link {
 
   /** Runs `run` unless the client crashes first. A pause delays it. */
   after(delay: Millis, run: () => void): void {
-    this.world.scheduler.afterFor(this.actor, delay, run)
+    this.deps.scheduler.afterFor(this.actor, delay, run)
   }
 
   backoff(run: () => void): void {
-    this.after(this.world.scheduler.between(backoffMinMs, backoffMaxMs), run)
+    this.after(this.deps.scheduler.between(backoffMinMs, backoffMaxMs), run)
   }
 
-  call<K extends GroupApi>(asking: Asking<K>, then: (answer: Answer<K> | null) => void): void {
-    const to = this.world.brokers.find(({ id }) => id === this.coordinator)
-    if (to === undefined) return this.find(() => this.call(asking, then))
-    const command = commandOf(this.actor.name, asking)
-    this.world.channel.send({
+  call<K extends GroupApi>(outgoing: OutgoingRequest<K>, then: (received: Received<K> | null) => void): void {
+    const to = this.deps.brokers.find(({ id }) => id === this.coordinator)
+    if (to === undefined) return this.find(() => this.call(outgoing, then))
+    const command = commandOf(this.actor.name, outgoing)
+    this.deps.channel.send({
       from: this.actor,
       to,
       partition: this.partition,
       command,
-      timeoutMs: asking.timeoutMs ?? this.world.requestTimeoutMs,
-      onCopy: (copy) => asking.onCopy?.(copy),
+      timeoutMs: outgoing.timeoutMs ?? this.deps.requestTimeoutMs,
+      onCopy: (copy) => outgoing.onCopy?.(copy),
       onOutcome: (outcome) => {
         if (outcome.kind === 'lost') {
           this.forget()
           return then(null)
         }
         const { served, copy } = outcome
-        then({ response: responseOf(asking.api, asking.version, served.reply), copy, deposedAt: served.deposedAt })
+        then({ response: responseOf(outgoing.api, outgoing.version, served.reply), copy, deposedAt: served.deposedAt })
       },
     })
   }
 
   private find(then: () => void): void {
-    const { scheduler, brokers } = this.world
-    const asked = scheduler.random.pick(brokers)
+    const { scheduler, brokers } = this.deps
+    const broker = scheduler.random.pick(brokers)
     this.after(scheduler.between(1, findMs), () => {
-      this.coordinator = asked.actor.isUp ? asked.leaderOf(this.partition) : null
+      this.coordinator = broker.actor.isUp ? broker.leaderOf(this.partition) : null
       if (this.coordinator === null) this.backoff(then)
       else then()
     })
@@ -98,7 +98,7 @@ export class Link {
 }
 
 /** Encodes and decodes the request, which drops the fields that its version lacks. */
-function commandOf<K extends GroupApi>(clientId: string, { api, version, request }: Asking<K>): ApiCommand {
+function commandOf<K extends GroupApi>(clientId: string, { api, version, request }: OutgoingRequest<K>): ApiCommand {
   const schema: Schema = apis[api].request
   const decoded = decode(schema, version, encode(schema, version, request))
   return { api, request: decoded, context: { version, clientId, clientHost: '/sim' } } as unknown as ApiCommand

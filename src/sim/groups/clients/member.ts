@@ -1,19 +1,19 @@
 import type { Millis } from '../../../base/units.ts'
+import type { LogChecker } from '../log-checker.ts'
 import type { OffsetHistory, PendingOp } from '../offset-history.ts'
-import type { LogJudge } from '../log-judge.ts'
 import type { GroupsOptions } from '../options.ts'
 import type { Ownership } from '../ownership.ts'
-import type { Link, LinkWorld } from './link.ts'
 import type { PartitionKey } from '../shadow.ts'
 import type { SimulatedTopics } from '../topics.ts'
+import type { Link, LinkDeps } from './link.ts'
 
 /** The dependencies of simulated members. */
-export interface MemberWorld extends LinkWorld {
+export interface MemberDeps extends LinkDeps {
   readonly options: GroupsOptions
   readonly topics: SimulatedTopics
   readonly ownership: Ownership
   readonly history: OffsetHistory
-  readonly judge: LogJudge
+  readonly checker: LogChecker
   /** Set at the end of a run to stop all commits. */
   readonly isQuiet: boolean
   /** Returns a unique offset, so that every commit can be identified. */
@@ -21,7 +21,7 @@ export interface MemberWorld extends LinkWorld {
   /** The topic metadata on which each classic group's leader based its last assignment, by group id. */
   readonly assignedFrom: Map<string, string>
   /** Called when a response gives a member a generation or an epoch. */
-  onEpochTold(groupId: string, epoch: number): void
+  onEpochReceived(groupId: string, epoch: number): void
   /** Called when a consumer-protocol member starts to consume the `added` partitions. */
   onTaken(member: Member, added: readonly PartitionKey[]): void
 }
@@ -33,7 +33,7 @@ export interface Member {
   readonly instanceId: string | null
   readonly link: Link
   /** Whether the member is running and not leaving. */
-  readonly isIn: boolean
+  readonly isActive: boolean
   readonly memberId: string
   readonly protocol: 'classic' | 'consumer'
   readonly topics: readonly string[]
@@ -52,13 +52,13 @@ export interface Member {
 }
 
 /** The member identity sent with a commit or fetch. */
-export interface Signature {
+export interface MemberIdentity {
   readonly memberId: string
   readonly epoch: number
   readonly instanceId: string | null
 }
 
-export const nobody: Signature = { memberId: '', epoch: -1, instanceId: null }
+export const nonMember: MemberIdentity = { memberId: '', epoch: -1, instanceId: null }
 
 export type PendingOps = Map<number, Map<PartitionKey, PendingOp>>
 

@@ -1,11 +1,11 @@
 import { addTo } from '../../../base/grouped.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isOfCoordinator } from './coordinator-errors.ts'
-import type { Link, Response } from './link.ts'
-import type { MemberWorld, PendingOps, Signature } from './member.ts'
 import type { PendingOp } from '../offset-history.ts'
 import { type PartitionKey, partitionKey, splitKey } from '../shadow.ts'
-import { hold } from '../violation.ts'
+import { checkRule } from '../violation.ts'
+import { isOfCoordinator } from './coordinator-errors.ts'
+import type { Link, Response } from './link.ts'
+import type { MemberDeps, MemberIdentity, PendingOps } from './member.ts'
 
 /** These versions use topic ids, which distinguish a recreated topic from the deleted one. */
 const commitVersion = 10
@@ -35,32 +35,32 @@ function byTopic(keys: Iterable<PartitionKey>): Map<string, number[]> {
 export class OffsetsClient {
   private readonly groupId: string
   private readonly link: Link
-  private readonly world: MemberWorld
+  private readonly deps: MemberDeps
 
-  constructor(groupId: string, link: Link, world: MemberWorld) {
+  constructor(groupId: string, link: Link, deps: MemberDeps) {
     this.groupId = groupId
     this.link = link
-    this.world = world
+    this.deps = deps
   }
 
   /** `then` gets NONE or the last partition error, or null if no response arrived. */
-  commit(keys: readonly PartitionKey[], signature: Signature, then: (errorCode: number | null) => void): void {
-    const { history, judge, scheduler } = this.world
-    const incarnation = judge.incarnationOf(this.groupId)
-    const onAck = (key: PartitionKey): void => judge.onCommitted(this.groupId, incarnation, key, signature)
+  commit(keys: readonly PartitionKey[], identity: MemberIdentity, then: (errorCode: number | null) => void): void {
+    const { history, checker, scheduler } = this.deps
+    const incarnation = checker.incarnationOf(this.groupId)
+    const onAck = (key: PartitionKey): void => checker.onCommitted(this.groupId, incarnation, key, identity)
     const pending: PendingOps = new Map()
-    const values = new Map(keys.map((key) => [key, this.world.nextOffset()]))
+    const values = new Map(keys.map((key) => [key, this.deps.nextOffset()]))
     const onCopy = (copy: number): void => {
       const ops = keys.map((key) => [key, history.write(this.groupId, key, values.get(key) ?? 0, scheduler.now)] as const)
       pending.set(copy, new Map(ops))
     }
-    this.link.call({ api: 'offsetCommit', version: commitVersion, request: this.commitRequest(values, signature), onCopy }, (answer) => {
-      if (answer === null) return then(null)
-      then(this.committed(answer.response, pending.get(answer.copy) ?? new Map(), onAck))
+    this.link.call({ api: 'offsetCommit', version: commitVersion, request: this.commitRequest(values, identity), onCopy }, (received) => {
+      if (received === null) return then(null)
+      then(this.committed(received.response, pending.get(received.copy) ?? new Map(), onAck))
     })
   }
 
-  private commitRequest(values: ReadonlyMap<PartitionKey, number>, { memberId, epoch, instanceId }: Signature) {
+  private commitRequest(values: ReadonlyMap<PartitionKey, number>, { memberId, epoch, instanceId }: MemberIdentity) {
     const topics = [...byTopic(values.keys())].map(([topicId, partitions]) => ({
       topicId,
       partitions: partitions.map((partitionIndex) => ({
@@ -82,10 +82,14 @@ export class OffsetsClient {
       for (const { partitionIndex, errorCode } of partitions) {
         const key = partitionKey(topicId, partitionIndex)
         const op = ops.get(key)
-        hold(op !== undefined, 'answers', () => `the commit response for ${this.groupId} contains ${key}, which was not in the request`)
+        checkRule(
+          op !== undefined,
+          'responses',
+          () => `the commit response for ${this.groupId} contains ${key}, which was not in the request`,
+        )
         if (errorCode === ErrorCode.NONE) onAck(key)
-        if (errorCode === ErrorCode.NONE) this.world.history.acknowledged(op, this.groupId, key, this.world.scheduler.now)
-        else if (!unknownOutcomes.has(errorCode)) this.world.history.failed(op)
+        if (errorCode === ErrorCode.NONE) this.deps.history.acknowledged(op, this.groupId, key, this.deps.scheduler.now)
+        else if (!unknownOutcomes.has(errorCode)) this.deps.history.failed(op)
         if (errorCode !== ErrorCode.NONE) error = errorCode
       }
     }
@@ -94,32 +98,32 @@ export class OffsetsClient {
   }
 
   /** `then` gets the group's error code. Coordinator errors and lost responses are retried while `wanted` returns true. */
-  fetch(keys: readonly PartitionKey[], signature: Signature, wanted: () => boolean, then: (errorCode: number) => void): void {
-    const { scheduler, history } = this.world
+  fetch(keys: readonly PartitionKey[], identity: MemberIdentity, wanted: () => boolean, then: (errorCode: number) => void): void {
+    const { scheduler, history } = this.deps
     const start = scheduler.now
-    const expected = keys.filter((key) => history.mustBeThere(this.groupId, key))
+    const expected = keys.filter((key) => history.mustExist(this.groupId, key))
     const topics = [...byTopic(keys)].map(([topicId, partitionIndexes]) => ({ topicId, partitionIndexes }))
-    const isOwn = signature.memberId !== '' && this.isOfConsumerProtocol(signature)
-    const group = { groupId: this.groupId, memberId: isOwn ? signature.memberId : null, memberEpoch: isOwn ? signature.epoch : -1, topics }
+    const isOwn = identity.memberId !== '' && this.isOfConsumerProtocol(identity)
+    const group = { groupId: this.groupId, memberId: isOwn ? identity.memberId : null, memberEpoch: isOwn ? identity.epoch : -1, topics }
     const request = { groups: [group], requireStable: true }
-    this.link.call({ api: 'offsetFetch', version: fetchVersion, request }, (answer) => {
-      const found = answer?.response.groups[0]
-      if (answer === null || found === undefined || isOfCoordinator(found.errorCode)) {
+    this.link.call({ api: 'offsetFetch', version: fetchVersion, request }, (received) => {
+      const found = received?.response.groups[0]
+      if (received === null || found === undefined || isOfCoordinator(found.errorCode)) {
         this.link.forget()
-        if (wanted()) this.link.backoff(() => this.fetch(keys, signature, wanted, then))
+        if (wanted()) this.link.backoff(() => this.fetch(keys, identity, wanted, then))
         return
       }
-      if (found.errorCode === ErrorCode.NONE) this.fetched(found.topics, start, answer.deposedAt, expected)
+      if (found.errorCode === ErrorCode.NONE) this.fetched(found.topics, start, received.deposedAt, expected)
       then(found.errorCode)
     })
   }
 
   /** Classic members do not send their identity with a fetch. */
-  private isOfConsumerProtocol({ epoch }: Signature): boolean {
-    return this.signsFetches && epoch >= 0
+  private isOfConsumerProtocol({ epoch }: MemberIdentity): boolean {
+    return this.identifiesFetches && epoch >= 0
   }
 
-  signsFetches = false
+  identifiesFetches = false
 
   private fetched(
     topics: Response<'offsetFetch'>['groups'][number]['topics'],
@@ -127,15 +131,15 @@ export class OffsetsClient {
     deposedAt: number | null,
     expected: readonly PartitionKey[],
   ): void {
-    const { scheduler, history } = this.world
+    const { scheduler, history } = this.deps
     const since = deposedAt === null ? start : Math.min(start, deposedAt)
     for (const { topicId, partitions } of topics) {
       for (const { partitionIndex, committedOffset, errorCode } of partitions) {
         if (errorCode !== ErrorCode.NONE) continue
         const key = partitionKey(topicId, partitionIndex)
-        const mustBeThere = expected.includes(key) && since === start && history.mustBeThere(this.groupId, key)
-        hold(
-          committedOffset !== -1 || !mustBeThere,
+        const mustExist = expected.includes(key) && since === start && history.mustExist(this.groupId, key)
+        checkRule(
+          committedOffset !== -1 || !mustExist,
           'G-3',
           () => `${this.groupId} has no offset for ${key}, though one was acknowledged and none was ever deleted`,
         )

@@ -17,18 +17,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { ClassicMember, ConsumerMember, coordinatorOf, errorName, groupBeside, offsetsPartition, readOffsets } from '../rig/raw-groups.mjs'
-import { Account } from './account.mjs'
+import { WorkloadHistory } from './workload-history.mjs'
 import { MemberProcess, nowMicros } from './workload.mjs'
 
 export const requestTimeoutMs = 1000
 export const rawTimeoutMs = 250
 const intervalMs = 20
-const settleMs = 500
+const quietMs = 500
 const resumeTimeoutMs = 60_000
 /** A join waits for the initial rebalance delay. */
-const turnTimeoutMs = 2000
+const joinTimeoutMs = 2000
 const rawEveryMs = 10
-const rawAgainMs = 20
+const rawRetryMs = 20
 const rawBeatEveryMs = 1000
 const partitions = [0, 1, 2, 3]
 const topic = 'load'
@@ -39,7 +39,7 @@ const topic = 'load'
  * The longest interval between `from` and `to` that contains none of `times`.
  * @param {number[]} times ascending @param {number} from @param {number} to @returns {Span}
  */
-export function longestSilence(times, from, to) {
+export function longestGap(times, from, to) {
   const within = [from, ...times.filter((time) => time > from && time < to), to]
   let longest = { begin: from, end: from }
   for (let i = 1; i < within.length; i += 1) {
@@ -49,10 +49,10 @@ export function longestSilence(times, from, to) {
 }
 
 /** A raw protocol client that commits in a loop and reports the same events as a Java member. */
-class RawWitness {
-  /** @param {Account} account @param {string} name @param {ClassicMember | ConsumerMember} member */
-  constructor(account, name, member) {
-    this.account = account
+class RawVerifier {
+  /** @param {WorkloadHistory} history @param {string} name @param {ClassicMember | ConsumerMember} member */
+  constructor(history, name, member) {
+    this.history = history
     this.name = name
     this.member = member
     this.stopping = false
@@ -60,12 +60,12 @@ class RawWitness {
     this.lastBeat = 0
     /** @type {string[]} */
     this.refused = []
-    account.open(name, member.group)
+    history.open(name, member.group)
     this.done = Promise.resolve()
   }
 
   async start() {
-    if (this.member instanceof ClassicMember) await patiently(() => this.enter())
+    if (this.member instanceof ClassicMember) await retry(() => this.enter())
     else
       await until(
         `${this.name} has joined`,
@@ -77,7 +77,7 @@ class RawWitness {
   /** Joins with a longer request timeout. */
   async enter() {
     const { link } = this.member
-    link.requestTimeoutMs = turnTimeoutMs
+    link.requestTimeoutMs = joinTimeoutMs
     await this.member.enter()
     link.requestTimeoutMs = rawTimeoutMs
   }
@@ -92,12 +92,12 @@ class RawWitness {
       try {
         if (began - this.lastBeat > rawBeatEveryMs) {
           this.lastBeat = began
-          this.judge(await this.member.beat())
+          this.checkError(await this.member.beat())
         }
         await this.commit()
         await sleep(Math.max(0, rawEveryMs - (performance.now() - began)))
       } catch {
-        await sleep(rawAgainMs)
+        await sleep(rawRetryMs)
       }
     }
   }
@@ -105,18 +105,18 @@ class RawWitness {
   async commit() {
     const id = (this.id += 1)
     const offsets = Object.fromEntries(partitions.map((partition) => [partition, id]))
-    this.tell('commit', { id, offsets, generation: this.generation, memberId: this.member.memberId })
+    this.report('commit', { id, offsets, generation: this.generation, memberId: this.member.memberId })
     const error = await this.member.commit(topic, offsets)
-    this.tell('committed', { id, generation: this.generation, once: true, ...(error === 0 ? {} : { error: errorName(error) }) })
-    this.judge(error)
+    this.report('committed', { id, generation: this.generation, once: true, ...(error === 0 ? {} : { error: errorName(error) }) })
+    this.checkError(error)
     if (error !== 0) {
       this.member.link.drop()
-      await sleep(rawAgainMs)
+      await sleep(rawRetryMs)
     }
   }
 
   /** Records errors that a coordinator failover must never cause. @param {number} error */
-  judge(error) {
+  checkError(error) {
     const name = errorName(error)
     if (
       [
@@ -132,8 +132,8 @@ class RawWitness {
   }
 
   /** @param {string} event @param {object} rest */
-  tell(event, rest) {
-    this.account.take({ event, member: this.name, at: nowMicros(), ...rest })
+  report(event, rest) {
+    this.history.take({ event, member: this.name, at: nowMicros(), ...rest })
   }
 
   async stop() {
@@ -159,9 +159,9 @@ export class CoordinatedGroups {
   /** @param {Awaited<ReturnType<typeof startCluster>>} cluster */
   constructor(cluster) {
     this.cluster = cluster
-    this.account = new Account()
+    this.history = new WorkloadHistory()
     this.java = new Java()
-    this.members = new MemberProcess(this.account)
+    this.members = new MemberProcess(this.history)
     const first = 'failover-java-classic'
     /** Group id by kind of client. */
     this.groups = {
@@ -176,18 +176,18 @@ export class CoordinatedGroups {
       topics: [topic],
       partitionsOf: { [topic]: partitions.length },
     }
-    const turner = { ...options, requestTimeoutMs: turnTimeoutMs }
+    const joinOptions = { ...options, requestTimeoutMs: joinTimeoutMs }
     this.raws = [
-      new RawWitness(this.account, 'raw-classic', new ClassicMember(cluster, this.groups['raw classic'], options)),
-      new RawWitness(
-        this.account,
+      new RawVerifier(this.history, 'raw-classic', new ClassicMember(cluster, this.groups['raw classic'], options)),
+      new RawVerifier(
+        this.history,
         'raw-consumer',
         new ConsumerMember(cluster, this.groups['raw consumer'], { ...options, memberId: 'raw-consumer' }),
       ),
     ]
-    this.turning = new ClassicMember(cluster, groupBeside('failover-turning', first), turner)
-    this.epochs = new ConsumerMember(cluster, groupBeside('failover-epochs', first), { ...turner, memberId: 'epochs' })
-    this.turns = 0
+    this.generations = new ClassicMember(cluster, groupBeside('failover-turning', first), joinOptions)
+    this.epochs = new ConsumerMember(cluster, groupBeside('failover-epochs', first), { ...joinOptions, memberId: 'epochs' })
+    this.advances = 0
     /** @type {string[]} */
     this.problems = []
   }
@@ -222,54 +222,53 @@ export class CoordinatedGroups {
         this.members.open(name, { group: this.groups[`java ${kind}`], bootstrap, topic, props, commitEveryMs: 20 })
     }
     for (const raw of this.raws) await raw.start()
-    await this.turn()
-    await until('the Java members share the partitions', () => this.spread(), { timeoutMs: resumeTimeoutMs })
+    await this.advanceEpochs()
+    await until('the Java members share the partitions', () => this.isBalanced(), { timeoutMs: resumeTimeoutMs })
     await this.cluster.waitInSync('__consumer_offsets')
     await this.resumed(nowMicros())
-    await sleep(settleMs)
-    this.settled = this.account.told.length
+    await sleep(quietMs)
   }
 
-  spread() {
+  isBalanced() {
     return ['java classic', 'java consumer'].every((kind) => {
-      const holding = [...this.account.holding(this.groups[kind]).values()].filter((it) => it.length > 0)
+      const holding = [...this.history.currentOwners(this.groups[kind]).values()].filter((it) => it.length > 0)
       return holding.length === 2 && holding.flat().length === partitions.length
     })
   }
 
   /** Advances one group's generation and another group's epoch, and checks that both increase. */
-  async turn() {
-    this.turns += 1
-    const before = { generation: this.turning.generation, epoch: this.epochs.epoch }
-    await patiently(() => this.turning.enter())
-    if (this.turns > 1) this.epochs.subscribe(this.turns % 2 === 0 ? [topic, 'no-such-topic'] : [topic])
+  async advanceEpochs() {
+    this.advances += 1
+    const before = { generation: this.generations.generation, epoch: this.epochs.epoch }
+    await retry(() => this.generations.enter())
+    if (this.advances > 1) this.epochs.subscribe(this.advances % 2 === 0 ? [topic, 'no-such-topic'] : [topic])
     // The new epoch may take a second, because of group.consumer.assignment.interval.ms
-    await patiently(async () => {
+    await retry(async () => {
       await beatAll(this.epochs)
       if (this.epochs.epoch < before.epoch) this.problems.push(`the epoch decreased from ${before.epoch} to ${this.epochs.epoch}`)
       if (this.epochs.epoch === before.epoch) throw new Error(`still in epoch ${before.epoch}`)
     })
-    if (this.turning.generation <= before.generation)
-      this.problems.push(`generation ${before.generation} was followed by ${this.turning.generation}`)
+    if (this.generations.generation <= before.generation)
+      this.problems.push(`generation ${before.generation} was followed by ${this.generations.generation}`)
   }
 
   /** The member names for a kind of client. @param {string} kind */
   names(kind) {
-    return [...this.account.members].filter(([, { group }]) => group === this.groups[kind]).map(([name]) => name)
+    return [...this.history.members].filter(([, { group }]) => group === this.groups[kind]).map(([name]) => name)
   }
 
   /** Each member's acknowledgement times. @param {string} kind @returns {Map<string, number[]>} */
   acks(kind) {
     /** @type {Map<string, number[]>} */
     const found = new Map(this.names(kind).map((name) => [name, []]))
-    for (const { member, end } of this.account.acknowledged(this.groups[kind])) found.get(member)?.push(end)
+    for (const { member, end } of this.history.acknowledged(this.groups[kind])) found.get(member)?.push(end)
     return found
   }
 
   /** Waits until every member has an acknowledged commit that it sent after `micros`. @param {number} micros */
   async resumed(micros) {
     const names = Object.keys(this.groups).flatMap((kind) => this.names(kind))
-    await until('all members commit again', () => names.every((name) => this.account.hasCommittedSince(name, micros)), {
+    await until('all members commit again', () => names.every((name) => this.history.hasCommittedSince(name, micros)), {
       timeoutMs: resumeTimeoutMs,
     })
   }
@@ -281,11 +280,11 @@ export class CoordinatedGroups {
    * @returns {Promise<Round>}
    */
   async round(signal, role = 'any') {
-    if (role !== 'any') await this.place(role)
-    await this.turn()
+    if (role !== 'any') await this.placeCoordinator(role)
+    await this.advanceEpochs()
     const node = await coordinatorOf(this.cluster, this.groups['java classic'])
     const wasController = (await this.cluster.activeController()).id === node.id
-    const toldBefore = this.account.told.length
+    const eventsBefore = this.history.assignmentEvents.length
     const begin = nowMicros()
     this.cluster.signal(node, signal)
     if (signal === 'SIGTERM') await node.waitDown()
@@ -297,8 +296,8 @@ export class CoordinatedGroups {
       },
     )
     await this.resumed(nowMicros())
-    await this.turn()
-    await sleep(settleMs)
+    await this.advanceEpochs()
+    await sleep(quietMs)
     const middle = nowMicros()
     const gapsMs = Object.fromEntries(Object.keys(this.groups).map((kind) => [kind, this.gap(kind, begin, middle)]))
     if (signal === 'SIGSTOP') this.cluster.signal(node, 'SIGCONT')
@@ -307,8 +306,8 @@ export class CoordinatedGroups {
       await node.restart()
     }
     await this.cluster.waitInSync(topic, '__consumer_offsets')
-    await sleep(settleMs)
-    const moved = this.account.told.slice(toldBefore).filter((it) => it.partitions.length > 0).length
+    await sleep(quietMs)
+    const moved = this.history.assignmentEvents.slice(eventsBefore).filter((it) => it.partitions.length > 0).length
     return { signal, victim: node.id, wasController, gapsMs, moved }
   }
 
@@ -316,7 +315,7 @@ export class CoordinatedGroups {
    * Moves the coordinator to the active controller or away from it, by reordering the replicas and electing the preferred leader.
    * @param {'controller' | 'other'} role
    */
-  async place(role) {
+  async placeCoordinator(role) {
     const { cluster } = this
     const name = '__consumer_offsets'
     const number = offsetsPartition(this.groups['java classic'])
@@ -343,12 +342,12 @@ export class CoordinatedGroups {
       { everyMs: 200 },
     )
     await this.resumed(nowMicros())
-    await sleep(settleMs)
+    await sleep(quietMs)
   }
 
   /** @param {string} kind @param {number} begin @param {number} end @returns {number} ms */
   gap(kind, begin, end) {
-    return Math.max(...[...this.acks(kind).values()].map((times) => longestSilence(times, begin, end).end - begin)) / 1000
+    return Math.max(...[...this.acks(kind).values()].map((times) => longestGap(times, begin, end).end - begin)) / 1000
   }
 
   /** Stops the workload and describes all violations. @returns {Promise<string[]>} */
@@ -357,21 +356,21 @@ export class CoordinatedGroups {
     await this.members.close()
     for (const group of Object.values(this.groups)) {
       const read = await readOffsets(this.cluster, group, topic, partitions)
-      const [member] = [...this.account.members].find(([, it]) => it.group === group) ?? ['']
-      this.account.take({ event: 'read', member, ...read })
+      const [member] = [...this.history.members].find(([, it]) => it.group === group) ?? ['']
+      this.history.take({ event: 'read', member, ...read })
     }
     const { errors } = await this.java.run('loadStop')
     return [
       ...this.problems,
       ...Object.entries(errors).map(([error, count]) => `${count} × ${error}`),
       ...this.raws.flatMap(({ name, refused }) => refused.map((error) => `${name} got ${error}`)),
-      ...new Set(Object.values(this.groups).flatMap((group) => this.account.breaches(group, partitions).map((it) => `${group}: ${it}`))),
+      ...new Set(Object.values(this.groups).flatMap((group) => this.history.violations(group, partitions).map((it) => `${group}: ${it}`))),
     ]
   }
 
   async stop() {
     for (const raw of this.raws) await raw.stop()
-    this.turning.close()
+    this.generations.close()
     this.epochs.close()
     await this.members.end()
     await this.java.stop()
@@ -380,6 +379,6 @@ export class CoordinatedGroups {
 }
 
 /** Retries `what` until the coordinator is reachable. @param {() => Promise<unknown>} what */
-async function patiently(what) {
-  await until('the coordinator responds', async () => (await what(), true), { timeoutMs: resumeTimeoutMs, everyMs: rawAgainMs })
+async function retry(what) {
+  await until('the coordinator responds', async () => (await what(), true), { timeoutMs: resumeTimeoutMs, everyMs: rawRetryMs })
 }

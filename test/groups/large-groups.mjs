@@ -20,10 +20,10 @@ const convergeTimeoutMs = 120_000
 /** @typedef {Awaited<ReturnType<typeof import('../rig/cluster.mjs').startCluster>>} Cluster */
 
 /** @param {Cluster} cluster @param {string} topic @param {number} partitions */
-export async function makeTopic(cluster, topic, partitions) {
+export async function createTopic(cluster, topic, partitions) {
   const wanted = [{ name: topic, numPartitions: partitions, replicationFactor: Math.min(3, cluster.nodes.length) }]
-  const answer = await cluster.ask('createTopics', 7, { topics: wanted, timeoutMs: 30_000 })
-  if (answer.topics[0].errorCode !== 0) throw new Error(`topic ${topic}: ${errorName(answer.topics[0].errorCode)}`)
+  const response = await cluster.ask('createTopics', 7, { topics: wanted, timeoutMs: 30_000 })
+  if (response.topics[0].errorCode !== 0) throw new Error(`topic ${topic}: ${errorName(response.topics[0].errorCode)}`)
   await cluster.waitInSync(topic)
 }
 
@@ -35,7 +35,7 @@ async function timed(what) {
 }
 
 /** A large classic group. */
-export class ClassicCrowd {
+export class LargeClassicGroup {
   /** @param {Cluster} cluster @param {string} group @param {string} topic @param {number} partitions @param {number} size */
   constructor(cluster, group, topic, partitions, size) {
     const options = {
@@ -87,7 +87,7 @@ export class ClassicCrowd {
 }
 
 /** A large consumer group. */
-export class ConsumerCrowd {
+export class LargeConsumerGroup {
   /** @param {Cluster} cluster @param {string} group @param {string} topic @param {number} partitions @param {number} size */
   constructor(cluster, group, topic, partitions, size) {
     this.members = Array.from(
@@ -107,7 +107,7 @@ export class ConsumerCrowd {
     const lastJoin = Math.max(...this.members.map(({ joinedAt }) => joinedAt))
     const deadline = lastJoin + convergeTimeoutMs
     while (!this.converged) {
-      if (performance.now() > deadline) throw new Error(`${this.group} does not converge: ${this.told}`)
+      if (performance.now() > deadline) throw new Error(`${this.group} does not converge: ${this.summary}`)
       const round = performance.now()
       await Promise.all(this.members.map((member) => this.beatOne(member)))
       if (!this.converged) await sleep(Math.max(0, beatEveryMs - (performance.now() - round)))
@@ -133,7 +133,7 @@ export class ConsumerCrowd {
     )
   }
 
-  get told() {
+  get summary() {
     const owned = this.members.flatMap((member) => member.ownedNames)
     const epochs = this.members.map(({ epoch }) => epoch)
     return `${owned.length} partitions assigned, ${new Set(owned).size} distinct of ${this.partitions}; epochs ${Math.min(...epochs)} to ${Math.max(...epochs)}`
@@ -163,7 +163,7 @@ export class ManyGroups {
 
   /** Starts all groups. @returns {Promise<number>} ms */
   async start() {
-    const { ms } = await timed(() => inParts(this.members, startingAtOnce, (member) => this.enter(member)))
+    const { ms } = await timed(() => forEachConcurrently(this.members, startingAtOnce, (member) => this.enter(member)))
     return ms
   }
 
@@ -195,7 +195,7 @@ export class ManyGroups {
   async commits(offset) {
     /** @type {number[]} */
     const latencies = []
-    await inParts(this.members, 10, async (member) => {
+    await forEachConcurrently(this.members, 10, async (member) => {
       latencies.push(await this.commit(member, offset))
     })
     return latencies
@@ -207,11 +207,11 @@ export class ManyGroups {
 }
 
 /** @template T @param {T[]} items @param {number} atOnce @param {(item: T) => Promise<unknown>} work */
-async function inParts(items, atOnce, work) {
-  const rest = [...items]
+async function forEachConcurrently(items, atOnce, work) {
+  const remaining = [...items]
   await Promise.all(
     Array.from({ length: atOnce }, async () => {
-      for (let item = rest.shift(); item !== undefined; item = rest.shift()) await work(item)
+      for (let item = remaining.shift(); item !== undefined; item = remaining.shift()) await work(item)
     }),
   )
 }

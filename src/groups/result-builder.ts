@@ -4,12 +4,12 @@ import type { ApiCommandOf, GroupApi, GroupReply } from './commands.ts'
 import type { GroupFact, GroupRecord } from './records/fact.ts'
 
 /** A client's command with the ticket for its response, which may be sent now or by a later operation. */
-export interface Asked<K extends GroupApi> extends ApiCommandOf<K> {
+export interface TicketedCommand<K extends GroupApi> extends ApiCommandOf<K> {
   readonly ticket: Ticket
 }
 
 /** Collects the records and responses of one operation, like Kafka's CoordinatorResult. */
-export class Turn implements Decision<GroupFact, GroupReply> {
+export class ResultBuilder implements Decision<GroupFact, GroupReply> {
   /** Monotonic time. */
   readonly now: Millis
   readonly records: GroupRecord[] = []
@@ -23,7 +23,7 @@ export class Turn implements Decision<GroupFact, GroupReply> {
     this.records.push(...records)
   }
 
-  answer(to: Ticket, reply: GroupReply): void {
+  respond(to: Ticket, reply: GroupReply): void {
     this.answers.push({ to, reply })
   }
 }

@@ -43,7 +43,7 @@ export function maybeBumpGroupEpoch(draft: GroupDraft, needsTarget: boolean): vo
 export function metadataHash(draft: GroupDraft): number {
   const names = new Set(draft.subscribersByName().keys())
   for (const [, { topics }] of draft.regexes()) for (const name of topics) names.add(name)
-  const { topics } = draft.state.world
+  const { topics } = draft.state.deps
   const found: GroupTopic[] = []
   for (const name of names) {
     const topic = topics.byName(name)

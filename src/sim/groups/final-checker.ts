@@ -1,25 +1,25 @@
 import type { GroupReply } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
-import type { SimulatedCoordinator } from './coordinator.ts'
 import type { Request, Response } from './clients/link.ts'
 import type { Member } from './clients/member.ts'
+import type { SimulatedCoordinator } from './coordinator.ts'
 import type { GroupOptions } from './options.ts'
-import { compacted, factsOf, type ReplicatedLog, type StoredBatch } from './replicated-log.ts'
+import { compacted, decodeBatch, type ReplicatedLog, type StoredBatch } from './replicated-log.ts'
 import { type PartitionKey, partitionKey } from './shadow.ts'
-import { classicView, commandOf, consumerView, type Described, type GroupView, holdDisjoint, responseOf } from './views.ts'
-import { hold, Violation } from './violation.ts'
+import { checkDisjoint, classicView, commandOf, consumerView, type Described, type GroupView, responseOf } from './views.ts'
+import { checkRule, Violation } from './violation.ts'
 import type { World } from './world.ts'
 
 /** A coordinator responds within this time when there are no faults. */
-const answerMs = 2_000
+const responseTimeoutMs = 2_000
 
 /** Sends read-only requests to a coordinator, or to a state machine that has only replayed a log. */
-interface Asked {
+interface Queryable {
   ask<K extends Described>(api: K, request: Request<K>): Response<K>
 }
 
 /** Checks the final state, after the faults have stopped. */
-export class FinalJudge {
+export class FinalChecker {
   private readonly world: World
 
   constructor(world: World) {
@@ -27,28 +27,28 @@ export class FinalJudge {
   }
 
   /** G-6, G-5: every group is stable, its members are the running clients, and every partition has exactly one owner. */
-  stable(): void {
-    for (const group of this.world.options.groups) if (group.kind !== 'simple') this.stableGroup(group)
+  checkStable(): void {
+    for (const group of this.world.options.groups) if (group.kind !== 'simple') this.checkGroupStable(group)
   }
 
-  private stableGroup({ groupId }: GroupOptions): void {
+  private checkGroupStable({ groupId }: GroupOptions): void {
     const log = this.world.logOf(groupId)
     const view = this.viewOf(this.coordinatorOf(log), log, groupId)
-    const living = this.world.members.filter((member) => member.groupId === groupId && member.isIn)
-    const who = (): string =>
-      `${groupId} is ${view.state}: ${[...view.assigned].map(([id, keys]) => `${id} [${[...keys].join(' ')}]`).join(', ')}; running: ${living.map((member) => member.describe()).join('; ')}`
-    if (living.length === 0) return hold(view.state === 'Empty' || view.state === 'Dead', 'G-6', who)
-    hold(view.state === 'Stable', 'G-6', who)
-    hold(view.assigned.size === living.length && living.every(({ memberId }) => view.assigned.has(memberId)), 'G-6', who)
-    const expected = this.partitionsOf(living)
+    const running = this.world.members.filter((member) => member.groupId === groupId && member.isActive)
+    const describeGroup = (): string =>
+      `${groupId} is ${view.state}: ${[...view.assigned].map(([id, keys]) => `${id} [${[...keys].join(' ')}]`).join(', ')}; running: ${running.map((member) => member.describe()).join('; ')}`
+    if (running.length === 0) return checkRule(view.state === 'Empty' || view.state === 'Dead', 'G-6', describeGroup)
+    checkRule(view.state === 'Stable', 'G-6', describeGroup)
+    checkRule(view.assigned.size === running.length && running.every(({ memberId }) => view.assigned.has(memberId)), 'G-6', describeGroup)
+    const expected = this.partitionsOf(running)
     const all = [...view.assigned.values()].flatMap((keys) => [...keys])
-    holdDisjoint(groupId, view)
+    checkDisjoint(groupId, view)
     const isComplete = all.length === expected.size && all.every((key) => expected.has(key))
-    hold(isComplete, 'G-5', () => `${who()}; expected: ${[...expected].join(' ')}`)
-    for (const member of living) {
+    checkRule(isComplete, 'G-5', () => `${describeGroup()}; expected: ${[...expected].join(' ')}`)
+    for (const member of running) {
       const own = member.ownedByName()
       const assigned = view.assigned.get(member.memberId)
-      hold(own.size === assigned?.size && [...own].every((key) => assigned.has(key)), 'G-6', who)
+      checkRule(own.size === assigned?.size && [...own].every((key) => assigned.has(key)), 'G-6', describeGroup)
     }
   }
 
@@ -63,9 +63,9 @@ export class FinalJudge {
     return epochs
   }
 
-  restartedQuietly(before: ReadonlyMap<string, number>): void {
+  checkEpochsUnchanged(before: ReadonlyMap<string, number>): void {
     for (const [groupId, epoch] of this.epochs())
-      hold(
+      checkRule(
         before.get(groupId) === epoch,
         'G-7',
         () => `the epoch of ${groupId} changed from ${before.get(groupId)} to ${epoch}, although only static members restarted`,
@@ -81,7 +81,7 @@ export class FinalJudge {
     return keys
   }
 
-  coordinatorOf(log: ReplicatedLog): Asked {
+  coordinatorOf(log: ReplicatedLog): Queryable {
     for (const broker of this.world.brokers) {
       const coordinator = broker.coordinators[log.partition]
       if (coordinator?.isActive === true && coordinator.copy === log.copy)
@@ -94,31 +94,32 @@ export class FinalJudge {
     let reply: GroupReply | null = null
     coordinator.submit(commandOf(api, request), (served) => (reply = served.reply))
     const { scheduler } = this.world
-    for (const end = scheduler.now + answerMs; reply === null && scheduler.now < end;) scheduler.runUntil(scheduler.now + 10, () => {})
+    for (const end = scheduler.now + responseTimeoutMs; reply === null && scheduler.now < end;)
+      scheduler.runUntil(scheduler.now + 10, () => {})
     if (reply === null) throw new Violation('G-6', `${api} got no response`)
     return responseOf(api, reply)
   }
 
-  private viewOf(asked: Asked, log: ReplicatedLog, groupId: string): GroupView {
+  private viewOf(target: Queryable, log: ReplicatedLog, groupId: string): GroupView {
     return log.copy.shadow.consumer.has(groupId)
-      ? consumerView(asked.ask('consumerGroupDescribe', { groupIds: [groupId], includeAuthorizedOperations: false }))
-      : classicView(asked.ask('describeGroups', { groups: [groupId], includeAuthorizedOperations: false }))
+      ? consumerView(target.ask('consumerGroupDescribe', { groupIds: [groupId], includeAuthorizedOperations: false }))
+      : classicView(target.ask('describeGroups', { groups: [groupId], includeAuthorizedOperations: false }))
   }
 
   /** Checks that replaying the log, compacted or not, reproduces the coordinator's state. */
-  folds(): void {
+  checkReplay(): void {
     for (const log of this.world.logs) {
       const active = this.describe(this.coordinatorOf(log), log)
       const { batches } = log.copy
-      for (const [what, folded] of [
+      for (const [what, replayedBatches] of [
         ['the log', batches],
         ['the compacted log', compacted(batches, false)],
         ['the compacted log without tombstones', compacted(batches, true)],
       ] as const) {
-        const fresh = this.describe(this.foldOf(folded), log)
-        hold(
+        const fresh = this.describe(this.replayed(replayedBatches), log)
+        checkRule(
           fresh === active,
-          'fold',
+          'replay',
           () =>
             `replaying ${what} of partition ${log.partition} does not reproduce its coordinator's state:\n${firstDifference(fresh, active)}`,
         )
@@ -126,36 +127,36 @@ export class FinalJudge {
     }
   }
 
-  private foldOf(batches: readonly StoredBatch[]): Asked {
+  private replayed(batches: readonly StoredBatch[]): Queryable {
     const [broker] = this.world.brokers
     if (broker === undefined) throw new RangeError('no broker')
-    const ledger = new GroupStateMachine(broker.groupsWorld)
-    for (const batch of batches) for (const fact of factsOf(batch)) ledger.replay(fact)
+    const stateMachine = new GroupStateMachine(broker.groupsDeps)
+    for (const batch of batches) for (const record of decodeBatch(batch)) stateMachine.replay(record)
     return {
       ask: (api, request) => {
-        const { answers, records } = ledger.decide(broker.mono(), 1, commandOf(api, request))
-        const [answer] = answers
-        hold(
-          answer !== undefined && records.length === 0,
-          'fold',
+        const { answers, records } = stateMachine.decide(broker.mono(), 1, commandOf(api, request))
+        const [first] = answers
+        checkRule(
+          first !== undefined && records.length === 0,
+          'replay',
           () => `${api} on a freshly replayed state machine wrote records or got no response`,
         )
-        return responseOf(api, answer.reply)
+        return responseOf(api, first.reply)
       },
     }
   }
 
   /** Describes the groups as text. Omits groups without records and offsets, which exist only in the coordinator's memory. */
-  private describe(asked: Asked, log: ReplicatedLog): string {
+  private describe(target: Queryable, log: ReplicatedLog): string {
     const groups = this.world.options.groups.map(({ groupId }) => groupId).filter((groupId) => this.world.logOf(groupId) === log)
-    const listed = asked.ask('listGroups', { statesFilter: [], typesFilter: [] }).groups
+    const listed = target.ask('listGroups', { statesFilter: [], typesFilter: [] }).groups
     const lines: unknown[] = []
     for (const groupId of groups) {
-      const offsets = asked.ask('offsetFetch', { groups: [{ groupId, topics: null }], requireStable: false }).groups[0]?.topics ?? []
+      const offsets = target.ask('offsetFetch', { groups: [{ groupId, topics: null }], requireStable: false }).groups[0]?.topics ?? []
       const { shadow } = log.copy
       if (offsets.length === 0 && !shadow.classic.has(groupId) && !shadow.consumer.has(groupId)) continue
-      const classic = asked.ask('describeGroups', { groups: [groupId], includeAuthorizedOperations: false }).groups
-      const consumer = asked.ask('consumerGroupDescribe', { groupIds: [groupId], includeAuthorizedOperations: false }).groups
+      const classic = target.ask('describeGroups', { groups: [groupId], includeAuthorizedOperations: false }).groups
+      const consumer = target.ask('consumerGroupDescribe', { groupIds: [groupId], includeAuthorizedOperations: false }).groups
       lines.push(
         listed.find((group) => group.groupId === groupId) ?? null,
         classic.map((group) => ({ ...group, members: group.members.toSorted(byMember) })),

@@ -6,10 +6,10 @@ import type { GroupReply } from '../commands.ts'
 import { ClassicClient, Coordinator } from './fixture.test.ts'
 
 /** Records a coordinator's responses and log records as text, with names in place of member ids. */
-class Scribe {
+class Transcript {
   readonly coordinator: Coordinator
   private readonly names = new Map<string, string>()
-  private readonly asked = new Map<Ticket, string>()
+  private readonly pending = new Map<Ticket, string>()
   private readonly lines: string[] = []
   private written = 0
 
@@ -24,7 +24,7 @@ class Scribe {
   step(text: string, run: () => Ticket | null): Ticket {
     const ticket = run()
     this.lines.push(`> ${text}`)
-    if (ticket !== null) this.asked.set(ticket, text)
+    if (ticket !== null) this.pending.set(ticket, text)
     this.note()
     return ticket ?? -1
   }
@@ -37,10 +37,10 @@ class Scribe {
       )
     }
     this.written = this.coordinator.log.length
-    for (const [ticket, text] of this.asked) {
-      const reply = this.coordinator.answers.get(ticket)
+    for (const [ticket, text] of this.pending) {
+      const reply = this.coordinator.replies.get(ticket)
       if (reply === undefined) continue
-      this.asked.delete(ticket)
+      this.pending.delete(ticket)
       this.lines.push(`  < ${text}: ${this.textOf(reply)}`)
     }
     const group = this.coordinator.state.groups.get('g')
@@ -115,37 +115,39 @@ const expected = `
 
 test('Golden trace of two members that join, rebalance and leave', () => {
   const coordinator = new Coordinator()
-  const scribe = new Scribe(coordinator)
+  const transcript = new Transcript(coordinator)
   const [a, b] = [new ClassicClient(coordinator), new ClassicClient(coordinator)]
   const joins = [a, b].map((client, at) => {
     const name = 'ab'.charAt(at)
-    const first = scribe.step(`${name} joins`, () => client.sendJoin())
+    const first = transcript.step(`${name} joins`, () => client.sendJoin())
     client.memberId = coordinator.joined(first).memberId
-    scribe.name(client.memberId, name)
-    return scribe.step(`${name} joins with its id`, () => client.sendJoin())
+    transcript.name(client.memberId, name)
+    return transcript.step(`${name} joins with its id`, () => client.sendJoin())
   })
   const passes = (ms: number): null => {
-    coordinator.pass(ms)
+    coordinator.advance(ms)
     return null
   }
-  scribe.step('six seconds', () => passes(6_000))
-  a.take(joins[0] ?? -1)
-  b.take(joins[1] ?? -1)
-  scribe.step('b syncs', () => b.sync())
-  scribe.step('a syncs', () => a.sync({ [a.memberId]: 'one', [b.memberId]: 'two' }))
-  const rejoin = scribe.step('a joins with its id', () => a.sendJoin())
+  transcript.step('six seconds', () => passes(6_000))
+  a.applyJoinResponse(joins[0] ?? -1)
+  b.applyJoinResponse(joins[1] ?? -1)
+  transcript.step('b syncs', () => b.sync())
+  transcript.step('a syncs', () => a.sync({ [a.memberId]: 'one', [b.memberId]: 'two' }))
+  const rejoin = transcript.step('a joins with its id', () => a.sendJoin())
   const { memberId, generationId } = b
-  scribe.step('b sends a heartbeat', () => coordinator.ask('heartbeat', 4, { groupId: 'g', generationId, memberId, groupInstanceId: null }))
-  scribe.step('ten seconds', () => passes(10_000))
-  a.take(rejoin)
-  scribe.step('a syncs', () => a.sync({ [a.memberId]: 'both' }))
-  scribe.step('b syncs', () => b.sync())
-  scribe.step('a leaves', () =>
-    coordinator.ask('leaveGroup', 5, {
+  transcript.step('b sends a heartbeat', () =>
+    coordinator.send('heartbeat', 4, { groupId: 'g', generationId, memberId, groupInstanceId: null }),
+  )
+  transcript.step('ten seconds', () => passes(10_000))
+  a.applyJoinResponse(rejoin)
+  transcript.step('a syncs', () => a.sync({ [a.memberId]: 'both' }))
+  transcript.step('b syncs', () => b.sync())
+  transcript.step('a leaves', () =>
+    coordinator.send('leaveGroup', 5, {
       groupId: 'g',
       memberId: '',
       members: [{ memberId: a.memberId, groupInstanceId: null, reason: 'done' }],
     }),
   )
-  assert.equal(scribe.text, expected.trim())
+  assert.equal(transcript.text, expected.trim())
 })

@@ -1,21 +1,32 @@
 import { assert } from '../../base/assert.ts'
 import type { ClassicGroup } from '../classic/classic-group.ts'
 import type { GroupRequest } from '../commands.ts'
+import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { compileRegex, isInvalid } from '../subscriptions/regex.ts'
-import type { Turn } from '../turn.ts'
-import { upgradeRefused, upgradeToConsumerGroup } from './classic/upgrade.ts'
+import { maybeDowngradeWithout } from './classic/downgrade.ts'
+import { upgradeToConsumerGroup, validateUpgrade } from './classic/upgrade.ts'
 import { ConsumerGroup } from './consumer-group.ts'
-import { type ConsumerMember, joinEpoch, newMember, speaksClassic, staticLeaveEpoch } from './consumer-member.ts'
+import {
+  type ConsumerMember,
+  joinEpoch,
+  newMember,
+  noPartitions,
+  type OwnedPartitions,
+  staticLeaveEpoch,
+  usesClassicProtocol,
+} from './consumer-member.ts'
 import { GroupDraft } from './group-draft.ts'
-import { usesOnly } from './reconcile.ts'
+import { ownsOnly } from './reconcile.ts'
 import { isRefusal, type Refusal, refusal } from './refusal.ts'
-import { endDeadlines } from './sessions.ts'
+import { removeUnusedRegexes } from './regular-expressions.ts'
+import { cancelMemberDeadlines } from './sessions.ts'
+import { metadataHash } from './subscriptions.ts'
 
 type Heartbeat = GroupRequest<'consumerGroupHeartbeat'>
 
 /** The sender of a heartbeat, before the request's changes are applied. It may be a new member, or one that replaces a static member. */
-export interface Beating {
+export interface HeartbeatSender {
   readonly draft: GroupDraft
   readonly member: ConsumerMember
 }
@@ -24,44 +35,50 @@ export interface Beating {
  * Finds or creates the group and the member for a heartbeat (getOrMaybeCreateConsumerGroup). All validation happens before any change. A
  * join creates a missing group, replaces an empty classic group, and upgrades a non-empty one if that is allowed.
  */
-export function beating(state: GroupsState, turn: Turn, request: Heartbeat, memberId: string): Beating | Refusal {
+export function resolveSender(state: GroupsState, result: ResultBuilder, request: Heartbeat, memberId: string): HeartbeatSender | Refusal {
   const { groupId, memberEpoch } = request
   const group = state.groups.get(groupId)
   if (group?.type === 'classic') {
-    return memberEpoch === joinEpoch ? joiningClassic(state, turn, group, request, memberId) : notConsumers(groupId)
+    return memberEpoch === joinEpoch ? joinClassicGroup(state, result, group, request, memberId) : notConsumerGroup(groupId)
   }
   if (group === undefined && memberEpoch !== joinEpoch) return refusal('GROUP_ID_NOT_FOUND', `Consumer group ${groupId} not found.`)
   const found = group ?? new ConsumerGroup(groupId)
   const refused =
-    fullRefusal(state, found.members, request.memberId) ?? memberRefusal(found, request, memberId) ?? regexRefusal(found, request)
-  return refused ?? theMember(new GroupDraft(state, turn, found), request, memberId)
+    maxSizeRefusal(state, found.members, request.memberId) ?? memberRefusal(found, request, memberId) ?? regexRefusal(found, request)
+  return refused ?? getOrCreateMember(new GroupDraft(state, result, found), request, memberId)
 }
 
-export function notConsumers(groupId: string): Refusal {
+export function notConsumerGroup(groupId: string): Refusal {
   return refusal('GROUP_ID_NOT_FOUND', `Group ${groupId} is not a consumer group.`)
 }
 
-function joiningClassic(state: GroupsState, turn: Turn, group: ClassicGroup, request: Heartbeat, memberId: string): Beating | Refusal {
+function joinClassicGroup(
+  state: GroupsState,
+  result: ResultBuilder,
+  group: ClassicGroup,
+  request: Heartbeat,
+  memberId: string,
+): HeartbeatSender | Refusal {
   if (group.isEmpty) {
     const refused = regexRefusal(null, request)
     if (refused !== null) return refused
-    turn.write(...group.tombstones())
-    return theMember(new GroupDraft(state, turn, new ConsumerGroup(group.groupId)), request, memberId)
+    result.write(...group.tombstones())
+    return getOrCreateMember(new GroupDraft(state, result, new ConsumerGroup(group.groupId)), request, memberId)
   }
-  const upgrade = upgradeRefused(state, group)
+  const upgrade = validateUpgrade(state, group)
   if (upgrade !== null) return refusal('GROUP_ID_NOT_FOUND', upgrade.errorMessage)
   const members = { size: group.members.size, has: (id: string) => group.members.get(id) !== undefined }
-  const refused = fullRefusal(state, members, request.memberId) ?? regexRefusal(null, request)
-  return refused ?? theMember(upgradeToConsumerGroup(state, turn, group), request, memberId)
+  const refused = maxSizeRefusal(state, members, request.memberId) ?? regexRefusal(null, request)
+  return refused ?? getOrCreateMember(upgradeToConsumerGroup(state, result, group), request, memberId)
 }
 
 /** Enforces `group.consumer.max.size`. `memberId` is the id in the request, where '' means a new member. */
-export function fullRefusal(
-  { world }: GroupsState,
+export function maxSizeRefusal(
+  { deps }: GroupsState,
   members: { readonly size: number; has(memberId: string): boolean },
   memberId: string,
 ): Refusal | null {
-  const { groupConsumerMaxSize: sizeMax } = world.settings
+  const { groupConsumerMaxSize: sizeMax } = deps.settings
   if (members.size < sizeMax || (memberId !== '' && members.has(memberId))) return null
   return refusal('GROUP_MAX_SIZE_REACHED', `The consumer group has reached its maximum capacity of ${sizeMax} members.`)
 }
@@ -100,7 +117,8 @@ export function staticMember(group: ConsumerGroup, instanceId: string, memberId:
  */
 function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: string): Refusal | null {
   const owner = group.members.get(group.staticMemberId(instanceId) ?? '')
-  if (owner === undefined || owner.memberId === memberId || owner.memberEpoch === staticLeaveEpoch || speaksClassic(owner)) return null
+  if (owner === undefined || owner.memberId === memberId || owner.memberEpoch === staticLeaveEpoch || usesClassicProtocol(owner))
+    return null
   const whose = `the instance id is owned by ${owner.memberId} member`
   return refusal(
     'UNRELEASED_INSTANCE_ID',
@@ -115,7 +133,7 @@ function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: s
 function epochRefusal(member: ConsumerMember, { memberEpoch, topicPartitions }: Heartbeat): Refusal | null {
   if (memberEpoch === joinEpoch) return null
   if (memberEpoch > member.memberEpoch) return fenced('greater', memberEpoch, member)
-  const isPrevious = memberEpoch === member.previousMemberEpoch && usesOnly(topicPartitions, member.assigned)
+  const isPrevious = memberEpoch === member.previousMemberEpoch && ownsOnly(topicPartitions, member.assigned)
   if (memberEpoch < member.memberEpoch && !isPrevious) return fenced('smaller', memberEpoch, member)
   if (member.state !== 'unknown' || topicPartitions?.length === 0) return null
   return refusal(
@@ -139,7 +157,7 @@ function regexRefusal(group: ConsumerGroup | null, { subscribedTopicRegex: expre
   return isInvalid(regex) ? refusal('INVALID_REGULAR_EXPRESSION', regex.errorMessage) : null
 }
 
-function theMember(draft: GroupDraft, { instanceId, memberEpoch }: Heartbeat, memberId: string): Beating {
+function getOrCreateMember(draft: GroupDraft, { instanceId, memberEpoch }: Heartbeat, memberId: string): HeartbeatSender {
   const released = instanceId === null || memberEpoch !== joinEpoch ? undefined : draft.staticMember(instanceId)
   if (released !== undefined && released.memberId !== memberId) return { draft, member: replaceMember(draft, released, memberId) }
   return { draft, member: draft.member(memberId) ?? newMember(memberId) }
@@ -153,10 +171,48 @@ export function replaceMember(draft: GroupDraft, old: ConsumerMember, memberId: 
   assert(old.memberId !== memberId, `member ${memberId} cannot replace itself`)
   const member = { ...old, memberId, memberEpoch: joinEpoch, previousMemberEpoch: joinEpoch }
   const target = draft.target(old.memberId)
-  endDeadlines(draft.state, draft.groupId, old.memberId)
+  cancelMemberDeadlines(draft.state, draft.groupId, old.memberId)
   draft.removeMember(old.memberId)
   draft.putMember(member)
   draft.putTarget(memberId, target)
   draft.putCurrentAssignment(member)
   return member
+}
+
+/**
+ * Removes members that left or timed out, which frees their partitions and invalidates their epochs (consumerGroupFenceMembers). The next
+ * heartbeat of any member computes a new target. If only classic members remain, the group may be downgraded. `result` must not already
+ * contain changes to `group`.
+ */
+export function fenceMembers(state: GroupsState, result: ResultBuilder, group: ConsumerGroup, memberIds: ReadonlySet<string>): void {
+  const removed = [...memberIds].flatMap((memberId) => group.members.get(memberId) ?? [])
+  if (removed.length === 0 || maybeDowngradeWithout(state, result, group, memberIds)) return
+  const draft = new GroupDraft(state, result, group)
+  for (const { memberId } of removed) {
+    draft.removeMember(memberId)
+    cancelMemberDeadlines(state, group.groupId, memberId)
+  }
+  removeUnusedRegexes(draft, removed)
+  draft.setEpoch(draft.groupEpoch + 1, metadataHash(draft))
+  // The assignment timestamp records when the group became empty, which offset expiry needs
+  if (draft.memberCount === 0) draft.setAssignmentEpoch(draft.assignmentEpoch, state.deps.wallTime())
+}
+
+/**
+ * Handles a static member's temporary leave (consumerGroupStaticMemberGroupLeave). Its assigned partitions stay reserved, and those pending
+ * revocation are freed. Its session keeps running.
+ */
+export function leaveTemporarily(state: GroupsState, result: ResultBuilder, group: ConsumerGroup, member: ConsumerMember): void {
+  const away = {
+    ...member,
+    memberEpoch: staticLeaveEpoch,
+    assigned: atEpochZero(member.assigned),
+    pendingRevocation: noPartitions,
+  }
+  new GroupDraft(state, result, group).putCurrentAssignment(away)
+}
+
+/** Resets the assignment epochs, so that the replacing member, which starts at epoch 0, can commit the partitions it inherits. */
+export function atEpochZero(owned: OwnedPartitions): OwnedPartitions {
+  return new Map([...owned].map(([topicId, partitions]) => [topicId, new Map([...partitions.keys()].map((partition) => [partition, 0]))]))
 }

@@ -3,8 +3,7 @@
 import { backwardSteps, linearizable, nothing } from './register.mjs'
 
 /**
- * @typedef {{ member: string, group: string, partition: number, begin: number, end: number, how: 'held' | 'revoked' | 'lost' | 'silenced' |
- * 'paused', generation: number, started?: boolean }} Ownership
+ * @typedef {{ member: string, group: string, partition: number, begin: number, end: number, how: 'held' | 'revoked' | 'lost' | 'exited' | 'paused', generation: number, started?: boolean }} Ownership
  * `end` is Infinity while the partition is still owned.
  */
 /** @typedef {{ member: string, group: string, id: string, begin: number, end: number, generation: number, memberId: string, offsets: Record<string, number>, error?: string, sure: boolean }} Commit */
@@ -23,7 +22,7 @@ const refusals = new Set([
   'COORDINATOR_LOAD_IN_PROGRESS',
 ])
 
-export class Account {
+export class WorkloadHistory {
   constructor() {
     /** @type {Map<string, { group: string, begun: boolean, ended: boolean }>} */
     this.members = new Map()
@@ -40,7 +39,7 @@ export class Account {
     /** Problems detected while recording events. @type {string[]} */
     this.problems = []
     /** Assignment, revocation and loss events. @type {any[]} */
-    this.told = []
+    this.assignmentEvents = []
   }
 
   /** @param {string} name @param {string} group */
@@ -61,19 +60,19 @@ export class Account {
   /** Records one event reported by a member. @param {any} event */
   take(event) {
     const group = this.members.get(event.member)?.group ?? ''
-    const at = this.hands[event.event]
+    const at = this.handlers[event.event]
     if (at === undefined) this.problems.push(`${event.member} reported ${JSON.stringify(event)}`)
     else at.call(this, { ...event, group })
   }
 
   /** @type {Record<string, (event: any) => void>} */
-  hands = {
+  handlers = {
     begun: ({ member }) => {
       const found = this.members.get(member)
       if (found !== undefined) found.begun = true
     },
     assigned: (event) => {
-      this.told.push(event)
+      this.assignmentEvents.push(event)
       for (const partition of event.partitions)
         this.ownerships.push({
           member: event.member,
@@ -85,11 +84,11 @@ export class Account {
           generation: event.generation,
         })
     },
-    revoked: (event) => this.given(event, 'revoked'),
-    lost: (event) => this.given(event, 'lost'),
+    revoked: (event) => this.released(event, 'revoked'),
+    lost: (event) => this.released(event, 'lost'),
     delivered: ({ member, group, at, batches }) => {
       for (const [partition, first, last] of batches) {
-        this.started(member, group, partition, first, at)
+        this.recordFirstRead(member, group, partition, first, at)
         this.deliveries.push({ member, group, partition, first, last, at })
       }
     },
@@ -113,7 +112,7 @@ export class Account {
     ended: ({ member, at }) => {
       const found = this.members.get(member)
       if (found !== undefined) found.ended = true
-      this.silenced(member, at)
+      this.exited(member, at)
     },
   }
 
@@ -122,7 +121,7 @@ export class Account {
    * was committed.
    * @param {string} member @param {string} group @param {number} partition @param {number} first @param {number} at
    */
-  started(member, group, partition, first, at) {
+  recordFirstRead(member, group, partition, first, at) {
     const owned = this.ownerships.findLast((it) => it.member === member && it.partition === partition)
     if (owned === undefined || owned.started === true) return
     owned.started = true
@@ -130,8 +129,8 @@ export class Account {
   }
 
   /** @param {any} event @param {'revoked' | 'lost'} how */
-  given({ member, group, at, partitions, generation }, how) {
-    this.told.push({ event: how, member, group, at, partitions, generation })
+  released({ member, group, at, partitions, generation }, how) {
+    this.assignmentEvents.push({ event: how, member, group, at, partitions, generation })
     for (const it of this.ownerships) {
       if (it.member !== member || !partitions.includes(it.partition) || it.how === 'revoked' || it.how === 'lost') continue
       if (it.how === 'held') Object.assign(it, { how, end: at })
@@ -139,8 +138,8 @@ export class Account {
   }
 
   /** The member's process has exited. @param {string} name @param {number} at */
-  silenced(name, at) {
-    for (const it of this.ownerships) if (it.member === name && it.how === 'held') Object.assign(it, { how: 'silenced', end: at })
+  exited(name, at) {
+    for (const it of this.ownerships) if (it.member === name && it.how === 'held') Object.assign(it, { how: 'exited', end: at })
   }
 
   /**
@@ -152,7 +151,7 @@ export class Account {
   }
 
   /** Each member's current partitions, in its own view. @param {string} group @returns {Map<string, number[]>} */
-  holding(group) {
+  currentOwners(group) {
     /** @type {Map<string, number[]>} */
     const found = new Map()
     for (const it of this.ownerships) {
@@ -179,7 +178,7 @@ export class Account {
   }
 
   /** All operations on one committed offset. @param {string} group @param {number} partition @returns {import('./register.mjs').Operation[]} */
-  history(group, partition) {
+  operations(group, partition) {
     const writes = [...this.commits.values()]
       .filter((it) => it.group === group && partition in it.offsets)
       .map(({ offsets, begin, end, member }) => ({
@@ -197,36 +196,36 @@ export class Account {
   }
 
   /** Describes all violations; empty if there are none. @param {string} group @param {readonly number[]} partitions */
-  breaches(group, partitions) {
+  violations(group, partitions) {
     return [
       ...this.problems,
       ...partitions.flatMap((partition) => [
-        ...this.registerBreaches(group, partition),
-        ...this.ownerBreaches(group, partition),
-        ...this.commitBreaches(group, partition),
-        ...this.orderBreaches(group, partition),
+        ...this.registerViolations(group, partition),
+        ...this.ownerViolations(group, partition),
+        ...this.commitViolations(group, partition),
+        ...this.orderViolations(group, partition),
       ]),
-      ...this.generationBreaches(group),
+      ...this.generationViolations(group),
     ]
   }
 
   /** G-2, G-3. @param {string} group @param {number} partition */
-  registerBreaches(group, partition) {
-    const history = this.history(group, partition)
-    const verdict = linearizable(history)
+  registerViolations(group, partition) {
+    const operations = this.operations(group, partition)
+    const verdict = linearizable(operations)
     const stuck = verdict.ok
       ? []
       : [
           `partition ${partition}: no order of its commits and reads explains ${JSON.stringify(verdict.stuck)} (register value ${verdict.value})`,
         ]
-    return [...stuck, ...backwardSteps(history).map((it) => `partition ${partition}: ${it}`)]
+    return [...stuck, ...backwardSteps(operations).map((it) => `partition ${partition}: ${it}`)]
   }
 
   /**
    * G-5: no partition has two owners at once. A fenced member may not know it yet; G-1 covers what it can still do.
    * @param {string} group @param {number} partition
    */
-  ownerBreaches(group, partition) {
+  ownerViolations(group, partition) {
     const owners = this.ownerships.filter((it) => it.group === group && it.partition === partition).sort((a, b) => a.begin - b.begin)
     return owners.flatMap((one, index) =>
       owners
@@ -243,7 +242,7 @@ export class Account {
    * G-1: only one member's commits are accepted per generation, and none from an older generation after one from a newer.
    * @param {string} group @param {number} partition
    */
-  commitBreaches(group, partition) {
+  commitViolations(group, partition) {
     const commits = this.acknowledged(group).filter(({ offsets, sure }) => sure && partition in offsets)
     /** @type {Map<number, Commit>} */
     const owners = new Map()
@@ -266,11 +265,11 @@ export class Account {
   }
 
   /** Within one ownership, each record is delivered once and in order. @param {string} group @param {number} partition */
-  orderBreaches(group, partition) {
+  orderViolations(group, partition) {
     /** @type {string[]} */
     const found = []
     for (const name of this.members.keys()) {
-      const starts = this.told
+      const starts = this.assignmentEvents
         .filter((it) => it.event === 'assigned' && it.member === name && it.partitions.includes(partition))
         .map(({ at }) => at)
       const mine = this.deliveries
@@ -278,8 +277,8 @@ export class Account {
         .sort((a, b) => a.at - b.at)
       mine.forEach((it, index) => {
         const before = mine[index - 1]
-        const anew = before === undefined || starts.some((start) => start > before.at && start <= it.at)
-        if (!anew && it.first !== before.last + 1) found.push(`partition ${partition}: ${name} got ${it.first} after ${before.last}`)
+        const isFirst = before === undefined || starts.some((start) => start > before.at && start <= it.at)
+        if (!isFirst && it.first !== before.last + 1) found.push(`partition ${partition}: ${name} got ${it.first} after ${before.last}`)
         if (it.last < it.first) found.push(`partition ${partition}: ${name} got a batch from ${it.first} to ${it.last}`)
       })
     }
@@ -287,7 +286,7 @@ export class Account {
   }
 
   /** G-4: the generation or epoch of a member id never decreases. @param {string} group */
-  generationBreaches(group) {
+  generationViolations(group) {
     /** @type {Map<string, number>} */
     const highest = new Map()
     /** @type {string[]} */

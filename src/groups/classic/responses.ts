@@ -1,8 +1,8 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupResponse } from '../commands.ts'
-import type { Asked, Turn } from '../turn.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { type ClassicMember, noBytes, type Waiting } from './classic-member.ts'
+import { type ClassicMember, noBytes, type PendingResponse } from './classic-member.ts'
 import type { GroupMetadata } from './group-metadata.ts'
 
 type JoinResponse = GroupResponse<'joinGroup'>
@@ -14,28 +14,31 @@ export const noMemberId = ''
 const noGeneration = -1
 const noLeader = ''
 
-export function waitingOf({ ticket, context }: Pick<Asked<'joinGroup' | 'syncGroup'>, 'ticket' | 'context'>): Waiting {
+export function pendingResponse({
+  ticket,
+  context,
+}: Pick<TicketedCommand<'joinGroup' | 'syncGroup'>, 'ticket' | 'context'>): PendingResponse {
   return { ticket, version: context.version }
 }
 
 /** `protocolName` is '' in every version, as it is for most errors in Kafka. */
-export function refuseJoin(turn: Turn, to: Waiting, errorCode: ErrorCode, memberId: string): void {
-  turn.answer(to.ticket, {
+export function refuseJoin(result: ResultBuilder, to: PendingResponse, errorCode: ErrorCode, memberId: string): void {
+  result.respond(to.ticket, {
     api: 'joinGroup',
     response: { errorCode, generationId: noGeneration, protocolName: '', leader: noLeader, memberId, members: [] },
   })
 }
 
 /** Rejects a fenced or unknown member. As in Kafka, `protocolName` is null in the versions that allow it. */
-export function refuseMember(turn: Turn, to: Waiting, errorCode: ErrorCode, memberId: string): void {
+export function refuseMember(result: ResultBuilder, to: PendingResponse, errorCode: ErrorCode, memberId: string): void {
   const protocolName = to.version >= versionOfNullProtocol ? null : ''
-  turn.answer(to.ticket, {
+  result.respond(to.ticket, {
     api: 'joinGroup',
     response: { errorCode, generationId: noGeneration, protocolName, leader: noLeader, memberId, members: [] },
   })
 }
 
-interface JoinAnswer {
+interface JoinResult {
   readonly memberId: string
   readonly leader: string | null
   /** Sent to the leader only. */
@@ -44,14 +47,14 @@ interface JoinAnswer {
 }
 
 /** Responds with the generation in `metadata`. */
-export function answerJoin(
-  turn: Turn,
-  to: Waiting,
+export function respondToJoin(
+  result: ResultBuilder,
+  to: PendingResponse,
   metadata: GroupMetadata,
-  { memberId, leader, members, skipAssignment }: JoinAnswer,
+  { memberId, leader, members, skipAssignment }: JoinResult,
 ): void {
   const { generation, protocol, protocolType } = metadata
-  turn.answer(to.ticket, {
+  result.respond(to.ticket, {
     api: 'joinGroup',
     response: {
       errorCode: ErrorCode.NONE,
@@ -77,31 +80,37 @@ export function joinedMembers(group: ClassicGroup, protocol: string | null): Joi
 }
 
 /** Responds to a member that repeats its JoinGroup for the current generation. */
-export function answerPresentGeneration(turn: Turn, to: Waiting, group: ClassicGroup, memberId: string): void {
+export function respondWithCurrentGeneration(result: ResultBuilder, to: PendingResponse, group: ClassicGroup, memberId: string): void {
   const isLeader = group.state === 'CompletingRebalance' && group.isLeader(memberId)
   const members = isLeader ? joinedMembers(group, group.protocolName) : []
-  answerJoin(turn, to, group.metadata, { memberId, leader: group.leaderId, members })
+  respondToJoin(result, to, group.metadata, { memberId, leader: group.leaderId, members })
 }
 
-export function refuseSync(turn: Turn, to: Waiting, errorCode: ErrorCode): void {
-  turn.answer(to.ticket, { api: 'syncGroup', response: { errorCode, assignment: noBytes } })
+export function refuseSync(result: ResultBuilder, to: PendingResponse, errorCode: ErrorCode): void {
+  result.respond(to.ticket, { api: 'syncGroup', response: { errorCode, assignment: noBytes } })
 }
 
-export function answerSync(turn: Turn, to: Waiting, metadata: GroupMetadata, assignment: Buffer): void {
+export function respondToSync(result: ResultBuilder, to: PendingResponse, metadata: GroupMetadata, assignment: Buffer): void {
   const { protocolType, protocol: protocolName } = metadata
-  turn.answer(to.ticket, { api: 'syncGroup', response: { errorCode: ErrorCode.NONE, protocolType, protocolName, assignment } })
+  result.respond(to.ticket, { api: 'syncGroup', response: { errorCode: ErrorCode.NONE, protocolType, protocolName, assignment } })
 }
 
 /** Fails the member's pending JoinGroup and SyncGroup with `errorCode`. */
-export function refuseWaiting(turn: Turn, group: ClassicGroup, member: ClassicMember, errorCode: ErrorCode, memberId: string): void {
+export function failPendingRequests(
+  result: ResultBuilder,
+  group: ClassicGroup,
+  member: ClassicMember,
+  errorCode: ErrorCode,
+  memberId: string,
+): void {
   const join = group.members.releaseJoin(member)
-  if (join !== null) refuseJoin(turn, join, errorCode, memberId)
+  if (join !== null) refuseJoin(result, join, errorCode, memberId)
   const sync = member.awaitingSync
   member.awaitingSync = null
-  if (sync !== null) refuseSync(turn, sync, errorCode)
+  if (sync !== null) refuseSync(result, sync, errorCode)
 }
 
 /** Fails the pending requests of all members. Used when the group is upgraded to the consumer protocol. */
-export function refuseAllWaiting(turn: Turn, group: ClassicGroup, errorCode: ErrorCode): void {
-  for (const member of group.members.all()) refuseWaiting(turn, group, member, errorCode, member.memberId)
+export function failAllPendingRequests(result: ResultBuilder, group: ClassicGroup, errorCode: ErrorCode): void {
+  for (const member of group.members.all()) failPendingRequests(result, group, member, errorCode, member.memberId)
 }

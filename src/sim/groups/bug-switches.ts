@@ -7,73 +7,73 @@ import type { HostedLedger } from '../../state-machine/state-machine-host.ts'
 export type HostedGroups = HostedLedger<GroupCommand, GroupFact, GroupReply>
 
 /** Switches that inject bugs into the simulated coordinator. Production code has none of these. */
-export interface Sabotage {
+export interface BugSwitches {
   readonly servesWhileLoading: boolean
   readonly activates: boolean
-  readonly answersBeforeCommit: boolean
+  readonly respondsBeforeCommit: boolean
   /** A deposed leader treats its own writes as committed. */
   readonly deposedLeadersCommit: boolean
   /** `isTail` is true for records above the high watermark. */
-  replaysAtLoad(fact: GroupFact, isTail: boolean): boolean
-  loadedFact(fact: GroupFact): GroupFact
-  wrap(ledger: HostedGroups): HostedGroups
+  replaysAtLoad(record: GroupFact, isTail: boolean): boolean
+  loadedRecord(record: GroupFact): GroupFact
+  wrap(stateMachine: HostedGroups): HostedGroups
 }
 
 /** Injects no bug. */
-export const noSabotage: Sabotage = {
+export const noBugs: BugSwitches = {
   servesWhileLoading: false,
   activates: true,
-  answersBeforeCommit: false,
+  respondsBeforeCommit: false,
   deposedLeadersCommit: false,
   replaysAtLoad: () => true,
-  loadedFact: (fact) => fact,
-  wrap: (ledger) => ledger,
+  loadedRecord: (record) => record,
+  wrap: (stateMachine) => stateMachine,
 }
 
-export type Decided = Decision<GroupFact, GroupReply>
+export type GroupDecision = Decision<GroupFact, GroupReply>
 
 /** Wraps a state machine and tampers with its commands, records or clock. */
-export class TamperedLedger implements HostedGroups {
-  private readonly ledger: HostedGroups
+export class TamperedStateMachine implements HostedGroups {
+  private readonly stateMachine: HostedGroups
   private readonly command: (command: GroupCommand) => GroupCommand
   private readonly record: (record: GroupFact) => GroupFact | null
-  private readonly seen: (fact: GroupFact) => void
+  private readonly seen: (record: GroupFact) => void
   /** The factor by which its clock runs fast. */
-  private readonly haste: number
+  private readonly clockRate: number
   private readonly isNeverLate: boolean
 
-  constructor(ledger: HostedGroups, tamper: Tampering, haste = 1) {
-    this.ledger = ledger
-    this.haste = haste
+  constructor(stateMachine: HostedGroups, tamper: Tampering, clockRate = 1) {
+    this.stateMachine = stateMachine
+    this.clockRate = clockRate
     this.isNeverLate = tamper.isNeverLate === true
     this.command = (command) => tamper.command?.(command) ?? command
     this.record = (record) => (tamper.record === undefined ? record : tamper.record(record))
-    this.seen = (fact) => tamper.seen?.(fact)
+    this.seen = (record) => tamper.seen?.(record)
   }
 
   expectOffset(next: Offset): void {
-    this.ledger.expectOffset(next)
+    this.stateMachine.expectOffset(next)
   }
 
-  decide(now: Millis, ticket: Ticket, command: GroupCommand): Decided {
-    return this.tampered(this.ledger.decide(now * this.haste, ticket, this.command(command)))
+  decide(now: Millis, ticket: Ticket, command: GroupCommand): GroupDecision {
+    return this.tampered(this.stateMachine.decide(now * this.clockRate, ticket, this.command(command)))
   }
 
-  replay(fact: GroupFact): void {
-    this.seen(fact)
-    this.ledger.replay(fact)
+  replay(record: GroupFact): void {
+    this.seen(record)
+    this.stateMachine.replay(record)
   }
 
   wakeAt(): Millis {
-    return this.ledger.wakeAt() / this.haste
+    return this.stateMachine.wakeAt() / this.clockRate
   }
 
-  wake(now: Millis): Decided {
-    const time = now * this.haste
-    return this.tampered(this.ledger.wake(this.isNeverLate ? Math.min(time, this.ledger.wakeAt()) : time))
+  wake(now: Millis): GroupDecision {
+    const time = now * this.clockRate
+    return this.tampered(this.stateMachine.wake(this.isNeverLate ? Math.min(time, this.stateMachine.wakeAt()) : time))
   }
 
-  private tampered({ records, answers }: Decided): Decided {
+  private tampered({ records, answers }: GroupDecision): GroupDecision {
     return { records: records.map((record) => this.record(record)).filter((record) => record !== null), answers }
   }
 }
@@ -83,11 +83,11 @@ export interface Tampering {
   readonly isNeverLate?: boolean
   command?(command: GroupCommand): GroupCommand
   /** Called for every replayed record. */
-  seen?(fact: GroupFact): void
+  seen?(record: GroupFact): void
   /** Returning null drops the record. */
   record?(record: GroupFact): GroupFact | null
 }
 
-export function tampering(tamper: () => Tampering): Sabotage {
-  return { ...noSabotage, wrap: (ledger) => new TamperedLedger(ledger, tamper()) }
+export function tampering(tamper: () => Tampering): BugSwitches {
+  return { ...noBugs, wrap: (stateMachine) => new TamperedStateMachine(stateMachine, tamper()) }
 }

@@ -1,6 +1,6 @@
 import { beat, describe, enter, join, leave, longest, stable, sync, versions } from './steps.mjs'
 
-export const beatingAndLeaving = [
+export const heartbeatsAndLeaving = [
   {
     name: 'Heartbeat in every version',
     steps: [

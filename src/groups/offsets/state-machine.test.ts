@@ -8,42 +8,42 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupCommand, GroupReply } from '../commands.ts'
 import { GroupStateMachine } from '../group-state-machine.ts'
 import type { GroupFact } from '../records/fact.ts'
-import { offsetKey, offsetValue, OffsetsBench } from './fixture.test.ts'
+import { offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
 
 /** The full `GroupStateMachine`, with the dependencies of an `OffsetsHarness`. */
 class Groups {
-  readonly bench: OffsetsBench
-  readonly ledger: GroupStateMachine
+  readonly harness: OffsetsHarness
+  readonly stateMachine: GroupStateMachine
   readonly log: GroupFact[] = []
   private now = 0
   private ticket: Ticket = 0
 
-  constructor(bench = new OffsetsBench()) {
-    this.bench = bench
-    this.ledger = new GroupStateMachine(bench.state.world)
+  constructor(harness = new OffsetsHarness()) {
+    this.harness = harness
+    this.stateMachine = new GroupStateMachine(harness.state.deps)
   }
 
-  ask(command: GroupCommand): GroupReply {
+  call(command: GroupCommand): GroupReply {
     this.ticket += 1
-    const { records, answers } = this.ledger.decide(this.now, this.ticket, command)
+    const { records, answers } = this.stateMachine.decide(this.now, this.ticket, command)
     this.append(records)
-    const [answer] = answers
-    assert.ok(answer !== undefined && answers.length === 1 && answer.to === this.ticket)
-    return answer.reply
+    const [response] = answers
+    assert.ok(response !== undefined && answers.length === 1 && response.to === this.ticket)
+    return response.reply
   }
 
-  append(facts: readonly GroupFact[]): void {
-    for (const fact of facts) this.ledger.replay(fact)
-    this.log.push(...facts)
+  append(records: readonly GroupFact[]): void {
+    for (const record of records) this.stateMachine.replay(record)
+    this.log.push(...records)
   }
 
   /** Runs all deadlines, advancing the clock as needed. */
   wakeUp(): void {
-    while (this.ledger.wakeAt() !== NEVER) {
-      this.now = Math.max(this.now, this.ledger.wakeAt())
-      this.append(this.ledger.wake(this.now).records)
+    while (this.stateMachine.wakeAt() !== NEVER) {
+      this.now = Math.max(this.now, this.stateMachine.wakeAt())
+      this.append(this.stateMachine.wake(this.now).records)
     }
   }
 
@@ -53,17 +53,17 @@ class Groups {
     ]
     const schema = apis.offsetCommit.request
     const request = decode(schema, 9, encode(schema, 9, { groupId, memberId: '', topics }))
-    const reply = this.ask({ api: 'offsetCommit', request, context })
+    const reply = this.call({ api: 'offsetCommit', request, context })
     assert.ok(reply.api === 'offsetCommit')
     return (reply.response.topics ?? []).flatMap((topic) => (topic.partitions ?? []).map(({ errorCode }) => errorCode ?? 0))
   }
 
   /** Sends a ConsumerGroupHeartbeat for a subscriber of `orders`. Epoch 0 joins and -1 leaves. */
-  beat(groupId: string, memberEpoch: number): void {
+  heartbeat(groupId: string, memberEpoch: number): void {
     const schema = apis.consumerGroupHeartbeat.request
     const joining = memberEpoch === 0 ? { rebalanceTimeoutMs: 10_000, subscribedTopicNames: ['orders'], topicPartitions: [] } : {}
     const request = decode(schema, 1, encode(schema, 1, { groupId, memberId: 'm', memberEpoch, ...joining }))
-    const reply = this.ask({ api: 'consumerGroupHeartbeat', request, context })
+    const reply = this.call({ api: 'consumerGroupHeartbeat', request, context })
     assert.ok(reply.api === 'consumerGroupHeartbeat' && reply.response.errorCode === ErrorCode.NONE)
   }
 
@@ -71,15 +71,15 @@ class Groups {
     const groups = [{ groupId, topics: [{ name: 'orders', partitionIndexes: [partition] }] }]
     const schema = apis.offsetFetch.request
     const request = decode(schema, 9, encode(schema, 9, { groups, requireStable: true }))
-    const reply = this.ask({ api: 'offsetFetch', request, context })
+    const reply = this.call({ api: 'offsetFetch', request, context })
     assert.ok(reply.api === 'offsetFetch')
-    const [answered] = reply.response.groups?.[0]?.topics?.[0]?.partitions ?? []
-    return answered?.errorCode === ErrorCode.NONE ? answered.committedOffset : undefined
+    const [partitionResult] = reply.response.groups?.[0]?.topics?.[0]?.partitions ?? []
+    return partitionResult?.errorCode === ErrorCode.NONE ? partitionResult.committedOffset : undefined
   }
 
   list(): readonly string[] {
     const schema = apis.listGroups.request
-    const reply = this.ask({ api: 'listGroups', request: decode(schema, 5, encode(schema, 5, {})), context })
+    const reply = this.call({ api: 'listGroups', request: decode(schema, 5, encode(schema, 5, {})), context })
     assert.ok(reply.api === 'listGroups')
     return (reply.response.groups ?? []).map(({ groupId }) => groupId)
   }
@@ -93,7 +93,7 @@ describe('offsets in the group state machine', () => {
     first.append([{ type: 'offsetCommit', key: offsetKey('g', 'orders', 1), value: null }])
     const second = new Groups()
     second.append(first.log)
-    second.ask({ api: 'activate' })
+    second.call({ api: 'activate' })
     assert.deepEqual(second.list(), ['g', 'h'])
     assert.deepEqual([second.committed('g', 0), second.committed('g', 1), second.committed('h', 0)], [5, -1, 5])
   })
@@ -107,19 +107,19 @@ describe('offsets in the group state machine', () => {
   })
 
   test('after the last consumer-protocol member leaves, old offsets stay for the full retention, also after a failover', () => {
-    const first = new Groups(new OffsetsBench({ offsetsRetentionMs: 10_000 }))
-    const { bench } = first
+    const first = new Groups(new OffsetsHarness({ offsetsRetentionMs: 10_000 }))
+    const { harness } = first
     first.commit('g', [0])
-    first.beat('g', 0)
+    first.heartbeat('g', 0)
     const expireAfter = (groups: Groups, ms: number): number | undefined => {
-      bench.wall += ms
-      groups.ask({ api: 'expire', wallTime: bench.wall })
+      harness.wall += ms
+      groups.call({ api: 'expire', wallTime: harness.wall })
       return groups.committed('g', 0)
     }
     assert.equal(expireAfter(first, 12_000), 5, 'a member is subscribed')
-    first.beat('g', -1)
+    first.heartbeat('g', -1)
     assert.equal(expireAfter(first, 5_000), 5)
-    const second = new Groups(bench)
+    const second = new Groups(harness)
     second.append(first.log)
     assert.equal(expireAfter(second, 4_999), 5)
     assert.equal(expireAfter(second, 1), -1)
@@ -129,20 +129,20 @@ describe('offsets in the group state machine', () => {
   test('expiry and the cleanup of deleted topics continue beyond one batch', () => {
     const partitions = Array.from({ length: 20 }, (_, i) => i)
     const filled = (): Groups => {
-      const groups = new Groups(new OffsetsBench({ recordBatchBytesMax: 1_500 }))
+      const groups = new Groups(new OffsetsHarness({ recordBatchBytesMax: 1_500 }))
       for (let i = 0; i < 10; i += 1) assert.deepEqual(new Set(groups.commit(`g${i}`, partitions)), new Set([ErrorCode.NONE]))
       return groups
     }
     const expired = filled()
-    expired.bench.wall += 10_000
-    expired.ask({ api: 'expire', wallTime: expired.bench.wall })
+    expired.harness.wall += 10_000
+    expired.call({ api: 'expire', wallTime: expired.harness.wall })
     assert.ok(expired.list().length > 0)
     expired.wakeUp()
     assert.deepEqual(expired.list(), [])
 
     const deleted = filled()
-    deleted.bench.setTopic('orders', null)
-    deleted.ask({ api: 'topicsChanged', names: new Set(['orders']) })
+    deleted.harness.setTopic('orders', null)
+    deleted.call({ api: 'topicsChanged', names: new Set(['orders']) })
     assert.equal(deleted.committed('g9', 0), 5)
     deleted.wakeUp()
     for (let i = 0; i < 10; i += 1) assert.equal(deleted.committed(`g${i}`, 19), -1)

@@ -11,7 +11,7 @@ import { ClassicMember, ConsumerMember, coordinatorOf, readOffsets } from '../ri
 
 const topic = 'work'
 const partitions = [0, 1, 2]
-const offsetsFolder = '__consumer_offsets-0'
+const offsetsDirectory = '__consumer_offsets-0'
 const properties = {
   'offsets.topic.num.partitions': 1,
   'group.initial.rebalance.delay.ms': 0,
@@ -29,7 +29,7 @@ const start = (kind) => startCluster({ kind, nodes: 1, properties })
  * Only the writer creates the topic. On the reader it would get another id, which would invalidate the offsets.
  * @param {Cluster} cluster
  */
-async function makeTopic(cluster) {
+async function createTopic(cluster) {
   await cluster.ask('createTopics', 7, {
     topics: [{ name: topic, numPartitions: partitions.length, replicationFactor: 1, assignments: [], configs: [] }],
     timeoutMs: 10_000,
@@ -38,8 +38,8 @@ async function makeTopic(cluster) {
 }
 
 /** Creates groups of every type, in every state that a log can hold. @param {Cluster} cluster */
-async function live(cluster) {
-  await makeTopic(cluster)
+async function createGroups(cluster) {
+  await createTopic(cluster)
   const classic = { topics: [topic], partitionsOf: { [topic]: partitions.length } }
   const stays = new ClassicMember(cluster, 'classic-live', classic)
   await stays.enter()
@@ -60,28 +60,28 @@ async function live(cluster) {
     const own = member.owned.values().next().value ?? []
     assert.equal(await member.commit(topic, Object.fromEntries(own.map((partition) => [partition, 100 + partition]))), 0)
   }
-  for (const group of ['simple', 'gone']) await commitAlone(cluster, group, { 1: 77 })
+  for (const group of ['simple', 'gone']) await commitAsNonMember(cluster, group, { 1: 77 })
   await cluster.ask('deleteGroups', 2, { groupsNames: ['gone'] })
   for (const member of [stays, ...members]) member.close()
 }
 
 /** Commits as a non-member. @param {Cluster} cluster */
-async function commitAlone(cluster, groupId, offsets) {
+async function commitAsNonMember(cluster, groupId, offsets) {
   await coordinatorOf(cluster, groupId)
   const list = Object.entries(offsets).map(([partition, committedOffset]) => ({
     partitionIndex: Number(partition),
     committedOffset,
     committedMetadata: 'by hand',
   }))
-  const answer = await cluster.ask('offsetCommit', 9, { groupId, topics: [{ name: topic, partitions: list }] })
+  const response = await cluster.ask('offsetCommit', 9, { groupId, topics: [{ name: topic, partitions: list }] })
   assert.deepEqual(
-    answer.topics[0].partitions.map(({ errorCode }) => errorCode),
+    response.topics[0].partitions.map(({ errorCode }) => errorCode),
     list.map(() => 0),
   )
 }
 
 /** The coordinator's description of all groups. Uses topic names, because ids differ between clusters. @param {Cluster} cluster */
-async function told(cluster) {
+async function describeAll(cluster) {
   const offsets = {}
   for (const group of groupIds) offsets[group] = (await readOffsets(cluster, group, topic, partitions)).offsets
   const { groups: listed } = await cluster.ask('listGroups', 5, {})
@@ -110,13 +110,13 @@ async function told(cluster) {
 }
 
 /** Copies the partition's files, except partition.metadata, which holds the topic id. */
-function carry(from, to) {
+function copyPartition(from, to) {
   for (const name of readdirSync(to)) if (name !== 'partition.metadata') rmSync(join(to, name), { recursive: true })
   for (const name of readdirSync(from)) if (name !== 'partition.metadata') cpSync(join(from, name), join(to, name))
 }
 
 /** @param {Cluster} cluster */
-const filesOf = (cluster) => join(cluster.folder, 'data-1', offsetsFolder)
+const filesOf = (cluster) => join(cluster.folder, 'data-1', offsetsDirectory)
 
 /** Kills the node, so that the next start recovers the log instead of trusting a clean shutdown. @param {Cluster} cluster */
 async function kill(cluster) {
@@ -136,10 +136,10 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
       const folder = temporaryFolder('carried')
       let expected
       try {
-        await live(writer)
-        expected = await told(writer)
+        await createGroups(writer)
+        expected = await describeAll(writer)
         await kill(writer)
-        cpSync(filesOf(writer), join(folder, offsetsFolder), { recursive: true })
+        cpSync(filesOf(writer), join(folder, offsetsDirectory), { recursive: true })
       } finally {
         await writer.stop()
       }
@@ -147,10 +147,10 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
       try {
         await readOffsets(reader, 'first', topic, [0])
         const node = await kill(reader)
-        carry(join(folder, offsetsFolder), filesOf(reader))
+        copyPartition(join(folder, offsetsDirectory), filesOf(reader))
         await node.restart()
         await reader.waitReady()
-        assert.deepEqual(await told(reader), expected)
+        assert.deepEqual(await describeAll(reader), expected)
       } finally {
         await reader.stop()
         rmSync(folder, { recursive: true })
@@ -161,7 +161,7 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
   test("Kafka's dump-log reads every record that Odradek writes", async () => {
     const cluster = await start('odradek')
     try {
-      await live(cluster)
+      await createGroups(cluster)
       await kill(cluster)
       const log = join(filesOf(cluster), '00000000000000000000.log')
       const { status, stdout, stderr } = dumpLogSegments('--offsets-decoder', '--deep-iteration', '--files', log)

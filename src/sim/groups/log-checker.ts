@@ -1,23 +1,23 @@
 import type { Millis } from '../../base/units.ts'
 import type { ApiCommand, GroupCommand } from '../../groups/commands.ts'
 import type { GroupFact, GroupRecordOf } from '../../groups/records/fact.ts'
+import type { MemberIdentity } from './clients/member.ts'
 import type { GroupsOptions } from './options.ts'
-import type { Signature } from './clients/member.ts'
 import type { Ownership } from './ownership.ts'
+import { type Append, checkConsumerCommit, checkDeletion, checkGeneration } from './record-rules.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { type PartitionKey, partitionKey, type Shadow, type ShadowMember } from './shadow.ts'
-import { type Decided, judgeConsumerCommit, judgeDeletion, judgeGeneration } from './record-rules.ts'
-import { hold } from './violation.ts'
+import { checkRule } from './violation.ts'
 
 /** Tolerance for floating-point times. */
 const slackMs: Millis = 1
 /** A coordinator that expires a session this late must have been paused. */
-const standstillMs: Millis = 1_100
+const pauseThresholdMs: Millis = 1_100
 
 /** State of one leader's term: each consumer group member's last heartbeat, and the start of its pending revocation. */
 class Term {
   activeSince: Millis = 0
-  readonly heard = new Map<string, Millis>()
+  readonly lastHeartbeat = new Map<string, Millis>()
   readonly revokingSince = new Map<string, Millis>()
   /**
    * Classic groups whose generation started in this term and has no assignments, so no member may commit. Such a generation from an earlier
@@ -36,17 +36,17 @@ class Term {
  *    no member times out before its session or rebalance timeout has passed.
  *  - G-8: offsets expire only under Kafka's conditions (KIP-211).
  */
-export class LogJudge {
+export class LogChecker {
   private readonly options: GroupsOptions
   private readonly ownership: Ownership
   /**
    * Whether JoinGroup requests can be duplicated or delayed. A stale join releases partitions that the classic member got since, because
    * nothing in it shows its age.
    */
-  private readonly areJoinsMixedUp: boolean
+  private readonly canJoinsBeStale: boolean
   private readonly terms = new WeakMap<LogCopy, Term>()
   /** Partitions that a stale request released while the member still believes that it owns them. */
-  private readonly misled = new Set<string>()
+  private readonly staleReleases = new Set<string>()
   private readonly inherited = new Map<string, number>()
   /** The number of times each group id was deleted. */
   private readonly ended = new Map<string, number>()
@@ -55,7 +55,7 @@ export class LogJudge {
   constructor(options: GroupsOptions, ownership: Ownership) {
     this.options = options
     this.ownership = ownership
-    this.areJoinsMixedUp = options.duplicateChance > 0 || options.stragglerChance > 0
+    this.canJoinsBeStale = options.duplicateChance > 0 || options.stragglerChance > 0
   }
 
   private term(copy: LogCopy): Term {
@@ -69,30 +69,30 @@ export class LogJudge {
   }
 
   /** Records an accepted heartbeat at the time it was decided. Rejected heartbeats do not renew a session. */
-  onHeard(copy: LogCopy, groupId: string, memberId: string, at: Millis): void {
-    this.term(copy).heard.set(memberKey(groupId, memberId), at)
+  onHeartbeat(copy: LogCopy, groupId: string, memberId: string, at: Millis): void {
+    this.term(copy).lastHeartbeat.set(memberKey(groupId, memberId), at)
   }
 
   /** Checks the records and applies them to the shadow state. */
-  onAppend(decided: Decided): void {
-    const { copy, facts } = decided
+  onAppend(append: Append): void {
+    const { copy, records } = append
     const { shadow } = copy
     const touched = new Set<string>()
-    const before = ownedBefore(shadow, facts)
-    this.judgeFences(decided)
-    this.noteReturns(decided)
-    this.judgeEnds(decided)
-    for (const fact of facts) {
-      this.judge(decided, fact)
-      shadow.apply(fact)
-      const groupId = consumerGroupOf(fact)
+    const before = ownedBefore(shadow, records)
+    this.checkFences(append)
+    this.noteStaleJoins(append)
+    this.checkDeletedGroups(append)
+    for (const record of records) {
+      this.checkRecord(append, record)
+      shadow.apply(record)
+      const groupId = consumerGroupOf(record)
       if (groupId !== null) touched.add(groupId)
     }
-    for (const groupId of touched) this.judgeConsumerGroup(decided, groupId, before.get(groupId) ?? new Map())
+    for (const groupId of touched) this.checkConsumerGroup(append, groupId, before.get(groupId) ?? new Map())
   }
 
-  isMisled(groupId: string, memberId: string, partition: PartitionKey): boolean {
-    return this.misled.has(`${memberKey(groupId, memberId)}/${partition}`)
+  isStaleRelease(groupId: string, memberId: string, partition: PartitionKey): boolean {
+    return this.staleReleases.has(`${memberKey(groupId, memberId)}/${partition}`)
   }
 
   /** Whether the generation's assignments were inherited in a downgrade, and no leader has assigned since. */
@@ -109,52 +109,52 @@ export class LogJudge {
    * Checks deletions and type conversions. A group that converts with members must not lower its epoch. An empty one starts a new
    * incarnation.
    */
-  private judgeEnds({ copy: { shadow }, facts }: Decided): void {
-    for (const fact of facts) {
-      if (fact.type === 'groupMetadata' && fact.value === null) {
-        const before = shadow.classic.get(fact.key.group)
-        const next = facts.find((one) => one.type === 'consumerGroupMetadata' && one.key.groupId === fact.key.group)
-        const goesOn = before !== undefined && before.members.size > 0 && next?.type === 'consumerGroupMetadata'
-        this.judgeEnd(fact.key.group, before?.generation ?? -1, goesOn ? (next.value?.epoch ?? null) : null)
+  private checkDeletedGroups({ copy: { shadow }, records }: Append): void {
+    for (const record of records) {
+      if (record.type === 'groupMetadata' && record.value === null) {
+        const before = shadow.classic.get(record.key.group)
+        const next = records.find((one) => one.type === 'consumerGroupMetadata' && one.key.groupId === record.key.group)
+        const isConverted = before !== undefined && before.members.size > 0 && next?.type === 'consumerGroupMetadata'
+        this.checkDeletedGroup(record.key.group, before?.generation ?? -1, isConverted ? (next.value?.epoch ?? null) : null)
       }
-      if (fact.type === 'consumerGroupMetadata' && fact.value === null) {
-        const before = shadow.consumer.get(fact.key.groupId)
-        const next = facts.find((one) => one.type === 'groupMetadata' && one.key.group === fact.key.groupId)
-        const goesOn = before !== undefined && before.members.size > 0 && next?.type === 'groupMetadata'
-        if (goesOn) this.inherited.set(fact.key.groupId, next.value?.generation ?? -1)
-        this.judgeEnd(fact.key.groupId, before?.epoch ?? -1, goesOn ? (next.value?.generation ?? null) : null)
+      if (record.type === 'consumerGroupMetadata' && record.value === null) {
+        const before = shadow.consumer.get(record.key.groupId)
+        const next = records.find((one) => one.type === 'groupMetadata' && one.key.group === record.key.groupId)
+        const isConverted = before !== undefined && before.members.size > 0 && next?.type === 'groupMetadata'
+        if (isConverted) this.inherited.set(record.key.groupId, next.value?.generation ?? -1)
+        this.checkDeletedGroup(record.key.groupId, before?.epoch ?? -1, isConverted ? (next.value?.generation ?? null) : null)
       }
     }
   }
 
-  private judgeEnd(groupId: string, before: number, after: number | null): void {
+  private checkDeletedGroup(groupId: string, before: number, after: number | null): void {
     if (after !== null)
-      return hold(after >= before, 'G-4', () => `${groupId} was converted from epoch ${before} to the lower epoch ${after}`)
+      return checkRule(after >= before, 'G-4', () => `${groupId} was converted from epoch ${before} to the lower epoch ${after}`)
     this.committers.delete(groupId)
     this.ended.set(groupId, this.incarnationOf(groupId) + 1)
   }
 
-  private judge(decided: Decided, fact: GroupFact): void {
-    switch (fact.type) {
+  private checkRecord(append: Append, record: GroupFact): void {
+    switch (record.type) {
       case 'offsetCommit':
-        return fact.value === null ? judgeDeletion(decided, this.options.offsetsRetentionMs, fact) : this.judgeCommit(decided, fact)
+        return record.value === null ? checkDeletion(append, this.options.offsetsRetentionMs, record) : this.checkCommit(append, record)
       case 'groupMetadata':
-        if (fact.value?.leader === null && fact.value.members.length > 0) this.term(decided.copy).begun.add(fact.key.group)
-        else this.term(decided.copy).begun.delete(fact.key.group)
-        return judgeGeneration(decided.copy.shadow, fact)
+        if (record.value?.leader === null && record.value.members.length > 0) this.term(append.copy).begun.add(record.key.group)
+        else this.term(append.copy).begun.delete(record.key.group)
+        return checkGeneration(append.copy.shadow, record)
       case 'consumerGroupMetadata': {
-        const before = decided.copy.shadow.consumer.get(fact.key.groupId)
+        const before = append.copy.shadow.consumer.get(record.key.groupId)
         const known = before?.isWritten === true ? before.epoch : -1
-        const after = fact.value?.epoch ?? Infinity
-        return hold(after >= known, 'G-4', () => `the group epoch of ${fact.key.groupId} decreased from ${known} to ${after}`)
+        const after = record.value?.epoch ?? Infinity
+        return checkRule(after >= known, 'G-4', () => `the group epoch of ${record.key.groupId} decreased from ${known} to ${after}`)
       }
       case 'consumerGroupTargetAssignmentMetadata': {
-        const before = decided.copy.shadow.consumer.get(fact.key.groupId)?.assignmentEpoch ?? -1
-        const after = fact.value?.assignmentEpoch ?? Infinity
-        return hold(after >= before, 'G-4', () => `the assignment epoch of ${fact.key.groupId} decreased from ${before} to ${after}`)
+        const before = append.copy.shadow.consumer.get(record.key.groupId)?.assignmentEpoch ?? -1
+        const after = record.value?.assignmentEpoch ?? Infinity
+        return checkRule(after >= before, 'G-4', () => `the assignment epoch of ${record.key.groupId} decreased from ${before} to ${after}`)
       }
       case 'consumerGroupCurrentMemberAssignment':
-        return this.judgeMemberEpoch(decided, fact)
+        return this.checkMemberEpoch(append, record)
       default:
         return
     }
@@ -162,59 +162,59 @@ export class LogJudge {
 
   // --- offsets ---
 
-  private judgeCommit({ copy, cause }: Decided, { key, value }: GroupRecordOf<'offsetCommit'>): void {
-    hold(cause?.api === 'offsetCommit', 'G-2', () => `an offset of ${key.group} was written without an OffsetCommit request`)
+  private checkCommit({ copy, cause }: Append, { key, value }: GroupRecordOf<'offsetCommit'>): void {
+    checkRule(cause?.api === 'offsetCommit', 'G-2', () => `an offset of ${key.group} was written without an OffsetCommit request`)
     if (value === null) return
     const { shadow } = copy
     const { memberId, generationIdOrMemberEpoch: epoch } = cause.request
     const classic = shadow.classic.get(key.group)
     const consumer = shadow.consumer.get(key.group)
-    const signed = `commit of ${key.topic}-${key.partition} by '${memberId}' with epoch ${epoch} in ${key.group}`
+    const description = `commit of ${key.topic}-${key.partition} by '${memberId}' with epoch ${epoch} in ${key.group}`
     if (epoch < 0) {
       const members = [...(consumer?.members.values() ?? [])].filter(({ isMember }) => isMember).length + (classic?.members.size ?? 0)
-      return hold(members === 0, 'G-1', () => `${signed}: accepted from a non-member, although the group has ${members} members`)
+      return checkRule(members === 0, 'G-1', () => `${description}: accepted from a non-member, although the group has ${members} members`)
     }
-    if (consumer !== undefined) judgeConsumerCommit(consumer, memberId, epoch, partitionKey(value.topicId, key.partition), signed)
+    if (consumer !== undefined) checkConsumerCommit(consumer, memberId, epoch, partitionKey(value.topicId, key.partition), description)
     else {
       const member = classic?.members.get(memberId)
-      hold(classic !== undefined && member !== undefined, 'G-1', () => `${signed}: accepted from a non-member`)
+      checkRule(classic !== undefined && member !== undefined, 'G-1', () => `${description}: accepted from a non-member`)
       const isAssigned = classic.leader !== null || this.isInherited(key.group, epoch) || !this.term(copy).begun.has(key.group)
-      hold(classic.generation === epoch && isAssigned, 'G-1', () => `${signed}: accepted in generation ${classic.generation}`)
+      checkRule(classic.generation === epoch && isAssigned, 'G-1', () => `${description}: accepted in generation ${classic.generation}`)
     }
   }
 
   /** Checks an acknowledged commit. `incarnation` is the group's incarnation when the commit was sent. */
-  onCommitted(groupId: string, incarnation: number, partition: PartitionKey, signature: Signature): void {
-    if (signature.epoch < 0 || incarnation !== this.incarnationOf(groupId)) return
+  onCommitted(groupId: string, incarnation: number, partition: PartitionKey, identity: MemberIdentity): void {
+    if (identity.epoch < 0 || incarnation !== this.incarnationOf(groupId)) return
     let committers = this.committers.get(groupId)
     if (committers === undefined) this.committers.set(groupId, (committers = new Map()))
-    const at = `${signature.epoch}/${partition}`
-    const by = signature.instanceId ?? signature.memberId
+    const at = `${identity.epoch}/${partition}`
+    const by = identity.instanceId ?? identity.memberId
     const other = committers.get(at)
-    hold(
+    checkRule(
       other === undefined || other === by,
       'G-1',
-      () => `'${by}' and '${other}' both committed ${partition} of ${groupId} with epoch ${signature.epoch}`,
+      () => `'${by}' and '${other}' both committed ${partition} of ${groupId} with epoch ${identity.epoch}`,
     )
     committers.set(at, by)
   }
 
   // --- consumer groups ---
 
-  private judgeMemberEpoch({ copy, now }: Decided, { key, value }: GroupRecordOf<'consumerGroupCurrentMemberAssignment'>): void {
+  private checkMemberEpoch({ copy, now }: Append, { key, value }: GroupRecordOf<'consumerGroupCurrentMemberAssignment'>): void {
     const before = copy.shadow.consumer.get(key.groupId)?.members.get(key.memberId)
     const revoking = this.term(copy).revokingSince
     const at = memberKey(key.groupId, key.memberId)
     if (value === null || value.partitionsPendingRevocation.length === 0) revoking.delete(at)
     else if (!revoking.has(at)) revoking.set(at, now)
     if (value === null || before === undefined) return
-    hold(
+    checkRule(
       value.memberEpoch >= before.epoch || value.memberEpoch < 0,
       'G-4',
       () => `the epoch of '${key.memberId}' decreased from ${before.epoch} to ${value.memberEpoch}`,
     )
     const group = copy.shadow.consumer.get(key.groupId)
-    hold(
+    checkRule(
       value.memberEpoch <= (group?.epoch ?? -1),
       'G-4',
       () => `'${key.memberId}' has epoch ${value.memberEpoch}, above the group epoch ${group?.epoch}`,
@@ -224,66 +224,67 @@ export class LogJudge {
   /**
    * A client that believes it owns partitions does not join. So such a join is a stale duplicate that arrived after the member was fenced.
    */
-  private noteReturns({ copy: { shadow }, facts }: Decided): void {
-    for (const fact of facts) {
-      if (fact.type !== 'consumerGroupMemberMetadata' || fact.value === null) continue
-      const { groupId, memberId } = fact.key
+  private noteStaleJoins({ copy: { shadow }, records }: Append): void {
+    for (const record of records) {
+      if (record.type !== 'consumerGroupMemberMetadata' || record.value === null) continue
+      const { groupId, memberId } = record.key
       if (shadow.consumerMember(groupId, memberId) !== null) continue
-      for (const key of this.ownership.of(groupId, memberId)) this.misled.add(`${memberKey(groupId, memberId)}/${key}`)
+      for (const key of this.ownership.of(groupId, memberId)) this.staleReleases.add(`${memberKey(groupId, memberId)}/${key}`)
     }
   }
 
-  private judgeFences(decided: Decided): void {
-    if (decided.cause !== null) return
-    for (const fact of decided.facts)
-      if (fact.type === 'consumerGroupMemberMetadata' && fact.value === null) this.judgeFence(decided, fact.key.groupId, fact.key.memberId)
+  private checkFences(append: Append): void {
+    if (append.cause !== null) return
+    for (const record of append.records)
+      if (record.type === 'consumerGroupMemberMetadata' && record.value === null)
+        this.checkFence(append, record.key.groupId, record.key.memberId)
   }
 
   /** Checks a timeout: the session or the revocation deadline must have expired, and no heartbeat of the member may be waiting unread. */
-  private judgeFence({ copy, broker, now }: Decided, groupId: string, memberId: string): void {
+  private checkFence({ copy, broker, now }: Append, groupId: string, memberId: string): void {
     const member = copy.shadow.consumerMember(groupId, memberId)
     if (member === null || member.isClassic) return
     const term = this.term(copy)
-    const heard = Math.max(term.heard.get(memberKey(groupId, memberId)) ?? 0, term.activeSince)
+    const lastHeartbeat = Math.max(term.lastHeartbeat.get(memberKey(groupId, memberId)) ?? 0, term.activeSince)
     const waits = (command: ApiCommand): boolean =>
       command.api === 'consumerGroupHeartbeat' && command.request.memberId === memberId && command.request.memberEpoch === member.epoch
-    const stoodStill = copy.deposedAt === null && now - heard - this.options.sessionTimeoutMs > standstillMs
-    hold(!stoodStill || ![...broker.unread].some(waits), 'G-5', () => `'${memberId}' was fenced while its heartbeat was waiting unread`)
-    const isSilent = now - heard >= this.options.sessionTimeoutMs - slackMs
+    const wasPaused = copy.deposedAt === null && now - lastHeartbeat - this.options.sessionTimeoutMs > pauseThresholdMs
+    checkRule(!wasPaused || ![...broker.unread].some(waits), 'G-5', () => `'${memberId}' was fenced while its heartbeat was waiting unread`)
+    const isSilent = now - lastHeartbeat >= this.options.sessionTimeoutMs - slackMs
     const since =
       member.revoking.size === 0 ? Infinity : Math.max(term.revokingSince.get(memberKey(groupId, memberId)) ?? 0, term.activeSince)
     const isLate = now - since >= this.options.rebalanceTimeoutMs - slackMs
-    hold(
+    checkRule(
       isSilent || isLate,
       'G-5',
       () =>
-        `'${memberId}' was fenced ${(now - heard).toFixed(0)} ms after its last heartbeat and ${(now - since).toFixed(0)} ms after its revocation started`,
+        `'${memberId}' was fenced ${(now - lastHeartbeat).toFixed(0)} ms after its last heartbeat and ${(now - since).toFixed(0)} ms after its revocation started`,
     )
   }
 
-  private judgeConsumerGroup({ copy, cause }: Decided, groupId: string, before: ReadonlyMap<string, Before>): void {
+  private checkConsumerGroup({ copy, cause }: Append, groupId: string, before: ReadonlyMap<string, Before>): void {
     const group = copy.shadow.consumer.get(groupId)
     if (group === undefined) return
     const holders = new Map<PartitionKey, string>()
     for (const member of group.members.values()) {
       for (const key of heldBy(member)) {
         const other = holders.get(key)
-        hold(other === undefined, 'G-5', () => `${key} of ${groupId} is owned by both '${other}' and '${member.memberId}'`)
+        checkRule(other === undefined, 'G-5', () => `${key} of ${groupId} is owned by both '${other}' and '${member.memberId}'`)
         holders.set(key, member.memberId)
       }
     }
     if (copy.deposedAt !== null) return
     for (const [memberId, { epoch, held }] of before) {
       const member = group.members.get(memberId)
-      if (member === undefined || !member.isMember || (member.isClassic && this.areJoinsMixedUp)) continue
+      if (member === undefined || !member.isMember || (member.isClassic && this.canJoinsBeStale)) continue
       const now = new Set(heldBy(member))
       const owned = this.ownership.of(groupId, memberId)
       const lost = [...held].filter((key) => !now.has(key) && owned.has(key))
       if (isOldRequest(cause, memberId, epoch)) {
-        for (const key of lost) this.misled.add(`${memberKey(groupId, memberId)}/${key}`)
+        for (const key of lost) this.staleReleases.add(`${memberKey(groupId, memberId)}/${key}`)
         continue
       }
-      hold(lost.length === 0, 'G-5', () => `${lost.join(' ')} of ${groupId} was taken from '${memberId}', which has not revoked it`)
+      checkRule(lost.length === 0, 'G-5', () => `${lost.join(' ')} of ${groupId} was taken from '${memberId}', which has not revoked it`)
     }
   }
 }
@@ -297,23 +298,23 @@ function* heldBy(member: ShadowMember): Generator<PartitionKey> {
   yield* member.revoking.keys()
 }
 
-function consumerGroupOf(fact: GroupFact): string | null {
-  switch (fact.type) {
+function consumerGroupOf(record: GroupFact): string | null {
+  switch (record.type) {
     case 'offsetCommit':
     case 'groupMetadata':
     case 'pendingOffset':
     case 'endTransaction':
       return null
     default:
-      return fact.key.groupId
+      return record.key.groupId
   }
 }
 
 /** The epoch and partitions of each member of the affected consumer groups, before the records are applied. */
-function ownedBefore(shadow: Shadow, facts: readonly GroupFact[]): Map<string, Map<string, Before>> {
+function ownedBefore(shadow: Shadow, records: readonly GroupFact[]): Map<string, Map<string, Before>> {
   const before = new Map<string, Map<string, Before>>()
-  for (const fact of facts) {
-    const groupId = consumerGroupOf(fact)
+  for (const record of records) {
+    const groupId = consumerGroupOf(record)
     if (groupId === null || before.has(groupId)) continue
     const members = [...(shadow.consumer.get(groupId)?.members.values() ?? [])].filter(({ isMember }) => isMember)
     before.set(groupId, new Map(members.map((member) => [member.memberId, { epoch: member.epoch, held: new Set(heldBy(member)) }])))
