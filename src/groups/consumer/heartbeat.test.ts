@@ -336,7 +336,7 @@ describe('the batch size limit', () => {
     harness.settings.recordBatchBytesMax = 300
     const response = harness.join('b')
     assert.equal(response.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
-    assert.match(response.errorMessage ?? '', /larger than a batch of records may be/)
+    assert.match(response.errorMessage ?? '', /exceed max\.message\.bytes of the offsets topic/)
     assert.deepEqual(harness.written, [])
     harness.setTopics(topic('orders', 99))
     assert.equal(harness.heartbeat({ memberEpoch: 2 }).errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)

@@ -48,9 +48,7 @@ function writeIfFits(
   }
   const group = groups.get(groupId)
   if (group?.type === 'consumer') Object.assign(group.refresh, { metadata: true, regexes: true })
-  return errorResponse(
-    refusal('UNKNOWN_SERVER_ERROR', `What is to be written of group ${groupId} is larger than a batch of records may be.`),
-  )
+  return errorResponse(refusal('UNKNOWN_SERVER_ERROR', `The records of group ${groupId} exceed max.message.bytes of the offsets topic.`))
 }
 
 function respond(state: GroupsState, result: ResultBuilder, command: Heartbeat): Response | Refusal {
