@@ -31,6 +31,8 @@ const topic = 'campaign'
 const healMsMax: Millis = 30_000
 /** Time limit for the clients to finish their operations. */
 const quietMsMax: Millis = 30_000
+/** Extra time for the final read. A fetch reads from one segment, and boundary settings can put every record in a segment of its own. */
+const drainMsPerRecord: Millis = 50
 /** Interval between invariant checks while no fault begins or ends. */
 const checkIntervalMs: Millis = 250
 /** Interval between checks for processes that have exited. */
@@ -279,7 +281,7 @@ export class CampaignRun {
     await world.run(this.workload.stop(), quietMsMax)
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
-    await world.run(drain(this.context, 'drain'), quietMsMax)
+    await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.workload.acknowledged)
     // Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes.
     await this.untilNothingIsStuck(() => {
       this.startAll(null)
