@@ -7,33 +7,35 @@ import { type Call, earliest, type Follower, type Leader, type RaftOptions, type
 import type { ReplicaKey, VoterSet } from './voters.ts'
 import { Writes } from './writes.ts'
 
-/** The state that all rules share, what is waiting to be said, and the changes of role that need no rule of their own. */
+/** The state that all Raft rules share, the pending effects, and the simple role transitions. */
 export class RaftCore {
   readonly local: ReplicaKey
   readonly voters: VoterSet
   readonly timing: RaftTiming
-  /** Whether this node is one of those who vote. */
   readonly isVoter: boolean
-  /** While it is there this voter does not stand, nor vote (but see `mayGrant`): the others must not be led by a log that lacks what it has acknowledged. */
+  /**
+   * Set while the log lacks records that this voter acknowledged. It then neither becomes a candidate nor votes (but see `mayGrant`), so
+   * that no leader is elected without those records.
+   */
   loss: LogLoss | null
   readonly log: LogShape
   readonly writes: Writes
   readonly calls = new TurnoverMap<CallId, Call>()
   epoch: Epoch
-  /** The vote given in this epoch, if any. */
+  /** The vote cast in this epoch, if any. */
   voted: ReplicaKey | null
   /** The leader of this epoch, once known; it does not change within an epoch. */
   leaderId: NodeId = NO_NODE
-  /** The leader of this epoch is known to lead no more: it said so, or has forgotten that it did. */
+  /** This epoch's leader has stepped down: it resigned, or lost its leadership in a restart. */
   leaderEnded = false
   role: Role
   highWatermark: Offset
-  /** Elections lost since a leader was last heard: each makes the next pause longer. */
+  /** Elections lost since the last contact with a leader. Each one lengthens the backoff. */
   lostElections = 0
   stopping = false
-  /** The voter that an observer asked last who leads. */
+  /** The voter that an observer last probed for the leader. */
   lastProbed: NodeId = NO_NODE
-  /** A leader that this observer has not heard for too long: another's word that it leads does not bring us back to it. */
+  /** A leader that this observer timed out on. A response from another voter that names it does not make the observer follow it again. */
   silentLeader: { readonly id: NodeId; readonly epoch: Epoch; asking: CallId | null } | null = null
   private readonly random: { below(limit: number): number }
   private effects: RaftEffect[] = []
@@ -45,12 +47,12 @@ export class RaftCore {
     this.voters = options.voters
     this.timing = options.timing
     this.isVoter = !options.observer && options.voters.has(options.local)
-    assert(options.observer || this.isVoter, 'who does not observe is among the voters')
+    assert(options.observer || this.isVoter, 'a node that is not an observer is in the voter set')
     this.loss = options.loss
-    assert(this.loss === null || this.voters.majority > 1, 'others have what is lost')
+    assert(this.loss === null || this.voters.majority > 1, 'other voters have the lost records')
     this.log = new LogShape(options.log)
     this.writes = new Writes(options.log.endOffset)
-    // A log that is ahead of the state was written by a leader of that epoch; no vote of ours was in it.
+    // If the log's epoch is above the stored one, that epoch's leader wrote the log, and this node did not vote in it.
     const ahead = this.log.lastEpoch > options.state.epoch
     this.epoch = ahead ? this.log.lastEpoch : options.state.epoch
     this.voted = ahead ? null : options.state.voted
@@ -59,38 +61,38 @@ export class RaftCore {
     this.role = unattached(NEVER, NEVER)
   }
 
-  /** May ask for votes. */
+  /** Whether this node may ask for votes. */
   get mayStand(): boolean {
     return this.isVoter && !this.stopping && this.loss === null
   }
 
   /**
-   * Who has lost what it had acknowledged would help a log that lacks it. But what it takes all voters to commit, whoever else stands has: of two voters the
-   * one with a loss votes, or nobody could give it back what it lost.
+   * A voter that lost acknowledged records could help elect a log that lacks them, so it does not vote. The exception is a quorum in which
+   * a commit needs every voter (two voters): the other voter has all committed records, and must be elected to restore them.
    */
   get mayGrant(): boolean {
     return this.loss === null || this.voters.majority === this.voters.voters.length
   }
 
-  /** Waits for no election: asks the voters in turn who leads. */
+  /** Whether this node finds the leader by probing the voters, instead of starting elections. */
   get asksAround(): boolean {
     return !this.isVoter || this.loss !== null
   }
 
-  // --- what is said ---
+  // --- effects ---
 
   emit(effect: RaftEffect): void {
     this.effects.push(effect)
   }
 
-  /** Words leave only when the epoch and the vote they speak of are durable. */
+  /** Holds a message until the epoch and vote that it carries are durable. */
   private say(effect: RaftEffect): void {
     if (this.writes.stateIsDurable) this.effects.push(effect)
     else this.held.push(effect)
   }
 
   send(now: Millis, to: NodeId, request: RaftRequest): CallId {
-    assert(to !== this.local.id || !this.isVoter, 'no node calls itself')
+    assert(to !== this.local.id || !this.isVoter, 'a node sends no request to itself')
     this.callsMade += 1
     const id = this.callsMade
     const timeoutMs = this.timeoutOf(request)
@@ -100,8 +102,8 @@ export class RaftCore {
   }
 
   /**
-   * A fetch that is lost must be asked again while the leader still counts on it: a follower that hears its leader otherwise and waits for an
-   * old answer would be missed by check-quorum.
+   * A lost fetch must be retried before the leader gives up on this follower. Otherwise a follower that receives other messages from its
+   * leader, while waiting for the old response, would fail check-quorum.
    */
   private timeoutOf(request: RaftRequest): Millis {
     const { requestTimeoutMs, fetchTimeoutMs } = this.timing
@@ -120,7 +122,7 @@ export class RaftCore {
   releaseHeld(): void {
     if (!this.writes.stateIsDurable) return
     for (const effect of this.held) {
-      // What was asked in a role that has been left since need not be asked any more; answers stay true.
+      // Drop requests from a role that has ended since. Replies remain valid.
       if (effect.kind !== 'send' || this.calls.has(effect.call)) this.effects.push(effect)
     }
     this.held = []
@@ -132,16 +134,16 @@ export class RaftCore {
     return effects
   }
 
-  // --- time and chance ---
+  // --- time and randomness ---
 
-  /** low <= x <= high, whole milliseconds */
+  /** A random whole number of milliseconds in [low, high]. */
   between(low: Millis, high: Millis): Millis {
     return low + this.random.below(Math.max(0, Math.floor(high - low)) + 1)
   }
 
   pick<T>(items: readonly T[]): T {
     const item = items[this.random.below(items.length)]
-    assert(item !== undefined, 'something to pick from')
+    assert(item !== undefined, 'the list is not empty')
     return item
   }
 
@@ -149,7 +151,7 @@ export class RaftCore {
     return now + this.between(this.timing.electionTimeoutMs, 2 * this.timing.electionTimeoutMs)
   }
 
-  /** A pause before the next try: random, the longer the more tries were lost. */
+  /** A random backoff that grows with the number of lost elections. */
   electionPause(): Millis {
     const longest = Math.min(this.timing.electionBackoffMaxMs, this.timing.firstElectionMs * 2 ** Math.min(this.lostElections, 10))
     return this.between(Math.floor(longest / 4), longest)
@@ -168,7 +170,7 @@ export class RaftCore {
     return write
   }
 
-  /** Leaves whatever role there is: nothing that was asked in it matters any more. */
+  /** Changes the role, and abandons all requests of the previous one. */
   enter(role: Role): void {
     const before = this.role
     this.calls.clear()
@@ -185,9 +187,9 @@ export class RaftCore {
     return { kind: 'fetch', ...this.standing(error), highWatermark: -1, logStartOffset: -1, diverging: null, snapshotId: null, range: null }
   }
 
-  /** Epochs only rise (RAFT-2). The caller persists and enters a role. */
+  /** Epochs only increase (RAFT-2). The caller persists the state and enters a role. */
   moveToEpoch(epoch: Epoch, leaderId: NodeId): void {
-    assert(epoch > this.epoch, `the epoch rises: ${epoch} > ${this.epoch}`)
+    assert(epoch > this.epoch, `the epoch increases: ${epoch} > ${this.epoch}`)
     this.epoch = epoch
     this.voted = null
     this.leaderId = leaderId
@@ -209,7 +211,7 @@ export class RaftCore {
   }
 
   becomeFollower(now: Millis, leaderId: NodeId, electionAt: Millis): Follower {
-    assert(leaderId === this.leaderId && !this.leaderEnded, 'one follows the leader of the epoch')
+    assert(leaderId === this.leaderId && !this.leaderEnded, 'a follower follows the leader of the current epoch')
     const role: Follower = {
       kind: 'follower',
       leaderId,
@@ -227,7 +229,7 @@ export class RaftCore {
 
   advanceHighWatermark(offset: Offset): boolean {
     if (offset <= this.highWatermark) return false
-    assert(offset <= this.log.endOffset, 'what is committed is here')
+    assert(offset <= this.log.endOffset, 'the high watermark is within the local log')
     this.highWatermark = offset
     this.emit({ kind: 'highWatermark', offset })
     return true

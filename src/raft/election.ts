@@ -7,23 +7,23 @@ import type { BeginQuorumEpochRequest, EndQuorumEpochRequest, Standing, VoteRepl
 import type { Call, Candidate, Follower, Prospective } from './roles.ts'
 import { type ReplicaKey, sameReplica } from './voters.ts'
 
-/** Who leads: learning it from others, asking to, being asked, and giving it up. */
+/** Leader election: discovering the leader, requesting and granting votes, and detecting a failed leader. */
 
-/** How much later than the fetch timeout a follower may ask for votes, so that two seldom ask at once. */
+/** A random delay on top of the fetch timeout, so that two followers rarely start an election together. */
 const electionJitterMs = 60
 
-// --- learning the epoch and its leader from what others say ---
+// --- learning the epoch and its leader from peers ---
 
 /**
- * Takes over a higher epoch, or the leader of this one. Returns false when the epoch spoken of is past: it says nothing about now.
- * A prospective that has lost its leader out of sight is not told by others' word that it is there: only the leader's own counts.
+ * Adopts a higher epoch, or the leader of the current epoch. Returns false if `epoch` is stale. A prospective does not return to a leader
+ * that it timed out on because a peer names it; only a message from that leader counts.
  */
 export function learn(core: RaftCore, now: Millis, epoch: Epoch, leaderId: NodeId): boolean {
   if (epoch < core.epoch) return false
   const leader = canLead(core, leaderId) ? leaderId : NO_NODE
   if (epoch > core.epoch) {
     core.moveToEpoch(epoch, leader)
-    // Before the role is left: a leader answers the fetches that wait then, in the new epoch
+    // Persist before leaving the role: a leader then responds to its parked fetches, and those responses carry the new epoch.
     core.persistState()
     if (leader === NO_NODE) core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)
     else follow(core, now)
@@ -38,12 +38,12 @@ export function learn(core: RaftCore, now: Millis, epoch: Epoch, leaderId: NodeI
   return true
 }
 
-/** Another voter. A node that is told it leads, and does not, led before it crashed. */
+/** Whether `id` is another voter. If a peer names this node as the leader when it is not, it was the leader before a crash. */
 function canLead(core: RaftCore, id: NodeId): boolean {
   return core.voters.hasId(id) && !(core.isVoter && id === core.local.id)
 }
 
-/** Someone else is about to be elected in this epoch: leave it the time of a round before trying oneself. */
+/** Another node is about to be elected in this epoch, so wait for one election round before competing. */
 function electionDelay(core: RaftCore): Millis {
   return core.between(core.timing.electionTimeoutMs, 2 * core.timing.electionTimeoutMs)
 }
@@ -57,27 +57,27 @@ function follow(core: RaftCore, now: Millis): void {
   core.becomeFollower(now, core.leaderId, followerElectionAt(core, now))
 }
 
-/** The leader of this epoch leads no more, surely: no need to wait for a timeout. */
+/** The leader of this epoch has definitely stepped down, so there is no need to wait for a timeout. */
 export function onLeaderEnded(core: RaftCore, electionAt: Millis, now: Millis): void {
   core.leaderEnded = true
   core.becomeUnattached(electionAt, now)
   core.announceLeader()
 }
 
-// --- asking for votes ---
+// --- requesting votes ---
 
 export function becomeProspective(core: RaftCore, now: Millis): void {
-  assert(core.mayStand, 'voters ask for votes')
+  assert(core.mayStand, 'only an eligible voter becomes prospective')
   if (core.voters.majority === 1) return becomeCandidate(core, now)
   const left = core.role.kind === 'follower' ? core.role : null
-  // The leader that would be deposed does not vote for it: whether it answers need not be waited for.
+  // The current leader will not vote for its own replacement, so do not wait for its response.
   const refused = new Set(left === null ? [] : [left.leaderId])
   core.enter({ kind: 'prospective', granted: new Set([core.local.id]), refused, deadline: core.electionRoundEnds(now), left })
   askForVotes(core, now, true)
 }
 
 export function becomeCandidate(core: RaftCore, now: Millis): void {
-  assert(core.mayStand, 'voters are candidates')
+  assert(core.mayStand, 'only an eligible voter becomes a candidate')
   core.moveToEpoch(core.epoch + 1, NO_NODE)
   core.voted = core.local
   const ownVote = core.persistState()
@@ -106,7 +106,7 @@ export function onVoteReply(core: RaftCore, now: Millis, call: Call, reply: Vote
   learn(core, now, reply.epoch, reply.leaderId)
   const role = core.role
   if (core.epoch !== epoch || role !== before || (role.kind !== 'prospective' && role.kind !== 'candidate')) return
-  // The leader itself has answered: it is there, and what is due is a fetch.
+  // The leader itself responded, so it is alive. Resume fetching.
   if (reply.epoch === epoch && reply.leaderId === call.to && call.to === core.leaderId && !core.leaderEnded) return follow(core, now)
   if (reply.error === 'NONE' && reply.granted && reply.epoch === epoch) role.granted.add(call.to)
   else role.refused.add(call.to)
@@ -120,7 +120,7 @@ export function onVoteFailed(core: RaftCore, now: Millis, call: Call): void {
   afterVote(core, now, role)
 }
 
-/** A candidate's own vote has become durable: only now it counts. */
+/** A candidate's own vote counts only once it is durable. */
 export function onOwnVoteDurable(core: RaftCore, now: Millis): void {
   const role = core.role
   if (role.kind !== 'candidate' || role.granted.has(core.local.id) || !core.writes.isDurable(role.ownVote)) return
@@ -142,7 +142,7 @@ function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): 
   }
 }
 
-/** The next try comes after a random pause. */
+/** Retries after a random backoff. */
 export function onElectionLost(core: RaftCore, now: Millis): void {
   const electionAt = now + core.electionPause()
   core.lostElections += 1
@@ -150,7 +150,7 @@ export function onElectionLost(core: RaftCore, now: Millis): void {
   else core.becomeUnattached(electionAt, now)
 }
 
-/** Back to the leader, if there may be one, or to waiting, until it is time to ask again. */
+/** Returns to Follower if there was a leader, or else to Unattached, until `electionAt`. */
 function askAgain(core: RaftCore, now: Millis, prospective: Prospective, electionAt: Millis): void {
   const { left } = prospective
   if (left === null) return core.becomeUnattached(electionAt, now)
@@ -159,7 +159,7 @@ function askAgain(core: RaftCore, now: Millis, prospective: Prospective, electio
   role.leaderRefused = left.leaderRefused
 }
 
-// --- being asked ---
+// --- handling requests ---
 
 export function onVoteRequest(core: RaftCore, now: Millis, ticket: Ticket, request: VoteRequest): void {
   const refusal = voterRefusal(core, request.epoch, request.voter)
@@ -181,13 +181,14 @@ function isLocal(core: RaftCore, meant: ReplicaKey): boolean {
 }
 
 function isUpToDate(core: RaftCore, request: VoteRequest): boolean {
-  // One of two voters (`mayGrant`): what it has fetched again may go beyond what the other had synced when it died, and is not committed then
+  // One of two voters (`mayGrant`). Its refetched log may extend beyond what the other voter had fsynced before a crash, and that part is
+  // not committed.
   if (core.loss !== null) return request.lastOffset >= core.highWatermark
   const last = core.log.lastEpoch
   return request.lastEpoch > last || (request.lastEpoch === last && request.lastOffset >= core.log.endOffset)
 }
 
-/** A follower that still hears its leader, and the leader itself, do not help to depose it (KIP-996, RAFT-13). */
+/** Decides a pre-vote. The leader, and a follower in contact with the leader, reject it (KIP-996, RAFT-13). */
 function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
   const role = core.role
   if (role.kind === 'leader' || !core.voters.has(request.candidate)) return false
@@ -195,11 +196,11 @@ function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
   return isUpToDate(core, request)
 }
 
-/** One vote per epoch (RAFT-3), and none in an epoch that has its leader. */
+/** One vote per epoch (RAFT-3), and none in an epoch that already has a leader. */
 function mayVote(core: RaftCore, request: VoteRequest): boolean {
   if (core.voted !== null) return sameReplica(core.voted, request.candidate) && request.candidate.id !== core.local.id
   const kind = core.role.kind
-  // Voters are static: whoever is none of them is configured otherwise, and would lead a quorum that does not know it.
+  // Voters are static. A candidate outside the voter set is misconfigured, and would lead a quorum that does not know it.
   if (!core.voters.has(request.candidate)) return false
   if (kind === 'leader' || kind === 'follower' || kind === 'resigned' || core.leaderId !== NO_NODE) return false
   return isUpToDate(core, request)
@@ -212,7 +213,10 @@ function vote(core: RaftCore, now: Millis, candidate: ReplicaKey): void {
   core.becomeUnattached(now + electionDelay(core), now)
 }
 
-/** Whoever is refused for its short log cannot lead; this node may, and now knows that it is not alone in missing a leader. */
+/**
+ * A candidate whose log is behind cannot win, but this node can, and now knows that a peer has lost the leader too. Start an election
+ * sooner.
+ */
 function maybeHurry(core: RaftCore, now: Millis, request: VoteRequest): void {
   if (!core.mayStand || isUpToDate(core, request)) return
   const { role } = core
@@ -236,14 +240,17 @@ export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, 
   core.reply(ticket, { kind: 'beginQuorumEpoch', ...core.standing(refusal ?? 'NONE') })
 }
 
-/** An epoch has one leader, and it is a voter: anything else is a peer that is out of its mind, and is not believed. */
+/** An epoch has one leader, and that leader is a voter. Any other claim comes from a faulty peer and is rejected. */
 function leaderRefusal(core: RaftCore, epoch: Epoch, leaderId: NodeId): Standing['error'] | null {
   if (!canLead(core, leaderId)) return 'INVALID_REQUEST'
   if (epoch === core.epoch && core.leaderId !== NO_NODE && core.leaderId !== leaderId) return 'INVALID_REQUEST'
   return null
 }
 
-/** The leader goes and has said who should follow it: the first at once, without a pre-vote, the others in their order. */
+/**
+ * The leader resigns and names its successors. The first becomes a candidate immediately, without a pre-vote; the others wait according to
+ * their rank.
+ */
 export function onEndQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: EndQuorumEpochRequest): void {
   const past = request.epoch < core.epoch
   const refusal = past ? 'FENCED_LEADER_EPOCH' : leaderRefusal(core, request.epoch, request.leaderId)
@@ -261,7 +268,7 @@ function succeed(core: RaftCore, now: Millis, preferred: readonly ReplicaKey[]):
   if (place === 0 && core.mayStand) becomeCandidate(core, now)
 }
 
-// --- hearing and not hearing the leader ---
+// --- leader liveness ---
 
 export function heard(core: RaftCore, role: RaftCore['role'], now: Millis): void {
   if (role.kind !== 'follower') return
@@ -271,7 +278,7 @@ export function heard(core: RaftCore, role: RaftCore['role'], now: Millis): void
   if (core.mayStand) role.electionAt = followerElectionAt(core, now)
 }
 
-/** The leader's kernel says that nothing listens there: ask soon, rather than after the fetch timeout. Pre-vote makes a false alarm harmless. */
+/** The leader refused a connection, so start an election soon instead of after the fetch timeout. Pre-vote makes a false alarm harmless. */
 export function onLeaderRefused(core: RaftCore, now: Millis): void {
   const role = core.role
   if (role.kind !== 'follower') return

@@ -5,7 +5,7 @@ import { heard, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
 import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages.ts'
 import { type Call, earliest, type Follower } from './roles.ts'
 
-/** Following: one fetch at a time from the leader, each from the end of what is durable here; truncation; snapshots. */
+/** The follower: one fetch at a time from the end of its durable log, truncation, and snapshot transfer. */
 
 export function onFollowerTimer(core: RaftCore, now: Millis, role: Follower): void {
   if (core.asksAround && now >= observerGivesUpAt(core, role)) {
@@ -18,14 +18,17 @@ export function followerWakeAt(core: RaftCore, role: Follower): Millis {
   return earliest(role.electionAt, nextFetchAt(core, role), core.asksAround ? observerGivesUpAt(core, role) : NEVER)
 }
 
-/** Sooner than a voter, whom it would cost an election: an observer only asks around, and is told at once who leads then. */
+/**
+ * An observer gives up sooner than a voter, because giving up causes no election: it probes the voters and learns the leader immediately.
+ */
 function observerGivesUpAt(core: RaftCore, role: Follower): Millis {
   return role.lastHeardAt + core.timing.fetchMaxWaitMs + core.timing.fetchTimeoutMs / 4
 }
 
 /**
- * A fetch from an offset claims that all below it is durable: it waits for the writes. Where appends take their time the fetch before is repeated, as often as at rest: it claims
- * nothing new, and leader and follower hear of each other. An election would only need more of the same disks.
+ * A fetch acknowledges all records below its offset, so it waits until the writes are durable. While appends are slow, the follower repeats
+ * its previous fetch at the idle interval. That acknowledges nothing new but keeps leader and follower in contact; an election would only
+ * put more load on the same disks.
  */
 function nextFetchAt({ writes, log, timing }: RaftCore, role: Follower): Millis {
   if (role.fetching !== null) return NEVER
@@ -73,8 +76,9 @@ export function onFetchResponse(core: RaftCore, now: Millis, call: Call, respons
 }
 
 /**
- * A voter that had lost records has again all that is committed: nobody could be elected without it who lacks any of that, and the leader has said how far it
- * is committed since it committed something of its own epoch. In the epoch of the loss the leader may still count what was acknowledged before.
+ * Clears the loss once the log has all committed records again. Every leader elected without this voter has those records, and its high
+ * watermark is reliable once it covers a record of its own epoch. In the epoch of the loss, the leader may still count this voter's earlier
+ * acknowledgements, so the log must also reach the lost end offset.
  */
 function maybeRestore(core: RaftCore, now: Millis, role: Follower, highWatermark: Offset): void {
   const { loss, log } = core
@@ -86,7 +90,7 @@ function maybeRestore(core: RaftCore, now: Millis, role: Follower, highWatermark
   heard(core, role, now)
 }
 
-/** What every answer to a fetch tells: who leads. Returns the role when the answer is the leader's own and is good. */
+/** Processes the epoch and leader that every fetch response carries. Returns the role only for a successful response from the leader. */
 function beginAnswer(
   core: RaftCore,
   now: Millis,
@@ -133,7 +137,7 @@ function retryLater(core: RaftCore, now: Millis): null {
   return null
 }
 
-/** The leader of this epoch answers that it does not lead: it never will again in this epoch. */
+/** The leader of this epoch responded that it is not the leader. It will not lead again in this epoch. */
 function endedBySelf(core: RaftCore, now: Millis): null {
   onLeaderEnded(core, now + core.between(0, core.timing.firstElectionMs), now + core.timing.retryBackoffMs)
   return null
@@ -144,7 +148,7 @@ export function onFetchFailed(core: RaftCore, now: Millis, call: Call, refused: 
   const role = core.role
   if (role.kind === 'unattached') role.probeAt = now + core.timing.retryBackoffMs * 2
   if (role.kind !== 'follower') return
-  // At first at once, nearly: a connection that has just closed tells little, one that is then refused tells all.
+  // The first retries are almost immediate: a closed connection proves little, but a refused one shows that the leader is down.
   role.failures += 1
   role.fetchAt = now + Math.min(core.timing.retryBackoffMs, 2 ** Math.min(role.failures, 10))
   if (!refused) return
@@ -153,8 +157,8 @@ export function onFetchFailed(core: RaftCore, now: Millis, call: Call, refused: 
 }
 
 /**
- * Takes the batches that continue this log. A response that does not (it was meant for another fetch, or its sender is broken) is not
- * taken at all; batches of an epoch above the one we fetched in are left for a fetch in theirs.
+ * Appends the batches that continue the log. Ignores the whole response if they do not, because it belongs to another fetch or the sender
+ * is faulty. Batches above the current epoch are left for a fetch in their epoch.
  */
 function append(core: RaftCore, call: Call, batches: readonly BatchSpan[]): boolean {
   const start = core.log.endOffset
@@ -172,11 +176,17 @@ function append(core: RaftCore, call: Call, batches: readonly BatchSpan[]): bool
   return true
 }
 
-/** By epoch, never by high watermark; repeated until the logs agree. What is committed is never cut (RAFT-12). */
+/**
+ * Truncates by epoch, never by high watermark, over as many fetches as it takes for the logs to match. Committed records are never
+ * truncated (RAFT-12).
+ */
 function truncate(core: RaftCore, now: Millis, role: Follower, response: FetchResponse): void {
   assert(response.diverging !== null, 'the logs diverge')
   const to = core.log.truncationPoint(response.diverging)
-  assert(to >= core.highWatermark, `the leader's log lacks what was committed: it ends at ${to}, committed to ${core.highWatermark}`)
+  assert(
+    to >= core.highWatermark,
+    `the leader's log contains all committed records: it diverges at ${to}, and the high watermark is ${core.highWatermark}`,
+  )
   if (to >= core.log.endOffset) {
     role.fetchAt = now + core.timing.retryBackoffMs
     return
@@ -189,7 +199,7 @@ function truncate(core: RaftCore, now: Millis, role: Follower, response: FetchRe
 function beginDownload(core: RaftCore, now: Millis, role: Follower, response: FetchResponse): void {
   const id = response.snapshotId
   assert(id !== null, 'the leader names a snapshot')
-  // A snapshot of less than what is committed here would take back what was delivered.
+  // A snapshot below the local high watermark would retract delivered records.
   if (id.offset <= core.highWatermark && core.log.endOffset > 0) role.fetchAt = now + core.timing.retryBackoffMs
   else role.download = { id, position: 0 }
   maybeFetch(core, now, role)
@@ -199,7 +209,7 @@ export function onFetchSnapshotResponse(core: RaftCore, now: Millis, call: Call,
   const role = beginAnswer(core, now, call, response.error, response)
   const current = core.role
   if (role === null) {
-    // The leader has a newer snapshot by now, or none: a fetch will tell.
+    // The leader has replaced or lost the snapshot. The next fetch finds out which.
     if (current.kind === 'follower' && isSnapshotError(response.error)) current.download = null
     return
   }
@@ -231,8 +241,8 @@ function install(core: RaftCore, role: Follower): void {
 }
 
 /**
- * An observer that knows no leader asks the voters in turn. One that was silent is asked beside them all the time: its silence costs nobody's time, and when it was
- * only a stall, the leader's or our own, it is followed again at once. No other voter could bring us back to it.
+ * An observer without a leader probes the voters one at a time. A leader that timed out is probed in parallel, so its silence delays
+ * nothing. If either side had only stalled, the observer follows it again immediately, which no other voter's response could cause.
  */
 export function onProbeTimer(core: RaftCore, now: Millis): void {
   const role = core.role

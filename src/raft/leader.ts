@@ -6,7 +6,7 @@ import type { FetchReply, FetchRequest, FetchSnapshotRequest, RaftError, Replica
 import { type Call, checkQuorumFactor, earliest, type Leader, type Progress, type Resigned } from './roles.ts'
 import type { ReplicaKey } from './voters.ts'
 
-/** Leading an epoch: its first record, the followers' fetches, the high watermark, check-quorum, and handing over. */
+/** The leader: the epoch's first record, follower fetches, the high watermark, check-quorum, and leadership transfer. */
 
 export function becomeLeader(core: RaftCore, now: Millis, granting: readonly ReplicaKey[]): void {
   assert(core.isVoter && core.role.kind === 'candidate' && core.writes.stateIsDurable, 'a leader was a candidate whose own vote is durable')
@@ -49,9 +49,9 @@ export function propose(core: RaftCore, now: Millis, role: Leader, count: number
   answerParked(core, now, role)
 }
 
-// --- telling the voters who leads ---
+// --- BeginQuorumEpoch ---
 
-/** A voter that fetches knows. The others are told, and told again. */
+/** Sends BeginQuorumEpoch repeatedly to each voter that is not fetching. */
 function tellVoters(core: RaftCore, now: Millis, role: Leader): void {
   for (const voter of role.voters.values()) {
     if (voter.beginning !== null || now < voter.beginAt) continue
@@ -86,7 +86,7 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, request: Fe
   const sane = request.fetchOffset >= 0 && request.lastFetchedEpoch >= 0 && request.epoch >= 0 && request.maxWaitMs >= 0
   const error = sane ? leaderOnlyError(core, request.epoch) : 'INVALID_REQUEST'
   if (error !== null) return core.reply(ticket, core.noRecords(error))
-  assert(core.role.kind === 'leader', 'the error says so otherwise')
+  assert(core.role.kind === 'leader', 'only a leader gets past leaderOnlyError')
   const role = core.role
   const progress = progressOf(core, now, role, request.replica)
   const fetchedBeforeAt = progress?.lastFetchAt ?? -1
@@ -125,13 +125,16 @@ function progressOf(core: RaftCore, now: Millis, role: Leader, replica: ReplicaK
   return observer ?? null
 }
 
-/** The replica holds everything below `offset`, durably. Caught up: at the end now, or where the end was at its last fetch (KIP-595). */
+/**
+ * Records that the replica has durably stored all records below `offset`. It is caught up if it has reached the log end, or the log end at
+ * the time of its previous fetch (KIP-595).
+ */
 function onReached(core: RaftCore, now: Millis, role: Leader, progress: Progress, offset: Offset, fetchedBeforeAt: Millis): void {
   const end = core.log.endOffset
   if (offset >= end) progress.lastCaughtUpAt = now
   else if (progress.lastFetchEnd >= 0 && offset >= progress.lastFetchEnd) progress.lastCaughtUpAt = fetchedBeforeAt
   progress.lastFetchEnd = end
-  // Fetches may overtake each other; what was durable once stays so within an epoch.
+  // Fetches may be reordered, but a replica's durable offset never decreases within an epoch.
   progress.endOffset = Math.max(progress.endOffset, offset)
   maybeCommit(core, now, role)
   maybeLeave(core, now, role)
@@ -147,12 +150,12 @@ function answerOrPark(core: RaftCore, now: Millis, role: Leader, ticket: Ticket,
   else answer(core, ticket, fetchOffset)
 }
 
-/** A fetch that waits longer than a fifth of the check-quorum's patience would look like silence. */
+/** Caps a fetch's wait well below the check-quorum timeout, because a longer wait would look like a dead follower. */
 function maxWaitMs(core: RaftCore): Millis {
   return core.timing.fetchTimeoutMs / 2
 }
 
-/** New records, or a high watermark that the replica does not know yet (KIP-1166). */
+/** Whether there are new records, or a high watermark that the replica does not have yet (KIP-1166). */
 function hasNews(core: RaftCore, fetch: { readonly fetchOffset: Offset; readonly highWatermark: Offset }): boolean {
   return fetch.fetchOffset < core.log.endOffset || fetch.highWatermark < core.highWatermark
 }
@@ -182,8 +185,8 @@ export function onFetchSnapshot(core: RaftCore, now: Millis, ticket: Ticket, req
 // --- the high watermark ---
 
 /**
- * What a majority holds durably is committed, once that includes a record of this epoch: a record of an earlier epoch that a majority
- * holds may still be overwritten by a leader that never saw it (Raft §5.4.2, figure 8).
+ * Commits the offset that a majority has stored durably, provided that it covers a record of this epoch. A record of an earlier epoch can
+ * still be overwritten by a later leader, even if a majority has it (Raft §5.4.2, figure 8).
  */
 export function maybeCommit(core: RaftCore, now: Millis, role: Leader): void {
   const reached = core.voters.reachedByMajority((id) => durableAt(core, role, id))
@@ -199,7 +202,7 @@ function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
   return id === core.local.id ? core.writes.persistedOffset : (role.voters.get(id)?.endOffset ?? -1)
 }
 
-// --- time ---
+// --- timers ---
 
 function checkQuorumAt(core: RaftCore, role: Leader): Millis {
   if (core.voters.majority === 1) return NEVER
@@ -225,11 +228,11 @@ export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
   answerParked(core, now, role)
 }
 
-// --- giving up ---
+// --- resigning ---
 
 /**
- * Asked to go. A successor whose log lacks what another voter has would lose its election, so nothing is appended any more and whoever first has
- * all there is will be named first.
+ * Starts a leadership transfer. A successor with a shorter log than another voter would lose its election, so the leader stops appending,
+ * and prefers the first voter that catches up.
  */
 export function leave(core: RaftCore, now: Millis, role: Leader): void {
   role.leavesAt = Math.min(role.leavesAt, now + core.timing.handOverMs)
@@ -242,7 +245,7 @@ function maybeLeave(core: RaftCore, now: Millis, role: Leader): void {
   if (someoneHasAll || role.voters.size === 0) becomeResigned(core, now)
 }
 
-/** Check-quorum failed, or the node is asked to go: the voters are told, the one with the longest log first in line. */
+/** Resigns after a failed check-quorum or on request. EndQuorumEpoch lists the voters as successors, longest log first. */
 export function becomeResigned(core: RaftCore, now: Millis): void {
   assert(core.role.kind === 'leader', 'only a leader resigns')
   const voters = [...core.role.voters.values()].sort((a, b) => b.endOffset - a.endOffset)
@@ -279,7 +282,7 @@ export function onEndAnswered(core: RaftCore, now: Millis, call: Call, told: boo
   if (core.role.kind !== 'resigned') return
   const telling = core.role.untold.get(call.to)
   if (telling?.telling !== call.id) return
-  // Who cannot be reached when we stop finds out by itself that nothing listens here any more.
+  // During shutdown there is no retry: an unreachable voter will notice that this node refuses connections.
   if (told || core.stopping) core.role.untold.delete(call.to)
   else {
     telling.telling = null

@@ -11,9 +11,9 @@ export interface EpochStart {
   readonly startOffset: Offset
 }
 
-/** The log as it was found at start-up. */
+/** The log's offsets and epochs at startup. */
 export interface LogOutline {
-  /** Start offset and the epoch of the last record before it; {0, 0} for a log from its beginning. */
+  /** The log start offset and the epoch of the record before it; {0, 0} for a complete log. */
   readonly start: OffsetAndEpoch
   readonly endOffset: Offset
   readonly epochs: readonly EpochStart[]
@@ -30,8 +30,9 @@ export type Position =
   | { readonly kind: 'snapshot'; readonly id: OffsetAndEpoch }
 
 /**
- * Where each epoch of the log starts and where the log ends, without a byte of it.
- * Invariants: epochs and their start offsets rise; all lie at or after `start`; when `start` is above 0 there is a snapshot at it (RAFT-10).
+ * Tracks the log's end offset and the start offset of each epoch, without the records.
+ * Invariants: epochs and their start offsets increase, and none starts before `start`. If `start` is above 0, a snapshot exists at it
+ * (RAFT-10).
  */
 export class LogShape {
   private base: OffsetAndEpoch
@@ -61,7 +62,7 @@ export class LogShape {
     return this.snapshot
   }
 
-  /** Epoch of the last record, contained in the log or in the snapshot before it; 0 when there never was one. */
+  /** The epoch of the last record, in the log or in the snapshot before it; 0 for an empty log. */
   get lastEpoch(): Epoch {
     return this.epochs.at(-1)?.epoch ?? this.base.epoch
   }
@@ -72,18 +73,18 @@ export class LogShape {
 
   append(epoch: Epoch, endOffset: Offset): void {
     assert(endOffset > this.end, `an append ends after the log: ${endOffset} > ${this.end}`)
-    assert(epoch >= this.lastEpoch && epoch > 0, `epochs in a log never fall: ${epoch} >= ${this.lastEpoch}`)
+    assert(epoch >= this.lastEpoch && epoch > 0, `epochs in a log never decrease: ${epoch} >= ${this.lastEpoch}`)
     if (epoch > this.lastEpoch || this.epochs.length === 0) this.epochs.push({ epoch, startOffset: this.end })
     this.end = endOffset
   }
 
   truncate(endOffset: Offset): void {
-    assert(endOffset >= this.base.offset && endOffset <= this.end, `${endOffset} lies within the log`)
+    assert(endOffset >= this.base.offset && endOffset <= this.end, `offset ${endOffset} is within the log`)
     this.epochs = this.epochs.filter((entry) => entry.startOffset < endOffset)
     this.end = endOffset
   }
 
-  /** A fetched snapshot takes the place of the whole log. */
+  /** Replaces the whole log with a fetched snapshot. */
   replaceWith(snapshot: OffsetAndEpoch): void {
     this.base = snapshot
     this.snapshot = snapshot
@@ -91,9 +92,9 @@ export class LogShape {
     this.end = snapshot.offset
   }
 
-  /** A snapshot was made of this log's own committed records. Returns where the log may now start, or null when that does not change. */
+  /** Registers a snapshot that this node wrote. Returns the new log start, or null if it is unchanged. */
   onSnapshot(made: OffsetAndEpoch): OffsetAndEpoch | null {
-    assert(made.offset <= this.end, 'a snapshot is of records that are there')
+    assert(made.offset <= this.end, 'a snapshot ends within the log')
     const previous = this.snapshot
     if (previous !== null && previous.offset >= made.offset) return null
     this.snapshot = made
@@ -108,7 +109,7 @@ export class LogShape {
     this.base = to
   }
 
-  /** Epoch of the record before `offset`: what a fetch from there calls the last fetched epoch. */
+  /** The epoch of the record before `offset`, which is the last fetched epoch of a fetch at that offset. */
   epochBefore(offset: Offset): Epoch {
     let epoch = this.base.epoch
     for (const entry of this.epochs) {
@@ -118,7 +119,7 @@ export class LogShape {
     return epoch
   }
 
-  /** The largest epoch here that is not above `epoch`, and where it ends; the start of the log when all are above. */
+  /** The largest epoch in the log that is at most `epoch`, with its end offset. Returns the log start if all epochs are larger. */
   endOfEpoch(epoch: Epoch): OffsetAndEpoch {
     let found: OffsetAndEpoch = { offset: this.epochs[0]?.startOffset ?? this.end, epoch: this.base.epoch }
     for (const [at, entry] of this.epochs.entries()) {
@@ -128,7 +129,7 @@ export class LogShape {
     return found
   }
 
-  /** Whether a replica that holds everything below `offset`, the last of it in `epoch`, holds a prefix of this log. */
+  /** Checks whether a replica's log, which ends at `offset` in `epoch`, is a prefix of this log. */
   validate(offset: Offset, epoch: Epoch): Position {
     if (this.needsSnapshot(offset, epoch) && this.snapshot !== null) return { kind: 'snapshot', id: this.snapshot }
     if (offset === 0 && epoch === 0) return { kind: 'valid' }
@@ -142,7 +143,7 @@ export class LogShape {
     return offset < this.base.offset || epoch < this.base.epoch || (offset === this.base.offset && epoch !== this.base.epoch)
   }
 
-  /** Where to cut this log when a leader says that its own has ended `from.epoch` at `from.offset` (RaftLog.truncateToEndOffset). */
+  /** The offset to truncate to when `from.epoch` ends at `from.offset` in the leader's log (RaftLog.truncateToEndOffset). */
   truncationPoint(from: OffsetAndEpoch): Offset {
     const own = this.endOfEpoch(from.epoch)
     return own.epoch === from.epoch ? Math.min(own.offset, from.offset) : own.offset

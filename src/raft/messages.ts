@@ -4,7 +4,7 @@ import type { ErrorCode } from '../protocol/errors.ts'
 import type { OffsetAndEpoch } from './log-shape.ts'
 import type { ReplicaKey } from './voters.ts'
 
-/** What peers, the disk and the driver say to the machine, and what it wants done. Names and fields as in Kafka's raft requests. */
+/** The inputs and effects of the Raft machine. Names and fields follow Kafka's Raft requests. */
 
 export type RaftError = Extract<
   keyof typeof ErrorCode,
@@ -23,10 +23,10 @@ export type RaftError = Extract<
 
 export interface VoteRequest {
   readonly kind: 'vote'
-  /** The epoch in which the vote is asked for; for a pre-vote the one that the asker is in. */
+  /** The epoch of the election; for a pre-vote, the sender's current epoch. */
   readonly epoch: Epoch
   readonly candidate: ReplicaKey
-  /** For whom this request is meant; id NO_NODE in versions that do not say. */
+  /** The intended recipient. The id is NO_NODE in versions without this field. */
   readonly voter: ReplicaKey
   readonly lastEpoch: Epoch
   readonly lastOffset: Offset
@@ -44,19 +44,19 @@ export interface EndQuorumEpochRequest {
   readonly kind: 'endQuorumEpoch'
   readonly epoch: Epoch
   readonly leaderId: NodeId
-  /** Best first. */
+  /** In order of preference. */
   readonly preferredCandidates: readonly ReplicaKey[]
 }
 
 export interface FetchRequest {
   readonly kind: 'fetch'
   readonly epoch: Epoch
-  /** A negative id is counted nowhere: a reader that is no replica. */
+  /** A negative id marks a reader that is not a replica. The leader does not track it. */
   readonly replica: ReplicaKey
-  /** Everything below it is durable at the replica. */
+  /** The replica has durably stored all records below this offset. */
   readonly fetchOffset: Offset
   readonly lastFetchedEpoch: Epoch
-  /** The replica's own (KIP-1166); Infinity when its version does not say. */
+  /** The replica's high watermark (KIP-1166); Infinity in versions without this field. */
   readonly highWatermark: Offset
   readonly maxWaitMs: Millis
 }
@@ -71,7 +71,7 @@ export interface FetchSnapshotRequest {
 
 export type RaftRequest = VoteRequest | BeginQuorumEpochRequest | EndQuorumEpochRequest | FetchRequest | FetchSnapshotRequest
 
-/** In every answer: the epoch of who answers, and its leader as far as known. */
+/** The fields of every response: an error code, the responder's epoch, and the leader if known. */
 export interface Standing {
   readonly error: RaftError
   readonly epoch: Epoch
@@ -93,19 +93,21 @@ export interface EndQuorumEpochReply extends Standing {
 
 export interface FetchReply extends Standing {
   readonly kind: 'fetch'
-  /** -1 when this node does not lead. */
+  /** -1 when this node is not the leader. */
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   readonly diverging: OffsetAndEpoch | null
   readonly snapshotId: OffsetAndEpoch | null
-  /** The records to send along: at least the first batch from `from`, none at or after `to`. Null: no records. */
+  /** The records to attach: at least the first batch at `from`, and none at or after `to`. Null if there are none. */
   readonly range: { readonly from: Offset; readonly to: Offset } | null
 }
 
 export interface FetchSnapshotReply extends Standing {
   readonly kind: 'fetchSnapshot'
   readonly snapshotId: OffsetAndEpoch
-  /** With error NONE the driver sends bytes from here, or finds SNAPSHOT_NOT_FOUND or POSITION_OUT_OF_RANGE. */
+  /**
+   * If the error is NONE, the driver sends bytes from this position, or changes the error to SNAPSHOT_NOT_FOUND or POSITION_OUT_OF_RANGE.
+   */
   readonly position: number
 }
 
@@ -130,39 +132,39 @@ export interface FetchResponse extends Standing {
 export interface FetchSnapshotResponse extends Standing {
   readonly kind: 'fetchSnapshot'
   readonly snapshotId: OffsetAndEpoch
-  /** Of the whole snapshot, in bytes. */
+  /** The size of the whole snapshot in bytes. */
   readonly size: number
   readonly position: number
-  /** Bytes that came. */
+  /** The number of bytes in this chunk. */
   readonly length: number
 }
 
 export type RaftResponse = VoteReply | BeginQuorumEpochReply | EndQuorumEpochReply | FetchResponse | FetchSnapshotResponse
 
-/** Names one request of ours until its answer. */
+/** Identifies an outbound request until its response arrives. */
 export type CallId = number
-/** Writes are numbered in order; `persisted` names the last that is durable together with all before it. */
+/** Writes are numbered in order. The input `persisted` reports that a write and all earlier ones are durable. */
 export type WriteId = number
 
 export type RaftInput =
-  /** Once, before anything else. */
+  /** The first input. Sent exactly once. */
   | { readonly kind: 'start' }
   | { readonly kind: 'request'; readonly ticket: Ticket; readonly request: RaftRequest }
   | { readonly kind: 'response'; readonly call: CallId; readonly response: RaftResponse }
-  /** No answer will come. `refused`: the peer's kernel said that nothing listens there. */
+  /** The request failed without a response. `refused` means that the peer refused the connection. */
   | { readonly kind: 'failed'; readonly call: CallId; readonly refused: boolean }
   /** A connection to this peer was refused outside of any call. */
   | { readonly kind: 'peerRefused'; readonly id: NodeId }
-  /** One batch of `count` records; only while `leaderEpoch()` is this epoch. */
+  /** Proposes one batch of `count` records. Allowed only while `leaderEpoch()` equals `epoch`. */
   | { readonly kind: 'propose'; readonly epoch: Epoch; readonly count: number }
   | { readonly kind: 'persisted'; readonly write: WriteId }
-  /** A snapshot of committed records was made here and is durable. */
+  /** This node has durably written a snapshot of committed records. */
   | { readonly kind: 'snapshotCreated'; readonly snapshotId: OffsetAndEpoch }
   | { readonly kind: 'resign'; readonly epoch: Epoch }
-  /** Hand over, then `shutdownComplete`. */
+  /** Transfers leadership if necessary, then emits `shutdownComplete`. */
   | { readonly kind: 'shutdown' }
 
-/** What a node must find again after a crash, besides its log: `quorum-state`. */
+/** The election state that must survive a crash. It is stored in `quorum-state`. */
 export interface DurableState {
   readonly epoch: Epoch
   /** NO_NODE when not known at the time of writing. */
@@ -171,11 +173,11 @@ export interface DurableState {
   readonly voted: ReplicaKey | null
 }
 
-/** What a voter knows of records that it has acknowledged and has no more: its disk has spoilt them. */
+/** Describes records that a voter acknowledged and then lost to disk corruption. */
 export interface LogLoss {
-  /** It has acknowledged nothing at or above this. */
+  /** The voter acknowledged no record at or above this offset. */
   readonly endOffset: Offset
-  /** Nothing of what is lost was acknowledged in a later epoch. */
+  /** No lost record was acknowledged in a later epoch. */
   readonly epoch: Epoch
 }
 
@@ -183,7 +185,7 @@ export type RaftEffect =
   | { readonly kind: 'send'; readonly call: CallId; readonly to: NodeId; readonly request: RaftRequest; readonly timeoutMs: Millis }
   | { readonly kind: 'reply'; readonly ticket: Ticket; readonly reply: RaftReply }
   | { readonly kind: 'persistState'; readonly write: WriteId; readonly state: DurableState }
-  /** The batch of the proposal just made. */
+  /** Append the batch that was just proposed. */
   | { readonly kind: 'append'; readonly write: WriteId; readonly epoch: Epoch; readonly baseOffset: Offset; readonly endOffset: Offset }
   /** The first record of an epoch: the LEADER_CHANGE control batch. */
   | {
@@ -194,7 +196,7 @@ export type RaftEffect =
       readonly voters: readonly ReplicaKey[]
       readonly granting: readonly ReplicaKey[]
     }
-  /** Of the batches that came with this call, those in [baseOffset, endOffset). */
+  /** Append the batches in [baseOffset, endOffset) from this call's response. */
   | {
       readonly kind: 'appendFetched'
       readonly write: WriteId
@@ -203,23 +205,23 @@ export type RaftEffect =
       readonly endOffset: Offset
     }
   | { readonly kind: 'truncate'; readonly write: WriteId; readonly endOffset: Offset }
-  /** Keep the bytes that came with this call at this position of the snapshot being fetched; position 0 begins it anew. */
+  /** Store the chunk from this call's response at `position` of the snapshot. Position 0 restarts the transfer. */
   | { readonly kind: 'snapshotChunk'; readonly call: CallId; readonly snapshotId: OffsetAndEpoch; readonly position: number }
-  /** The fetched snapshot is whole: it replaces the log. */
+  /** The fetched snapshot is complete. Replace the log with it. */
   | { readonly kind: 'installSnapshot'; readonly write: WriteId; readonly snapshotId: OffsetAndEpoch }
-  /** The log before this snapshot, and older snapshots, are not needed any more. */
+  /** Delete the log before this snapshot, and all older snapshots. */
   | { readonly kind: 'deletePrefix'; readonly start: OffsetAndEpoch }
   | { readonly kind: 'highWatermark'; readonly offset: Offset }
   | { readonly kind: 'leaderChange'; readonly leaderId: NodeId; readonly epoch: Epoch }
-  /** This node leads, and all of earlier epochs is committed and below the high watermark. */
+  /** This node is the leader, and all records of earlier epochs are committed. */
   | { readonly kind: 'leading'; readonly epoch: Epoch }
-  /** After `leading` of the same epoch: it leads no more. */
+  /** This node has stepped down. Emitted only after `leading` for the same epoch. */
   | { readonly kind: 'resigned'; readonly epoch: Epoch }
-  /** What was lost is here again, as far as it was committed: `LogLoss` may be forgotten. */
+  /** The log contains all committed records again, so the `LogLoss` can be cleared. */
   | { readonly kind: 'restored' }
   | { readonly kind: 'shutdownComplete' }
 
-/** What DescribeQuorum tells of one replica. Times are of the machine's clock; -1 when unknown. */
+/** One replica's state for DescribeQuorum. Times are on the machine's clock; -1 when unknown. */
 export interface ReplicaStanding {
   readonly replica: ReplicaKey
   readonly logEndOffset: Offset

@@ -11,7 +11,7 @@ import { Writes } from './writes.ts'
 
 const key = (id: number) => ({ id, directoryId: NO_UUID })
 
-/** One machine, a clock that the test moves, and everything it has said since it was last asked. */
+/** One Raft machine with a manual clock. Collects the effects until the test takes them. */
 class Bench {
   now = 1_000
   readonly raft: Raft
@@ -39,7 +39,7 @@ class Bench {
     this.take(this.raft.step(this.now, input))
   }
 
-  /** Lets time pass to the next deadline, at most to `until`; true when there was one. */
+  /** Advances to the next deadline, but not beyond `until`. Returns true if there was a deadline. */
   wake(until: number): boolean {
     const at = this.raft.wakeAt()
     if (at > until) {
@@ -86,7 +86,7 @@ class Bench {
     return this.ticket
   }
 
-  /** Answers the latest request of this kind that went to this node. */
+  /** Responds to the latest request of this kind that was sent to node `to`. */
   answer(to: number, kind: RaftResponse['kind'], response: Partial<RaftResponse>): void {
     const sent = this.said.filter((effect) => effect.kind === 'send' && effect.to === to && effect.request.kind === kind).at(-1)
     assert.ok(sent?.kind === 'send', `${kind} was sent to ${to}`)
@@ -129,7 +129,7 @@ const longLog: LogOutline = {
   latestSnapshot: null,
 }
 
-test('a vote is spoken only once it is durable', () => {
+test('a vote is sent only once it is durable', () => {
   const bench = new Bench()
   assert.equal(bench.ask(voteRequest()), null)
   bench.persist()
@@ -145,7 +145,7 @@ test('one vote per epoch, also after a restart', () => {
   assert.ok(same?.kind === 'vote' && same.granted)
 })
 
-test('a candidate with a shorter log, of an older last epoch, or of no voter gets no vote', () => {
+test('a candidate with a shorter log, an older last epoch, or an id outside the voter set gets no vote', () => {
   for (const candidate of [
     { lastEpoch: 2, lastOffset: 9 },
     { lastEpoch: 1, lastOffset: 99 },
@@ -159,7 +159,7 @@ test('a candidate with a shorter log, of an older last epoch, or of no voter get
   }
 })
 
-test('a request meant for another voter, or of a past epoch, is refused by name', () => {
+test('requests for another voter or with an invalid epoch, leader or offset get the matching error', () => {
   const bench = new Bench({ state: { epoch: 5, leaderId: -1, voted: null } })
   assert.equal(bench.ask(voteRequest({ epoch: 6, voter: key(3) }))?.error, 'INVALID_VOTER_KEY')
   assert.equal(bench.ask(voteRequest({ epoch: 4 }))?.error, 'FENCED_LEADER_EPOCH')
@@ -171,7 +171,7 @@ test('a request meant for another voter, or of a past epoch, is refused by name'
   assert.equal(bench.raft.epoch, 5)
 })
 
-test('a lone voter leads when its own vote is durable, and commits when its record is', () => {
+test('a single voter becomes leader when its vote is durable, and commits when its record is durable', () => {
   const bench = new Bench({ voterCount: 1 })
   assert.equal(bench.raft.role, 'candidate')
   assert.equal(bench.heard('appendLeaderChange').length, 0)
@@ -184,7 +184,7 @@ test('a lone voter leads when its own vote is durable, and commits when its reco
   assert.equal(bench.heard('leading').length, 1)
 })
 
-test('records of earlier epochs on a majority are not committed before one of the own epoch is (Raft §5.4.2, figure 8)', () => {
+test('records of earlier epochs commit only together with a record of the current epoch (Raft §5.4.2, figure 8)', () => {
   const bench = new Bench({ log: longLog, state: { epoch: 3, leaderId: -1, voted: null } })
   bench.elect()
   bench.persist()
@@ -194,7 +194,7 @@ test('records of earlier epochs on a majority are not committed before one of th
   assert.equal(bench.raft.highWatermark, 11)
 })
 
-test('a leader counts itself only up to what is durable', () => {
+test('a leader counts only its durable records towards the high watermark', () => {
   const bench = new Bench({ voterCount: 3 })
   bench.elect()
   bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
@@ -203,7 +203,7 @@ test('a leader counts itself only up to what is durable', () => {
   assert.equal(bench.raft.highWatermark, 1)
 })
 
-test('two followers commit what the leader has not yet made durable', () => {
+test('two followers commit records that are not yet durable on the leader', () => {
   const bench = new Bench()
   bench.elect()
   bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
@@ -211,7 +211,7 @@ test('two followers commit what the leader has not yet made durable', () => {
   assert.equal(bench.raft.highWatermark, 1)
 })
 
-test('a fetch waits for news: a record, or a high watermark that the replica does not know (KIP-1166)', () => {
+test('a fetch waits for a new record or a new high watermark (KIP-1166)', () => {
   const bench = new Bench()
   bench.elect()
   bench.persist()
@@ -230,7 +230,7 @@ test('a fetch waits for news: a record, or a high watermark that the replica doe
   assert.ok(empty?.kind === 'fetch' && empty.range === null && empty.error === 'NONE')
 })
 
-test('a leader that is deposed tells the fetches that wait of the new epoch only once that is durable', () => {
+test('a deposed leader responds to parked fetches only once the new epoch is durable', () => {
   const bench = new Bench()
   bench.elect()
   bench.persist()
@@ -242,7 +242,7 @@ test('a leader that is deposed tells the fetches that wait of the new epoch only
   assert.equal(bench.replyTo(waiting)?.epoch, 2)
 })
 
-test('a pre-vote changes nothing; who hears its leader refuses it, who was refused by its leader grants it', () => {
+test('a pre-vote changes no state, and a follower grants it only after losing contact with its leader', () => {
   const bench = new Bench()
   bench.follow(2, 1)
   const ask = () => bench.ask(voteRequest({ preVote: true, candidate: key(3) }))
@@ -257,7 +257,7 @@ test('a pre-vote changes nothing; who hears its leader refuses it, who was refus
   assert.equal(bench.raft.describe(), 'follower epoch 1 leader 2 vote none hw 0 log [0,0) last epoch 0 durable 0')
 })
 
-test('a follower whose leader is refused asks for votes within 20 to 100 ms, otherwise after the fetch timeout', () => {
+test('a follower starts an election 20 to 100 ms after its leader refuses a connection, otherwise after the fetch timeout', () => {
   const refused = new Bench()
   refused.follow(2, 1)
   refused.step({ kind: 'peerRefused', id: 2 })
@@ -272,7 +272,7 @@ test('a follower whose leader is refused asks for votes within 20 to 100 ms, oth
   assert.equal(silent.raft.epoch, 1)
 })
 
-test('a prospective whose leader answers goes back to following it', () => {
+test('a prospective returns to following when its leader responds', () => {
   const bench = new Bench()
   bench.follow(2, 1)
   while (bench.raft.role === 'follower') bench.wake(Infinity)
@@ -281,7 +281,7 @@ test('a prospective whose leader answers goes back to following it', () => {
   assert.equal(bench.raft.leaderId, 2)
 })
 
-test('a follower fetches again only when what it was sent is durable, and cuts where the epochs part', () => {
+test('a follower truncates at the diverging epoch, and fetches again only when its writes are durable', () => {
   const bench = new Bench({ log: longLog, state: { epoch: 2, leaderId: -1, voted: null } })
   bench.follow(2, 3)
   bench.pass(0)
@@ -305,7 +305,7 @@ test('a follower fetches again only when what it was sent is durable, and cuts w
   assert.ok(next?.request.kind === 'fetch' && next.request.fetchOffset === 12 && next.request.lastFetchedEpoch === 3)
 })
 
-test('batches that do not continue the log are not taken, nor those of a later epoch', () => {
+test('a follower ignores batches that leave a gap or belong to a later epoch', () => {
   const bench = new Bench()
   bench.follow(2, 3)
   bench.pass(0)
@@ -320,7 +320,7 @@ test('batches that do not continue the log are not taken, nor those of a later e
   assert.equal(bench.raft.logEndOffset, 2)
 })
 
-test('a snapshot is fetched piece by piece, replaces the log, and the fetch goes on from its end', () => {
+test('a snapshot is fetched in chunks and replaces the log, and fetching resumes at its end offset', () => {
   const bench = new Bench()
   bench.follow(2, 3)
   bench.pass(0)
@@ -339,7 +339,7 @@ test('a snapshot is fetched piece by piece, replaces the log, and the fetch goes
   assert.ok(next?.request.kind === 'fetch' && next.request.fetchOffset === 40 && next.request.lastFetchedEpoch === 2)
 })
 
-test('the first named by EndQuorumEpoch stands at once, the second later and by pre-vote', () => {
+test('after EndQuorumEpoch the first successor becomes a candidate immediately, and the second starts a pre-vote later', () => {
   const end = (candidates: number[]) => ({
     kind: 'endQuorumEpoch' as const,
     epoch: 1,
@@ -360,7 +360,7 @@ test('the first named by EndQuorumEpoch stands at once, the second later and by 
   assert.equal(second.raft.epoch, 1)
 })
 
-test('a leader that no majority fetches from resigns after one and a half fetch timeouts, and says so', () => {
+test('a leader without fetches from a majority resigns after 1.5 fetch timeouts and sends EndQuorumEpoch', () => {
   const bench = new Bench()
   bench.elect()
   bench.persist()
@@ -379,7 +379,7 @@ test('a leader that no majority fetches from resigns after one and a half fetch 
   )
 })
 
-test('a leader that is asked to go waits for a voter that has all there is, takes no more, and names it first', () => {
+test('a leader that shuts down stops appending, waits for a voter to catch up, and names it as the first successor', () => {
   const bench = new Bench()
   bench.elect()
   bench.persist()
@@ -405,7 +405,7 @@ test('a leader that is asked to go waits for a voter that has all there is, take
   assert.equal(nobody.raft.role, 'resigned')
 })
 
-test('a leader that learns of a higher epoch answers those who wait, and leads no more', () => {
+test('a leader that sees a higher epoch steps down and responds to its parked fetches', () => {
   const bench = new Bench()
   bench.elect()
   bench.persist()
@@ -418,7 +418,7 @@ test('a leader that learns of a higher epoch answers those who wait, and leads n
   assert.equal(bench.raft.leaderId, 3)
 })
 
-test('a leader that is told by a voter of a snapshot keeps the log before an older one until a newer is made', () => {
+test('a new snapshot deletes the log before the previous snapshot, and a fetch below the log start gets the new one', () => {
   const bench = new Bench({ voterCount: 1 })
   bench.persist()
   bench.step({ kind: 'propose', epoch: 1, count: 20 })
@@ -436,7 +436,7 @@ test('a leader that is told by a voter of a snapshot keeps the log before an old
   assert.deepEqual(reply.snapshotId, { offset: 15, epoch: 1 })
 })
 
-test('a word about an old write does not make durable what was cut and written again', () => {
+test('a late completion of an old write does not mark truncated and rewritten records as durable', () => {
   const writes = new Writes(5)
   const first = writes.append(9)
   writes.truncate(6)
@@ -447,7 +447,7 @@ test('a word about an old write does not make durable what was cut and written a
   assert.equal(writes.persistedOffset, 8)
 })
 
-test('a log that a snapshot replaces is durable again only with the snapshot', () => {
+test('after a snapshot replaces the log, nothing is durable until the snapshot is', () => {
   const writes = new Writes(9)
   const pending = writes.append(12)
   const replaced = writes.replace(5)
@@ -457,7 +457,7 @@ test('a log that a snapshot replaces is durable again only with the snapshot', (
   assert.equal(writes.persistedOffset, 5)
 })
 
-test('a fetch position is held against the epochs of the log', () => {
+test('a fetch position is validated against the epochs of the log', () => {
   const shape = new LogShape({
     start: { offset: 4, epoch: 1 },
     endOffset: 20,
@@ -480,12 +480,12 @@ test('a fetch position is held against the epochs of the log', () => {
   assert.equal(shape.truncationPoint({ offset: 8, epoch: 4 }), 10)
 })
 
-test('an observer that did not hear its leader for a while asks it again at once, whoever else is dead', () => {
+test('an observer that timed out on its leader probes it again immediately, even if another voter is down', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const bench = new Bench({ local: key(-1), observer: true, random: new Prng(seed) })
     observe(bench, 2)
     while (bench.raft.role === 'follower') bench.wake(Infinity)
-    // 3 is dead, and 1 goes on naming the leader, which another's word does not bring us back to
+    // Voter 3 is down. Voter 1 keeps naming the leader, but only the leader's own response counts.
     const silentAt = bench.now
     while (bench.raft.role === 'unattached' && bench.wake(silentAt + 10_000)) {
       for (const { call, to } of bench.heard('send'))
@@ -497,7 +497,7 @@ test('an observer that did not hear its leader for a while asks it again at once
   }
 })
 
-test('an observer whose leader is dead learns of the next one as soon as a voter names it, and waits for nobody', () => {
+test('an observer whose leader is down learns the next leader as soon as a voter names it', () => {
   const bench = new Bench({ local: key(-1), observer: true })
   observe(bench, 2)
   while (bench.raft.role === 'follower') bench.wake(Infinity)
@@ -511,7 +511,7 @@ test('an observer whose leader is dead learns of the next one as soon as a voter
   assert.ok(bench.now - electedAt <= defaultTiming.retryBackoffMs * 2, `${bench.now - electedAt} ms after the election`)
 })
 
-/** An observer asks around, and follows whom it is told to. */
+/** Makes an observer probe the voters and follow `leaderId`. */
 function observe(bench: Bench, leaderId: number): void {
   bench.wake(Infinity)
   const [first] = bench.heard('send')

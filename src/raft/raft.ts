@@ -44,28 +44,31 @@ import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaS
 import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
 
 /**
- * The KRaft quorum (KIP-595, KIP-630, KIP-996, KIP-1166) with static voters, as one machine.
+ * The KRaft protocol (KIP-595, KIP-630, KIP-996, KIP-1166) with static voters, as a pure state machine.
  *
- * Roles and what leads from one to the next. Any role: a higher epoch → Follower if its leader is told, else Unattached.
+ * In any role, a higher epoch leads to Follower if its leader is known, and otherwise to Unattached. The other transitions are:
  *
- *   Unattached   no leader known             election timer → Prospective; a leader of this epoch → Follower; grants a vote → Unattached
- *   Prospective  asks "would you elect me"   majority → Candidate; refused, or time → Follower if it had a leader, else Unattached
- *   Candidate    asks in an epoch of its own majority, its own durable vote included → Leader; refused, or time → Unattached
- *   Leader       appends and commits         no majority fetched for 1.5 fetch timeouts, or asked to go → Resigned
- *   Follower     fetches from the leader     silence for a fetch timeout, or its leader refused → Prospective;
- *                                            its leader leads no more → Unattached; named first by EndQuorumEpoch → Candidate
- *   Resigned     tells the others            all told, or time → Unattached
- *   A voter that has lost what it had acknowledged (`LogLoss`) does not vote or stand: it is as an observer until it has again all that is committed.
- *   Of two voters it does vote: the other has all that is committed.
- *   An observer is only Unattached (asks the voters in turn who leads) or Follower.
+ *   Unattached   knows no leader         election timeout → Prospective; learns the leader → Follower; grants a vote → Unattached
+ *   Prospective  requests pre-votes      majority → Candidate; rejected or timed out → Follower if it had a leader, else Unattached
+ *   Candidate    requests votes          majority, including its own durable vote → Leader; rejected or timed out → Unattached
+ *   Leader       appends and commits     no fetches from a majority for 1.5 fetch timeouts, resign or shutdown → Resigned
+ *   Follower     fetches                 fetch timeout, or the leader refuses a connection → Prospective;
+ *                                        the leader steps down → Unattached; first successor in EndQuorumEpoch → Candidate
+ *   Resigned     sends EndQuorumEpoch    all voters responded, or timed out → Unattached
  *
- * Invariants (RAFT-1…16 of the simulation):
- *  1. Epoch and vote never go back, across restarts too: no word leaves that speaks of an epoch or vote which is not durable.
- *  2. One vote per epoch; a candidate's vote for itself counts once it is durable. So an epoch has one leader.
- *  3. A leader only appends, and counts itself for the high watermark only up to what is durable here.
- *  4. A follower fetches from the end of what is durable, and takes records only when all is: the fetch offset is the acknowledgement.
- *  5. The high watermark passes only after a record of the leader's own epoch is on a majority; it never falls, nothing below it is cut.
- *  6. A pre-vote changes nothing at whoever is asked, and a follower that hears its leader refuses it.
+ * An observer is either Unattached, where it probes the voters for the leader, or Follower. A voter that lost acknowledged records
+ * (`LogLoss`) acts as an observer until it has all committed records again. In a quorum of two it still votes, because the other voter has
+ * all committed records.
+ *
+ * Invariants (RAFT-1…16 in the simulation):
+ * 1. The epoch and the vote never go back, even across restarts. No message carries an epoch or vote that has not been persisted.
+ * 2. A voter votes once per epoch, and a candidate's own vote counts only once it is durable. So an epoch has at most one leader.
+ * 3. A leader never truncates, and counts only its durable records towards the high watermark.
+ * 4. A follower fetches from the end of its durable log, and accepts records only when all earlier ones are durable. The fetch offset is
+ *    its acknowledgement.
+ * 5. The high watermark advances only once a majority has a record of the leader's epoch. It never decreases, and no record below it is
+ *    truncated.
+ * 6. A pre-vote changes no state on the recipient, and a follower in contact with its leader rejects it.
  */
 export class Raft implements Machine<RaftInput, RaftEffect> {
   private readonly core: RaftCore
@@ -77,7 +80,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   }
 
   step(now: Millis, input: RaftInput): readonly RaftEffect[] {
-    assert(this.started !== (input.kind === 'start'), 'start comes once, and first')
+    assert(this.started !== (input.kind === 'start'), 'start is the first input and occurs once')
     if (this.finished) return []
     this.take(now, input)
     return this.settle(now)
@@ -95,7 +98,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return earliest(this.core.nextCallDeadline(), roleWakeAt(this.core))
   }
 
-  /** The epoch in which proposals are taken, or null. */
+  /** The epoch in which this node accepts proposals, or null. */
   leaderEpoch(): Epoch | null {
     const { role } = this.core
     return role.kind === 'leader' && role.leavesAt === NEVER ? role.epoch : null
@@ -129,12 +132,12 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return this.core.log.epochBefore(offset)
   }
 
-  /** What a leader knows of the replicas, for DescribeQuorum; null when this node does not lead. */
+  /** The replicas' state for DescribeQuorum; null when this node is not the leader. */
   standings(now: Millis): { readonly voters: readonly ReplicaStanding[]; readonly observers: readonly ReplicaStanding[] } | null {
     return this.core.role.kind === 'leader' ? standings(this.core, now, this.core.role) : null
   }
 
-  /** One line for a person and for golden tests. */
+  /** A one-line summary for debugging and golden tests. */
   describe(): string {
     const { core } = this
     const leader = this.leaderId === NO_NODE ? 'none' : String(this.leaderId)
@@ -148,7 +151,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     if (core.stopping && !this.finished && core.role.kind !== 'resigned' && core.role.kind !== 'leader') finishShutdown(core)
     const effects = core.takeEffects()
     if (effects.some((effect) => effect.kind === 'shutdownComplete')) this.finished = true
-    assert(core.writes.persistedOffset <= core.log.endOffset, `durable beyond the end at ${now}`)
+    assert(core.writes.persistedOffset <= core.log.endOffset, `the durable offset is within the log at time ${now}`)
     return effects
   }
 
@@ -167,7 +170,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         if (core.role.kind === 'follower' && core.role.leaderId === input.id) onLeaderRefused(core, now)
         return
       case 'propose':
-        assert(core.role.kind === 'leader' && core.epoch === input.epoch, `leads epoch ${input.epoch}`)
+        assert(core.role.kind === 'leader' && core.epoch === input.epoch, `this node is the leader of epoch ${input.epoch}`)
         return propose(core, now, core.role, input.count)
       case 'persisted':
         return this.onPersisted(now, input.write)
@@ -234,7 +237,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     }
   }
 
-  /** Null: nobody waits for this answer any more, the role in which it was asked for has ended. */
+  /** Returns null if the call was abandoned, because the role that sent it has ended. */
   private closeCall(id: CallId): Call | null {
     const call = this.core.calls.get(id)
     this.core.calls.delete(id)
@@ -275,7 +278,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   private onSnapshotCreated(made: { readonly offset: Offset; readonly epoch: Epoch }): void {
     const { core } = this
-    assert(made.offset <= core.highWatermark, 'a snapshot is of committed records')
+    assert(made.offset <= core.highWatermark, 'a snapshot contains only committed records')
     const start = core.log.onSnapshot(made)
     if (start !== null) core.emit({ kind: 'deletePrefix', start })
   }

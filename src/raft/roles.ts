@@ -4,36 +4,36 @@ import type { LogOutline, OffsetAndEpoch } from './log-shape.ts'
 import type { CallId, DurableState, LogLoss, RaftRequest, WriteId } from './messages.ts'
 import type { ReplicaKey, VoterSet } from './voters.ts'
 
-/** Timeouts and limits, all in milliseconds of the machine's clock. */
+/** Timeouts and limits. Times are milliseconds on the machine's clock. */
 export interface RaftTiming {
-  /** Without a word from the leader for so long, a voter asks whether others would elect it. */
+  /** A voter starts a pre-vote after this long without contact with the leader. */
   readonly fetchTimeoutMs: Millis
-  /** A fetch waits so long at the leader for something new. Well below the fetch timeout, which it eats into. */
+  /** The maximum wait of a fetch at the leader. It counts towards the fetch timeout, so it must be well below it. */
   readonly fetchMaxWaitMs: Millis
-  /** A round of votes is given up after one to two times this. */
+  /** An election round times out after one to two times this value. */
   readonly electionTimeoutMs: Millis
-  /** After start, when no leader is known, the first election begins within this. */
+  /** After startup, the first election begins within this time unless a leader is found. */
   readonly firstElectionMs: Millis
-  /** A lost election is tried again after a random pause that doubles up to this. */
+  /** The upper limit of the random, doubling backoff after a lost election. */
   readonly electionBackoffMaxMs: Millis
-  /** After the leader's kernel refused a connection, a pre-vote begins after this at least … */
+  /** The minimum delay before a pre-vote after the leader refused a connection. */
   readonly refusedPauseMinMs: Millis
-  /** … and this at most. */
+  /** The maximum delay before that pre-vote. */
   readonly refusedPauseMaxMs: Millis
-  /** A leader that is asked to go waits at most this for a voter that has all there is. */
+  /** How long a leader that shuts down waits for a voter to catch up. */
   readonly handOverMs: Millis
   readonly requestTimeoutMs: Millis
   readonly retryBackoffMs: Millis
-  /** More fetches than this do not wait: they are answered at once. */
+  /** Fetches beyond this number get an immediate response instead of being parked. */
   readonly parkedFetchesMax: number
-  /** An observer that has not fetched for so long is forgotten. */
+  /** The leader drops an observer that has not fetched for this long. */
   readonly observerSessionMs: Millis
   readonly observersMax: number
 }
 
 /**
- * Kafka's defaults are a fetch timeout of 2 s and an election timeout of 1 s. A leader that is stopped dead must be replaced within about a
- * second, so the fetch timeout is 1 s and a fetch waits 250 ms at most; stalls that long (a slow fsync) do occur, and pre-vote makes them harmless.
+ * Kafka defaults to a fetch timeout of 2 s and an election timeout of 1 s. Odradek must replace a frozen leader within about a second, so
+ * its fetch timeout is 1 s and a fetch waits at most 250 ms. Stalls of that length (a slow fsync) do occur; pre-vote makes them harmless.
  */
 export const defaultTiming: RaftTiming = {
   fetchTimeoutMs: 1000,
@@ -62,7 +62,7 @@ export interface RaftOptions {
   readonly timing: RaftTiming
   readonly state: DurableState
   readonly log: LogOutline
-  /** The log lacks records that this voter has acknowledged; null: it has them all. */
+  /** Set if the log lacks records that this voter acknowledged. */
   readonly loss: LogLoss | null
   /** Seeded; draws whole numbers 0 <= n < limit. */
   readonly random: { below(limit: number): number }
@@ -70,20 +70,20 @@ export interface RaftOptions {
 
 export interface Unattached {
   readonly kind: 'unattached'
-  /** A voter: when to try to be elected. */
+  /** When a voter starts the next election. */
   electionAt: Millis
-  /** An observer: when to ask the next voter for the leader. */
+  /** When an observer probes the next voter for the leader. */
   probeAt: Millis
   probing: CallId | null
 }
 
-/** Asks whether it would be elected, changes nothing (KIP-996). */
+/** Requests pre-votes, without changing the epoch or the vote (KIP-996). */
 export interface Prospective {
   readonly kind: 'prospective'
   readonly granted: Set<NodeId>
   readonly refused: Set<NodeId>
   readonly deadline: Millis
-  /** What it was while it still heard a leader of this epoch: to go back to when it would not be elected. */
+  /** The previous Follower state in this epoch, which is restored if the pre-vote fails. */
   readonly left: Follower | null
 }
 
@@ -92,13 +92,13 @@ export interface Candidate {
   readonly granted: Set<NodeId>
   readonly refused: Set<NodeId>
   readonly deadline: Millis
-  /** Its vote for itself; counts once durable. */
+  /** The write of the candidate's own vote, which counts once it is durable. */
   readonly ownVote: WriteId
 }
 
 export interface Progress {
   readonly replica: ReplicaKey
-  /** Everything below is durable there; -1 until it has fetched in this epoch. */
+  /** The replica has durably stored all records below this offset; -1 until it fetches in this epoch. */
   endOffset: Offset
   lastFetchAt: Millis
   lastFetchEnd: Offset
@@ -106,7 +106,7 @@ export interface Progress {
 }
 
 export interface VoterProgress extends Progress {
-  /** When to tell it (again) who leads. */
+  /** When to send the next BeginQuorumEpoch. */
   beginAt: Millis
   beginning: CallId | null
 }
@@ -116,7 +116,9 @@ export interface ParkedFetch {
   readonly replicaId: NodeId
   readonly fetchOffset: Offset
   readonly highWatermark: Offset
-  /** From then on it is answered together with another whose deadline has come: at rest one turn does for all who follow. */
+  /**
+   * After this time the fetch is completed together with any other that is due, so that an idle leader serves all followers in one wakeup.
+   */
   readonly nearlyDueAt: Millis
   readonly deadline: Millis
 }
@@ -124,14 +126,17 @@ export interface ParkedFetch {
 export interface Leader {
   readonly kind: 'leader'
   readonly epoch: Epoch
-  /** Offset of its LEADER_CHANGE: nothing counts as committed before this is (Raft §5.4.2). */
+  /** The offset of this epoch's LEADER_CHANGE record. The high watermark advances only once that record is committed (Raft §5.4.2). */
   readonly epochStart: Offset
   readonly voters: Map<NodeId, VoterProgress>
   readonly observers: Map<string, Progress>
   parked: ParkedFetch[]
-  /** `leading` has been said. */
+  /** Whether the `leading` effect has been emitted. */
   established: boolean
-  /** Asked to go: takes no more proposals, and resigns when a voter has all there is, or at this time. NEVER otherwise. */
+  /**
+   * The deadline of a leadership transfer, or NEVER. During the transfer the leader accepts no proposals, and resigns as soon as a voter
+   * catches up.
+   */
   leavesAt: Millis
 }
 
@@ -143,32 +148,32 @@ export interface SnapshotDownload {
 export interface Follower {
   readonly kind: 'follower'
   readonly leaderId: NodeId
-  /** The last answer of the leader of this epoch, or the moment it became known. */
+  /** The time of the leader's last response, or the time at which the leader became known. */
   lastHeardAt: Millis
-  /** Its kernel said that nothing listens there, and it has not been heard since. */
+  /** The leader refused a connection and has not responded since. */
   leaderRefused: boolean
-  /** A voter: when to ask for votes; NEVER for an observer. */
+  /** When a voter starts the next election; NEVER for an observer. */
   electionAt: Millis
   fetching: CallId | null
-  /** When to fetch next, if no fetch is under way. */
+  /** When to fetch next, if no fetch is in flight. */
   fetchAt: Millis
-  /** Fetches in a row that got no answer. */
+  /** The number of consecutive failed fetches. */
   failures: number
   download: SnapshotDownload | null
 }
 
-/** Led this epoch and gave it up; tells the others so that they need not wait. */
+/** The former leader of this epoch. It sends EndQuorumEpoch, so that the voters need not wait for a timeout. */
 export interface Resigned {
   readonly kind: 'resigned'
   readonly deadline: Millis
   readonly preferred: readonly ReplicaKey[]
-  /** Who has yet to be told, and when to try. */
+  /** The voters that have not acknowledged EndQuorumEpoch, and when to send it to each. */
   readonly untold: Map<NodeId, { tellAt: Millis; telling: CallId | null }>
 }
 
 export type Role = Unattached | Prospective | Candidate | Leader | Follower | Resigned
 
-/** A request of ours that has no answer yet. */
+/** An outbound request in flight. */
 export interface Call {
   readonly id: CallId
   readonly to: NodeId
@@ -176,7 +181,6 @@ export interface Call {
   readonly deadline: Millis
 }
 
-/** A voter's or an observer's way of being without a leader. */
 export function unattached(electionAt: Millis, probeAt: Millis): Unattached {
   return { kind: 'unattached', electionAt, probeAt, probing: null }
 }

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { NO_UUID, type NodeId, type Offset, type Uuid } from '../base/units.ts'
 
-/** A replica of the metadata log. NO_UUID as directory: not known, matches any (static voters, kraft.version 0). */
+/** A replica of the metadata log. The directory id NO_UUID means unknown, and matches any directory (static voters, kraft.version 0). */
 export interface ReplicaKey {
   readonly id: NodeId
   readonly directoryId: Uuid
@@ -11,15 +11,15 @@ export function sameReplica(a: ReplicaKey, b: ReplicaKey): boolean {
   return a.id === b.id && (a.directoryId === b.directoryId || a.directoryId === NO_UUID || b.directoryId === NO_UUID)
 }
 
-/** Who votes: a value, so that a later change of voters is another value. */
+/** An immutable set of voters. */
 export class VoterSet {
   readonly voters: readonly ReplicaKey[]
-  /** How many make a majority. */
+  /** The size of the smallest majority. */
   readonly majority: number
 
   constructor(voters: readonly ReplicaKey[]) {
     assert(voters.length > 0, 'a quorum has voters')
-    assert(new Set(voters.map((voter) => voter.id)).size === voters.length, 'no id votes twice')
+    assert(new Set(voters.map((voter) => voter.id)).size === voters.length, 'voter ids are unique')
     this.voters = voters
     this.majority = Math.floor(voters.length / 2) + 1
   }
@@ -40,7 +40,7 @@ export class VoterSet {
     return this.voters.filter((voter) => ids.has(voter.id)).length >= this.majority
   }
 
-  /** Whether a majority can still be had when these have said no. */
+  /** Whether a majority is still possible after these rejections. */
   canWin(refusals: ReadonlySet<NodeId>): boolean {
     return this.voters.filter((voter) => !refusals.has(voter.id)).length >= this.majority
   }

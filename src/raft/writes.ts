@@ -3,13 +3,13 @@ import type { Offset } from '../base/units.ts'
 import type { WriteId } from './messages.ts'
 
 /**
- * Which of the writes asked for are durable. Writes become durable in order, so one number says it for all of them; a log that was
- * truncated and written again cannot be taken for durable by a late word about the first writing.
+ * Tracks which writes are durable. Writes become durable in order, so one write id describes them all. After a truncation, the late
+ * completion of an earlier write does not mark the rewritten records as durable.
  */
 export class Writes {
   private last: WriteId = 0
   private durable: WriteId = 0
-  /** The last write of epoch or vote: nothing may be said before it is durable. */
+  /** The last write of the epoch or vote. No message is sent until it is durable. */
   private lastState: WriteId = 0
   private persistedEnd: Offset
   private pending: { readonly write: WriteId; endOffset: Offset }[] = []
@@ -18,7 +18,7 @@ export class Writes {
     this.persistedEnd = endOffset
   }
 
-  /** All log records below it are durable. */
+  /** All log records below this offset are durable. */
   get persistedOffset(): Offset {
     return this.persistedEnd
   }
@@ -57,7 +57,7 @@ export class Writes {
     return this.append(endOffset)
   }
 
-  /** A snapshot in place of the log: nothing of what was there counts. */
+  /** A snapshot replaces the log, so no earlier write counts. */
   replace(endOffset: Offset): WriteId {
     this.persistedEnd = 0
     this.pending = []
@@ -65,7 +65,7 @@ export class Writes {
   }
 
   onPersisted(write: WriteId): void {
-    assert(write <= this.last, `write ${write} was asked for`)
+    assert(write <= this.last, `write ${write} was requested`)
     this.durable = Math.max(this.durable, write)
     while (this.pending[0] !== undefined && this.pending[0].write <= this.durable) {
       this.persistedEnd = Math.max(this.persistedEnd, this.pending[0].endOffset)
