@@ -15,23 +15,23 @@ interface UnderWay {
   readonly number: number
   readonly isFull: boolean
   readonly partitions: number
-  /** A session that was given up since takes its answers with it. */
+  /** The session was abandoned after this request was sent, so its response is ignored. */
   isVoid: boolean
 }
 
-/** Requests at once: one that the leader may sit on, and one with news. */
+/** One request that may be waiting at the leader, and one that carries changes. */
 const requestsUnderWayMax = 2
 
 /**
  * The client's side of a fetch session (org.apache.kafka.clients.FetchSessionHandler).
  *
- *   none --full request, answered with an id--> open --incremental requests--> open
- *   none --full request, answered with id 0--> none: the broker has no room, each request is a full one
- *   open --session error, failure, surprising answer--> none; the next full request names the old id so that the broker closes it
+ *   none --full request, response has an id--> open --incremental requests--> open
+ *   none --full request, response has id 0--> none: the broker's session cache is full, so every request is a full one
+ *   open --session error, failure, unexpected response--> none: the next full request names the old id, so the broker closes it
  */
 export class ClientFetchSession {
   private id = noSessionId
-  /** Of the next request; 0 asks for a new session. */
+  /** The epoch of the next request; 0 requests a new session. */
   private epoch = initialSessionEpoch
   private changed = new Set<FetchedPartition>()
   private readonly forgotten = new Map<string, FetchedPartition>()
@@ -39,7 +39,7 @@ export class ClientFetchSession {
   private readonly underWay: UnderWay[] = []
   private requests = 0
 
-  /** Something should be told to the leader that it has not been told yet. */
+  /** Whether any partition has changes that have not been sent to the leader. */
   get hasNews(): boolean {
     return this.changed.size > 0
   }
@@ -48,12 +48,12 @@ export class ClientFetchSession {
     return this.underWay.length > 0
   }
 
-  /** Another request may follow one that is under way only within an open session, for its epoch has to be known. */
+  /** A second request may be in flight only in an open session, because its epoch must be known. */
   get mayHaveAnother(): boolean {
     return this.underWay.length === 0 || (this.underWay.length < requestsUnderWayMax && this.epoch !== initialSessionEpoch)
   }
 
-  /** What the next request says of the partition differs from what the last one said. */
+  /** Includes the partition in the next request. */
   change(partition: FetchedPartition): void {
     this.forgotten.delete(partition.name)
     this.changed.add(partition)
@@ -66,7 +66,7 @@ export class ClientFetchSession {
   }
 
   next(now: Millis, ready: () => Iterable<FetchedPartition>, partitionMaxBytes: number): SessionPart {
-    assert(this.mayHaveAnother, 'a fetch request too many')
+    assert(this.mayHaveAnother, 'too many fetch requests in flight')
     const isFull = this.epoch === initialSessionEpoch
     if (isFull) this.known.clear()
     this.requests += 1
@@ -83,15 +83,15 @@ export class ClientFetchSession {
       isVoid: false,
     })
     if (!isFull) this.epoch = nextSessionEpoch(this.epoch)
-    // Not `clear()`, with each fetch: see TurnoverMap
+    // A new Set is cheaper than `clear()` on every fetch; see TurnoverMap.
     this.changed = new Set()
     if (this.forgotten.size > 0) this.forgotten.clear()
     return part
   }
 
   /**
-   * The number of the request that was answered. `stale`: it was of a session that was given up meanwhile. `refused`: nothing in it can be
-   * used, and the next request is a full one.
+   * Returns the number of the request that this response belongs to. Returns `stale` if its session has been abandoned, and `refused` for a
+   * top-level error, after which the next request is a full one.
    */
   answered(response: Borrowed<FetchResponse>): number | 'refused' | 'stale' {
     const request = this.underWay.shift()
@@ -106,13 +106,13 @@ export class ClientFetchSession {
     return request.number
   }
 
-  /** No answer will come to what is under way. */
+  /** Abandons the session and all requests in flight. */
   reset(): void {
     this.giveUp(this.id)
     this.underWay.length = 0
   }
 
-  /** A leader that left out a partition has not put it into the session either. */
+  /** If the response omits a partition, the leader's session lacks it too, so the next request is a full one again. */
   private opened(request: UnderWay, response: Borrowed<FetchResponse>): void {
     const answered = response.responses.reduce((sum, topic) => sum + topic.partitions.length, 0)
     this.id = response.sessionId

@@ -2,7 +2,7 @@ import type { Uuid } from '../base/units.ts'
 import type { TouchKind } from './fetch-sessions.ts'
 import type { SessionPartition } from './fetch-session.ts'
 
-/** Which sessions and open fetches cover a partition. */
+/** An index from a partition to the fetch sessions and open fetches that include it. */
 export class FetchInterest {
   private readonly topics = new Map<Uuid, Map<number, Set<SessionPartition>>>()
 

@@ -10,19 +10,19 @@ import { UntoldWatermarks } from './untold-watermarks.ts'
 type RequestedTopic = FetchRequest['topics'][number]
 type RequestedPartition = RequestedTopic['partitions'][number]
 
-/** One partition of a session: what its client last asked, and what it was last told (FetchSession.CachedPartition). */
+/** One partition of a fetch session: the client's last request for it, and the offsets last sent (FetchSession.CachedPartition). */
 export class SessionPartition {
-  /** The name the request gave, or that of the id; '' when the id is not known. */
+  /** From the request, or resolved from the topic id; '' if the id is unknown. */
   topic: string
-  /** The id the request gave, or that of the name; the zero UUID when the name is not known. */
+  /** From the request, or resolved from the name; the zero UUID if the name is unknown. */
   topicId: Uuid
   readonly partition: number
   fetchOffset: Offset = -1
-  /** -1: the client does not say. */
+  /** -1 if the client did not send it. */
   currentLeaderEpoch: Epoch = -1
-  /** -1: the client does not say. */
+  /** -1 if the client did not send it. */
   lastFetchedEpoch: Epoch = -1
-  /** Where the log of a follower starts; -1 for a consumer. */
+  /** The follower's log start offset; -1 for a consumer. */
   logStartOffset: Offset = -1
   partitionMaxBytes = 0
   private readonly session: FetchSession
@@ -36,7 +36,7 @@ export class SessionPartition {
     this.partition = partition
   }
 
-  /** A follower that has gone over to another epoch may have thrown away what it was told in the one before. */
+  /** A follower that has moved to another leader epoch may have discarded the offsets it received, so they are sent again. */
   asked(request: RequestedPartition): void {
     if (request.currentLeaderEpoch !== this.currentLeaderEpoch) this.toldNothing()
     this.fetchOffset = request.fetchOffset
@@ -46,7 +46,7 @@ export class SessionPartition {
     this.partitionMaxBytes = request.partitionMaxBytes
   }
 
-  /** In the epoch that it asks in. */
+  /** Whether no offsets have been sent in the client's current leader epoch. */
   get wasToldNothing(): boolean {
     return this.toldHighWatermark < 0
   }
@@ -59,7 +59,10 @@ export class SessionPartition {
     session.waiter?.onTouched()
   }
 
-  /** Whether the client must be told: records, errors, divergence, another replica to read from, or offsets that moved. */
+  /**
+   * Whether the response must include this partition: it has records, an error, a diverging epoch, a preferred read replica or changed
+   * offsets.
+   */
   isNews(data: PartitionData): boolean {
     if (hasRecords(data) || data.errorCode !== ErrorCode.NONE) return true
     if ((data.logStartOffset ?? -1) !== this.toldLogStartOffset) return true
@@ -67,7 +70,7 @@ export class SessionPartition {
     return (data.preferredReadReplica ?? -1) >= 0 || (data.divergingEpoch?.epoch ?? -1) >= 0
   }
 
-  /** Who is told of an error, or where its log parts from the leader's, takes nothing else of it, and has to hear the offsets again. */
+  /** Records what was sent. A client ignores the offsets in a response with an error or a diverging epoch, so they must be sent again. */
   told(data: PartitionData): void {
     this.session.untold.forget(this)
     if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return this.toldNothing()
@@ -86,23 +89,23 @@ function hasRecords({ records }: PartitionData): boolean {
   return Buffer.isBuffer(records) ? records.length > 0 : records.some((piece) => piece.length > 0)
 }
 
-/** The partitions a client fetches, be it for one request or for a session of many. */
+/** The partitions that a client fetches, in a single request or in a session. */
 export class FetchSession {
   readonly usesTopicIds: boolean
-  /** Followers' sessions are worth more than consumers' when the cache is full. */
+  /** When the cache is full, a follower's session has priority over a consumer's. */
   readonly isFollower: boolean
   readonly created: Millis
   lastUsed: Millis
   /** 0 while not in the cache. */
   id = noSessionId
-  /** The epoch that the next request has to name. */
+  /** The epoch that the next request must carry. */
   epoch = initialSessionEpoch
   waiter: FetchWaiter | null = null
   private readonly topics = new Map<string, Map<number, SessionPartition>>()
   private count = 0
-  /** In the order in which they are to be read. */
+  /** In the order in which they will be read. */
   private dirty = new Set<SessionPartition>()
-  /** Only of a follower. */
+  /** Used only for followers. */
   readonly untold = new UntoldWatermarks<SessionPartition>()
   private maxWaitMs: Millis = 0
 
@@ -133,12 +136,12 @@ export class FetchSession {
     this.dirty.add(partition)
   }
 
-  /** Partitions of which the high watermark is to be told now, whatever else there is to say. */
+  /** Takes the partitions whose deferred high watermark must be sent now. */
   takeOverdue(now: Millis): readonly SessionPartition[] {
     return this.untold.takeUntil(now - this.maxWaitMs)
   }
 
-  /** Takes in what the request adds, changes and forgets. */
+  /** Applies the request's added, changed and forgotten partitions. */
   update(request: FetchRequest, names: TopicNames, interest: FetchInterest): void {
     this.maxWaitMs = request.maxWaitMs
     for (const topic of request.topics) this.ask(topic, names, interest)
@@ -147,19 +150,19 @@ export class FetchSession {
     }
   }
 
-  /** Hands out the dirty partitions; `putBack` returns those that stay dirty. Names that meant nothing before are looked up again. */
+  /** Takes the dirty partitions; `putBack` returns those that stay dirty. Resolves their topic names and ids again. */
   takeDirty(names: TopicNames, interest: FetchInterest): readonly SessionPartition[] {
     if (this.dirty.size === 0) return []
     const taken = [...this.dirty]
-    // Not `clear()`: see TurnoverMap
+    // A new Set is cheaper than `clear()`; see TurnoverMap.
     this.dirty = new Set()
     for (const partition of taken) this.resolve(partition, names, interest)
     return taken
   }
 
   /**
-   * Of those taken, the ones without a result or without room for one stay dirty and go first; then come those touched meanwhile; then those
-   * with an error or data, for they may have more. The rest had nothing new.
+   * Rebuilds the dirty set in this order: partitions that were not read or did not fit into the response, partitions touched meanwhile, and
+   * partitions that returned data or an error and may have more. The remaining ones are clean.
    */
   putBack(taken: readonly SessionPartition[], results: readonly PartitionResult[]): void {
     if (taken.length === 0) return
@@ -221,7 +224,7 @@ export class FetchSession {
     interest.remove(gone)
   }
 
-  /** A topic may have come, gone or been made anew under its name. */
+  /** The topic may have been created, deleted or re-created under the same name. */
   private resolve(partition: SessionPartition, names: TopicNames, interest: FetchInterest): void {
     if (this.usesTopicIds) {
       if (partition.topic === '') partition.topic = names.topicName(partition.topicId) ?? ''

@@ -51,7 +51,7 @@ function data(partitionIndex: number, changes: Partial<PartitionData> = {}): Par
   }
 }
 
-/** Reads all candidates; those named have records. */
+/** Reads all candidates. `changes` overrides the empty result of a partition. */
 function read(context: FetchContext, changes: ReadonlyMap<number, Partial<PartitionData>> = new Map()): PartitionResult[] {
   return context.candidates().map((partition) => ({ partition, data: data(partition.partition, changes.get(partition.partition)) }))
 }
@@ -62,7 +62,7 @@ const indexes = (context: FetchContext): number[] => context.candidates().map(({
 const answered = (answer: { readonly responses?: readonly { readonly partitions: readonly PartitionData[] }[] }): number[] =>
   (answer.responses ?? []).flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex))
 
-/** A session of partitions 0, 1, 2, all of them answered with nothing. */
+/** Opens a session for partitions 0, 1 and 2, none of which has records. */
 function opened(sessions: FetchSessions, isFollower = true, now = 0): number {
   const context = sessions.open(request({ partitions: [[0, 5], [1, 5], [2, 5]] }), withIds, isFollower, now) // prettier-ignore
   const { sessionId } = context.respond(read(context), now)
@@ -70,7 +70,7 @@ function opened(sessions: FetchSessions, isFollower = true, now = 0): number {
   return sessionId
 }
 
-test('a full request is answered with all its partitions and the id of a new session', () => {
+test('the response to a full request has all its partitions and the id of a new session', () => {
   const sessions = newSessions()
   const context = sessions.open(request({ partitions: [[0, 5], [1, 6]] }), withIds, false, 0) // prettier-ignore
   assert.equal(context.kind, 'full')
@@ -80,7 +80,7 @@ test('a full request is answered with all its partitions and the id of a new ses
   assert.equal(sessions.size, 1)
 })
 
-test('an incremental answer has only what its client does not know', () => {
+test('an incremental response has only the partitions that changed', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const first = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
@@ -91,7 +91,7 @@ test('an incremental answer has only what its client does not know', () => {
   assert.deepEqual(answered(second.respond(read(second, changes), 2)), [0, 1])
 })
 
-test('a partition without news is a candidate again only when it is touched', () => {
+test('an unchanged partition becomes a candidate again only when it is touched', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const settle = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
@@ -111,11 +111,11 @@ test('a partition that had records or an error stays a candidate until it has no
   assert.deepEqual(answered(settle.respond(results, 1)), [0, 2])
   const next = sessions.open(request({ id, epoch: 2 }), withIds, true, 2)
   assert.deepEqual(indexes(next), [0, 2])
-  assert.deepEqual(answered(next.respond(read(next), 2)), [2], 'the end of an error is told')
+  assert.deepEqual(answered(next.respond(read(next), 2)), [2], 'the client is notified when the error clears')
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 3 }), withIds, true, 3)), [2])
 })
 
-test('partitions without room come first the next time, those that had data last', () => {
+test('partitions that did not fit are read first next time, and those that returned data last', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const crowded = sessions.open(request({ id, epoch: 1, partitions: [[0, 5], [1, 5], [2, 5]] }), withIds, true, 1) // prettier-ignore
@@ -125,7 +125,7 @@ test('partitions without room come first the next time, those that had data last
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 2, partitions: [[0, 6]] }), withIds, true, 2)), [1, 2, 0])
 })
 
-test('what a full answer had no room for is a candidate of the next request, though nothing touches it', () => {
+test('partitions that did not fit into a full response are candidates of the next request without being touched', () => {
   const sessions = newSessions()
   const context = sessions.open(request({ partitions: [[0, 5], [1, 5], [2, 5]] }), withIds, true, 0) // prettier-ignore
   const results = read(context, some(0)).map((result) => ({ ...result, isLeftOut: result.partition.partition > 0 }))
@@ -133,7 +133,7 @@ test('what a full answer had no room for is a candidate of the next request, tho
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 1, partitions: [[0, 6]] }), withIds, true, 1)), [1, 2, 0])
 })
 
-test('what is touched between reading and answering is not forgotten', () => {
+test('a partition that is touched between the read and the response stays a candidate', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const context = sessions.open(request({ id, epoch: 1, partitions: [[1, 5]] }), withIds, true, 1)
@@ -164,7 +164,7 @@ test('touching wakes followers for appends and consumers for high watermarks, an
   }
 })
 
-test('a follower hears of a high watermark with the next records, or after the time it would wait for some', () => {
+test('a follower gets a new high watermark with the next records, or after its maximum wait', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   let epoch = 0
@@ -178,15 +178,15 @@ test('a follower hears of a high watermark with the next records, or after the t
   fetchAt(1000)
   sessions.touch(topicA, 0, 'highWatermark')
   sessions.touch(topicA, 1, 'highWatermark')
-  assert.deepEqual(fetchAt(1100), [], 'it may still come with records')
+  assert.deepEqual(fetchAt(1100), [], 'the high watermark may still be sent with records')
   sessions.touch(topicA, 0, 'appended')
   assert.deepEqual(fetchAt(1200, 0), [0])
   assert.deepEqual(fetchAt(1499), [])
   assert.deepEqual(fetchAt(1500), [1])
-  assert.deepEqual(fetchAt(2500), [], 'each is told once')
+  assert.deepEqual(fetchAt(2500), [], 'each high watermark is sent once')
 })
 
-test('who was told that its log parts from the leader, or has gone over to another epoch, is told the offsets anew', () => {
+test('the offsets are sent again after a diverging epoch or a change of the leader epoch', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   let epoch = 0
@@ -200,12 +200,12 @@ test('who was told that its log parts from the leader, or has gone over to anoth
   fetchAt(3)
   assert.deepEqual(fetchAt(3), [])
   assert.deepEqual(fetchAt(3, { divergingEpoch: { epoch: 1, endOffset: 4 } }), [0])
-  assert.deepEqual(fetchAt(3), [0], 'cut, it hears how far records are committed')
+  assert.deepEqual(fetchAt(3), [0], 'the follower gets the high watermark after it truncates')
   assert.deepEqual(fetchAt(3), [])
   assert.deepEqual(fetchAt(4), [0])
 })
 
-test('a session that has to go lets its client go on first, and a follower without one waits as others do', () => {
+test("eviction completes the session's waiting fetch, and a follower without a session is woken by the high watermark", () => {
   const sessions = newSessions(1)
   const id = opened(sessions, false)
   const waiting = sessions.open(request({ id, epoch: 1 }), withIds, false, 1)
@@ -221,10 +221,10 @@ test('a session that has to go lets its client go on first, and a follower witho
   next.settle(read(next))
   next.watch({ onTouched: () => (woken += 1), onSuperseded: () => assert.fail() })
   sessions.touch(topicA, 0, 'highWatermark')
-  assert.equal(woken, 2, 'nothing is put off for a session that there is not')
+  assert.equal(woken, 2, 'the high watermark is not deferred without a session')
 })
 
-test('a full or sessionless request is woken too, until it is answered or given up', () => {
+test('a full or sessionless request is also woken, until it is completed or abandoned', () => {
   for (const epoch of [0, -1]) {
     const sessions = newSessions()
     const context = sessions.open(request({ epoch, partitions: [[0, 5]] }), withIds, false, 0)
@@ -240,7 +240,7 @@ test('a full or sessionless request is woken too, until it is answered or given 
   }
 })
 
-test('the next request of a session supersedes one that is waited on, and both are answered in order', () => {
+test('the next request of a session supersedes a waiting one, and the responses are in order', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const first = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
@@ -253,7 +253,7 @@ test('the next request of a session supersedes one that is waited on, and both a
   assert.deepEqual(answered(second.respond(read(second, some(3)), 2)), [3])
 })
 
-test('session errors are those of Kafka', () => {
+test("session errors match Kafka's", () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const refusals: readonly (readonly [FetchRequest, number, ErrorCode])[] = [
@@ -269,7 +269,7 @@ test('session errors are those of Kafka', () => {
   assert.equal(sessions.open(request({ id, epoch: 1 }), withIds, true, 1).errorCode, ErrorCode.NONE)
 })
 
-test('a full request closes the session it names; a final one asks for none', () => {
+test('a request with the final epoch closes its session and opens no new one', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const context = sessions.open(request({ id, epoch: -1, partitions: [[0, 5]] }), withIds, true, 1)
@@ -279,7 +279,7 @@ test('a full request closes the session it names; a final one asks for none', ()
   assert.equal(sessions.open(request({ id, epoch: 1 }), withIds, true, 1).errorCode, ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
 })
 
-test('forgotten partitions are gone, and with the last of them the session', () => {
+test('forgotten partitions leave the session, and an empty session is closed', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const fewer = sessions.open(request({ id, epoch: 1, forgotten: [0, 1] }), withIds, true, 1)
@@ -291,7 +291,7 @@ test('forgotten partitions are gone, and with the last of them the session', () 
   assert.equal(sessions.size, 0)
 })
 
-test('a throttled answer is empty and leaves the session as it was', () => {
+test('a throttled response is empty and leaves the session unchanged', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const context = sessions.open(request({ id, epoch: 1, partitions: [[1, 9]] }), withIds, false, 1)
@@ -300,7 +300,7 @@ test('a throttled answer is empty and leaves the session as it was', () => {
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 2 }), withIds, false, 2)), [0, 1, 2]) // prettier-ignore
 })
 
-test('names are looked up when the request comes, and again for as long as they mean nothing', () => {
+test('an unknown topic name is resolved again by later requests', () => {
   const ids = new Map<string, string>()
   const sessions = newSessions(10, ids)
   const first = sessions.open(request({ partitions: [[0, 5]], topic: 'b' }), withNames, false, 0)
@@ -318,7 +318,7 @@ test('names are looked up when the request comes, and again for as long as they 
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 2 }), withNames, false, 2)), [0])
 })
 
-test('a full cache has room for a follower before a consumer, for a larger one before a smaller old one, and for anyone before a stale one', () => {
+test("a full cache evicts a consumer's session for a follower, keeps young sessions, and evicts a stale session for any client", () => {
   const sessions = newSessions(1)
   const tries = (isFollower: boolean, count: number, now: number): boolean => {
     const partitions = Array.from({ length: count }, (_, i): [number, number] => [i, 0])
@@ -326,15 +326,15 @@ test('a full cache has room for a follower before a consumer, for a larger one b
     return context.respond(read(context), now).sessionId !== 0
   }
   assert(tries(false, 2, 0))
-  assert(!tries(false, 5, 1_000), 'the one that is there is young')
-  assert(tries(true, 1, 1_000), 'a follower')
-  assert(!tries(true, 9, 2_000), 'a follower that is young')
-  assert(!tries(false, 9, 2_000), 'a consumer')
-  assert(tries(false, 1, 200_000), 'the one that was there is stale')
+  assert(!tries(false, 5, 1_000), 'the cached session is young')
+  assert(tries(true, 1, 1_000), 'a follower evicts a consumer')
+  assert(!tries(true, 9, 2_000), 'a young follower session is kept')
+  assert(!tries(false, 9, 2_000), 'a consumer does not evict a follower')
+  assert(tries(false, 1, 200_000), 'the cached session is stale')
   assert.deepEqual([sessions.size, sessions.evictions, sessions.partitions], [1, 2, 1])
 })
 
-test('a session that is old and used gives way to a larger one only', () => {
+test('an old session that is in use is evicted only for a larger one', () => {
   const sessions = newSessions(1)
   const id = opened(sessions, false, 0)
   sessions.open(request({ id, epoch: 1 }), withIds, false, 70_000)
@@ -345,7 +345,7 @@ test('a session that is old and used gives way to a larger one only', () => {
   assert.notEqual(large.respond(read(large), 131_000).sessionId, 0)
 })
 
-test('one append to a session of a thousand partitions makes one candidate', () => {
+test('one append to a session of a thousand partitions yields one candidate', () => {
   const sessions = newSessions()
   const partitions = Array.from({ length: 1000 }, (_, i): [number, number] => [i, 0])
   const full = sessions.open(request({ partitions }), withIds, true, 0)

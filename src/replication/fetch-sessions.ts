@@ -12,64 +12,65 @@ import { finalSessionEpoch, initialSessionEpoch, nextSessionEpoch, noSessionId }
 export interface FetchSessionsOptions {
   /** `max.incremental.fetch.session.cache.slots` */
   readonly slotsMax: number
-  /** A session unused for longer gives way to any other; one younger than this is safe from larger ones. Kafka's is 120 s. */
+  /** A session that is unused for longer can be evicted by any other. A younger session is safe from larger ones. Kafka uses 120 s. */
   readonly evictionMs: Millis
   readonly entropy: Pick<Entropy, 'uint32'>
   readonly topics: TopicNames
 }
 
-/** Requests before v13 name topics, later ones identify them. */
+/** Resolves topics. Fetch uses names before version 13, and ids from then on. */
 export interface TopicNames {
   topicId(name: string): Uuid | undefined
   topicName(id: Uuid): string | undefined
 }
 
-/** What happened to a partition, for those who fetch it. */
+/** A change to a partition that may wake its fetchers. */
 export type TouchKind =
-  /** Records were appended: followers may read on. */
+  /** Records were appended, which followers can read. */
   | 'appended'
-  /** The high watermark (and with it perhaps the last stable offset) moved: consumers may read on; followers hear of it a little later. */
+  /** The high watermark, and perhaps the last stable offset, advanced. Consumers can read more; followers are notified later. */
   | 'highWatermark'
-  /** Leader, epoch, log start or existence changed: everyone is to look again. */
+  /** The leader, the epoch or the log start offset changed, or the partition was created or deleted. Wakes all fetchers. */
   | 'state'
 
-/** Who sits on a fetch that had nothing to answer. Called in the turn of the change: note it down, act later. */
+/** The owner of a waiting fetch. Its callbacks run synchronously during the change, so `onTouched` should only schedule the work. */
 export interface FetchWaiter {
-  /** A partition of the context may have more to say: `candidates()` has it. */
+  /** A partition may have new data, and is now in `candidates()`. */
   onTouched(): void
   /**
-   * The client has sent its next request without waiting for this answer, or its session has to go: answer in this turn, with what there is (`respond([])` will do).
+   * The client sent its next request without waiting for this response, or the session is being evicted. Respond before returning;
+   * `respond([])` is enough.
    */
   onSuperseded(): void
 }
 
-/** One partition's part of an answer, as the log gave it. */
+/** One partition's entry in a Fetch response. */
 export type PartitionData = NonNullable<FetchResponseDraft['responses']>[number]['partitions'][number]
 
 export interface PartitionResult {
   readonly partition: SessionPartition
   readonly data: PartitionData
-  /** There are records for which the answer had no room: nothing new in `data` does not mean that there is nothing. */
+  /** The partition has records that did not fit into the response, so it stays dirty even if `data` is empty. */
   readonly isLeftOut?: boolean
 }
 
-/** What an answer says of a partition of which only offsets are news. */
+/** Builds a partition's response entry with offsets but no records. */
 export type OffsetsOf = (partition: SessionPartition) => PartitionData | null
 
-/** The body of an answer but for throttling and node endpoints. */
+/** A Fetch response without the throttle time and the node endpoints. */
 export type FetchAnswer = Required<Pick<FetchResponseDraft, 'errorCode' | 'sessionId' | 'responses'>>
 
 /**
- * The request that a fetch context stands for, from its arrival to its answer:
+ * The state of one Fetch request, from its arrival to its response:
  *
- *   open → candidates → (read them) → respond                               an answer at once
- *   open → candidates → settle → watch → (onTouched) → candidates → respond  a long poll: what was read and had nothing new is not read again
+ *   open → candidates → (read them) → respond                                  an immediate response
+ *   open → candidates → markRead → watch → (onTouched) → candidates → respond  a long poll; unchanged partitions are not read again
  *
- * Every context ends with `respond`, `throttled` or, when its connection is gone, `abandon`.
+ * Every context ends with `respond`, `throttled` or, if its connection closes, `abandon`.
  */
 export class FetchContext {
   readonly kind: 'error' | 'sessionless' | 'full' | 'incremental'
-  /** Of the whole request: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR or NONE. */
+  /** The top-level error: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR or NONE. */
   readonly errorCode: ErrorCode
   private readonly sessions: FetchSessions
   private readonly session: FetchSession
@@ -83,19 +84,19 @@ export class FetchContext {
     this.session = session
   }
 
-  /** All partitions that the request covers. */
+  /** The number of partitions that the request covers. */
   get size(): number {
     return this.session.size
   }
 
-  /** The answer to this full request is going to open a session, as far as can be told now. */
+  /** Whether the response to this full request would open a session if it were sent now. */
   opensSession(now: Millis): boolean {
     return this.kind === 'full' && this.sessions.hasPlaceFor(this.session, now)
   }
 
   /**
-   * The partitions that may have something to say, in the order in which they should be read: those that were left out of earlier answers
-   * for lack of room first, those that have just had data last. Cheap when few are. Each call begins anew.
+   * The dirty partitions in read order: those that did not fit into earlier responses first, and those that just returned data last. The
+   * cost depends only on their number. Each call returns the complete current list.
    */
   candidates(): readonly SessionPartition[] {
     this.session.putBack(this.taken, [])
@@ -103,17 +104,17 @@ export class FetchContext {
     return this.taken
   }
 
-  /** Those of the candidates that were read and have nothing new need not be read again until they are touched. */
+  /** Marks the candidates that were read without finding changes as clean, so that they are not read again until they are touched. */
   settle(results: readonly PartitionResult[]): void {
     this.session.putBack(this.taken, results)
     this.taken = []
   }
 
   /**
-   * The answer with what was read of the candidates; an incremental one leaves out what its client knows already. The answer to a full or
-   * sessionless request has to cover all partitions: give a result for each candidate, one that `isLeftOut` where there was no room.
-   * `offsetsOf` gives a result without records, for partitions whose high watermark a follower should hear of by now; null: not led here, or not in
-   * the follower's epoch, which is told by itself.
+   * Builds the response from the candidates' results. An incremental response omits unchanged partitions. A full or sessionless response
+   * must cover all partitions, so pass a result for every candidate, with `isLeftOut` for those that did not fit.
+   * `offsetsOf` builds the entries of partitions whose deferred high watermark is due. It returns null if this broker is not the leader in
+   * the follower's epoch; that error is reported separately.
    */
   respond(results: readonly PartitionResult[], now: Millis, offsetsOf?: OffsetsOf): FetchAnswer {
     if (this.errorCode !== ErrorCode.NONE) return emptyAnswer(this.errorCode, noSessionId)
@@ -135,31 +136,31 @@ export class FetchContext {
     return results
   }
 
-  /** No data because of a quota; the session stays as it is. The caller adds the throttle time. */
+  /** Builds an empty response for a throttled client, and leaves the session unchanged. The caller adds the throttle time. */
   throttled(): FetchAnswer {
     this.abandon()
     return emptyAnswer(this.errorCode, this.kind === 'incremental' ? this.session.id : noSessionId)
   }
 
-  /** Something was touched since the candidates were taken. To be asked before `settle`. */
+  /** Whether a partition was touched since the candidates were taken. Read it before calling `markRead`. */
   get isTouched(): boolean {
     return this.session.isDirty
   }
 
-  /** From now on `waiter` is called; what was touched before is the caller's to look at (`isTouched`). */
+  /** Registers `waiter` for future changes. The caller must check `isTouched` for earlier ones. */
   watch(waiter: FetchWaiter): void {
     this.waiter = waiter
     this.session.waiter = waiter
   }
 
-  /** Nobody waits for the answer any longer. */
+  /** Ends the context without a response. */
   abandon(): void {
     this.settle([])
     this.unwatch()
     if (this.kind === 'full' || this.kind === 'sessionless') this.sessions.discard(this.session)
   }
 
-  /** The next request of the session may have put its own waiter there. */
+  /** The session's next request may already have registered its own waiter. */
   private unwatch(): void {
     if (this.waiter !== null && this.session.waiter === this.waiter) this.session.waiter = null
     this.waiter = null
@@ -177,11 +178,13 @@ export class FetchContext {
  * The broker's side of fetch sessions (KIP-227; org.apache.kafka.server.FetchManager, FetchSessionCacheShard).
  *
  * Invariants:
- * 1. A partition of a session that is not dirty has nothing to say that its client does not know, but for a high watermark that may wait (`UntoldWatermarks`).
- *    So the broker touches a partition whenever something a fetch could show has changed, and an answer costs what changed, not what the session holds.
- * 2. A session is in the cache exactly if its id is not 0; the partitions of a session or open context are in `interest`, and no others.
- * 3. At most `slotsMax` sessions. A full cache gives one up for a newcomer if it is stale, or if it is old enough and worth less:
- *    a consumer's against a follower's, a smaller one's against a larger one's.
+ * 1. A clean partition has no changes that its client lacks, except a deferred high watermark (`DeferredWatermarks`). The broker therefore
+ *    touches a partition on every change that a fetch could show, and the cost of a response depends on the changes, not on the size of the
+ *    session.
+ * 2. A session is in the cache if and only if its id is not 0. `interest` holds exactly the partitions of cached sessions and open
+ *    contexts.
+ * 3. The cache holds at most `slotsMax` sessions. When it is full, a new session evicts a stale one, or one of lower priority: a consumer's
+ *    for a follower's, or an old smaller one for a larger one.
  */
 export class FetchSessions {
   readonly options: FetchSessionsOptions
@@ -197,7 +200,7 @@ export class FetchSessions {
     return this.cache.size
   }
 
-  /** Sessions that had to give way, since the start. */
+  /** The number of sessions evicted since startup. */
   get evictions(): number {
     return this.evicted
   }
@@ -209,7 +212,7 @@ export class FetchSessions {
     return sum
   }
 
-  /** `version` of the request decides between names and ids; `isFollower` whether a replica asks. */
+  /** `version` determines whether the request has topic names or ids. `isFollower` is true for a replica's fetch. */
   open(request: FetchRequest, version: number, isFollower: boolean, now: Millis): FetchContext {
     const usesTopicIds = version >= firstVersionWithTopicIds
     const isFull = request.sessionEpoch === initialSessionEpoch || request.sessionEpoch === finalSessionEpoch
@@ -219,14 +222,14 @@ export class FetchSessions {
     return this.openFresh(kind, request, usesTopicIds, isFollower, now)
   }
 
-  /** Tells all who fetch the partition. Costs nothing when nobody does. */
+  /** Notifies all fetchers of the partition. Almost free when there are none. */
   touch(topicId: Uuid, partition: number, kind: TouchKind): void {
     this.interest.touch(topicId, partition, kind)
   }
 
-  /** Gives a full request's session a place in the cache, if there is one for it; returns its id, or 0. */
+  /** Caches the session of a full request if there is a slot for it. Returns its id, or 0. */
   keep(session: FetchSession, now: Millis): number {
-    assert(session.id === noSessionId, 'a session is kept twice')
+    assert(session.id === noSessionId, 'a session is cached twice')
     if (!this.hasPlaceFor(session, now)) {
       this.discard(session)
       return noSessionId
@@ -301,9 +304,9 @@ export class FetchSessions {
     return this.staleSession(now) ?? this.leastSession(newcomer, now)
   }
 
-  /** Nothing would wake a fetch that waits in it any more. */
+  /** Completes the victim's waiting fetch, which nothing could wake after the eviction. */
   private evict(victim: FetchSession | null): void {
-    assert(victim !== null, 'a full cache gives up a session for a newcomer')
+    assert(victim !== null, 'a full cache has a session to evict')
     this.evicted += 1
     victim.waiter?.onSuperseded()
     this.close(victim.id)
@@ -314,7 +317,7 @@ export class FetchSessions {
     return null
   }
 
-  /** The least of those that the newcomer may push out, if it is no more than the newcomer. */
+  /** The evictable session with the lowest priority, provided that its priority is at most the new session's. */
   private leastSession(newcomer: FetchSession, now: Millis): FetchSession | null {
     let least: FetchSession | null = null
     for (const session of this.cache.values()) {
@@ -322,7 +325,7 @@ export class FetchSessions {
       if (!isOld && !(newcomer.isFollower && !session.isFollower)) continue
       if (least === null || worth(session, least) < 0) least = session
     }
-    assert(least === null || now >= least.created, 'a session from the future')
+    assert(least === null || now >= least.created, "a session's creation time is in the future")
     return least !== null && worth(newcomer, least) >= 0 ? least : null
   }
 
@@ -346,7 +349,7 @@ function emptyAnswer(errorCode: ErrorCode, sessionId: number): FetchAnswer {
   return { errorCode, sessionId, responses: [] }
 }
 
-/** Neighbours of one topic share its entry. */
+/** Groups consecutive partitions of the same topic into one entry. */
 function byTopic(results: readonly PartitionResult[], usesTopicIds: boolean): FetchAnswer['responses'] {
   const topics: { topic: string; topicId: Uuid; partitions: PartitionData[] }[] = []
   for (const { partition, data } of results) {

@@ -1,22 +1,22 @@
 import type { Epoch, Millis, Offset, Uuid } from '../base/units.ts'
 import type { LogPosition, PartitionToFetch } from './replica-fetcher.ts'
 
-/** One partition that a follower fetches, and what its leader has been told of it. */
+/** One partition that a follower fetches, and the position that was last sent to its leader. */
 export class FetchedPartition {
   readonly topicId: Uuid
   readonly partition: number
-  /** The same in all epochs. */
+  /** A key that is the same in all leader epochs. */
   readonly name: string
   readonly leaderEpoch: Epoch
   logEndOffset: Offset
   logStartOffset: Offset
   lastEpoch: Epoch
   state: 'ready' | 'busy' | 'settling' | 'delayed' | 'fenced' = 'ready'
-  /** Of a delayed partition. */
+  /** When a delayed partition becomes ready. */
   readyAt: Millis = -Infinity
   private isSent = false
   private sentAt: Millis = -Infinity
-  /** Numbers of the requests that named this partition in this epoch first and last; 0: none yet. */
+  /** The numbers of the first and last requests that included this partition in this epoch; 0 if there was none. */
   private firstRequest = 0
   private lastRequest = 0
 
@@ -44,17 +44,19 @@ export class FetchedPartition {
     if (this.firstRequest === 0) this.firstRequest = request
   }
 
-  /** Its leader has answered what was last said of it, requests up to `answered` being answered, and that is as long ago. */
+  /**
+   * Whether the current position was sent at or before `time`, and that request has completed. `completed` is the last completed request.
+   */
   isQuietSince(time: Millis, answered: number): boolean {
     return this.state === 'ready' && this.isSent && this.lastRequest <= answered && this.sentAt <= time
   }
 
-  /** Whether an answer to this request says what follows the present position; an earlier one, sent before a later one, does not. */
+  /** Whether the response to this request refers to the current position. The response to a superseded request does not. */
   isAwaitedFrom(request: number): boolean {
     return this.state === 'ready' && this.isSent && request >= this.lastRequest
   }
 
-  /** Whether an answer to this request was given in this partition's present epoch. */
+  /** Whether this request was sent in the partition's current leader epoch. */
   isOfThisEpoch(request: number): boolean {
     return this.firstRequest > 0 && request >= this.firstRequest
   }

@@ -4,7 +4,9 @@ import { FollowerProgress } from './follower-progress.ts'
 
 const lagMs = 10_000
 
-/** The leader gets a record each millisecond, the follower fetches every hundredth. When it first counts as behind, within a minute. */
+/**
+ * The leader appends a record every millisecond, and the follower fetches every 100 ms. Returns when it first lags, or null after a minute.
+ */
 function behindAt(offsetAt: (now: number) => number): number | null {
   const follower = new FollowerProgress(2, true, 0)
   for (let now = 0; now < 60_000; now += 100) {
@@ -14,14 +16,14 @@ function behindAt(offsetAt: (now: number) => number): number | null {
   return null
 }
 
-test('a follower that is always some fetches behind, but never for long, stays in sync', () => {
+test('a follower that is always a few fetches behind, but never for long, stays in sync', () => {
   assert.equal(
     behindAt((now) => now - 500),
     null,
   )
 })
 
-test('a follower that falls behind is out of sync by the time it lacks what is as old as the limit', () => {
+test('a follower is out of sync once it lacks a record as old as the maximum lag', () => {
   assert.equal(
     behindAt(() => 0),
     lagMs,
@@ -29,7 +31,7 @@ test('a follower that falls behind is out of sync by the time it lacks what is a
   assert.ok((behindAt((now) => now / 2) ?? Infinity) <= 2 * lagMs)
 })
 
-test('what a follower had set out for before it left does not count afterwards', () => {
+test('a catch-up target from before a follower left the ISR does not count afterwards', () => {
   const follower = new FollowerProgress(2, true, 0)
   follower.fetched(100, 0, 1, 50)
   follower.left()

@@ -1,30 +1,31 @@
 import type { Millis, NodeId, Offset } from '../base/units.ts'
 
 /**
- * What a leader knows of one follower in the present leader epoch (kafka.cluster.Replica). Everything is forgotten when a new epoch
- * begins: only fetches of the present epoch prove anything.
+ * The leader's view of one follower in the current leader epoch (kafka.cluster.Replica). It is reset in every epoch, because only fetches
+ * of the current epoch prove what the follower has.
  */
 export class FollowerProgress {
   readonly brokerId: NodeId
-  /** The offset of its last fetch, that is: it holds everything before. -1 until it has fetched in this epoch. */
+  /** The offset of the last fetch; the follower has all earlier records. -1 until it fetches in this epoch. */
   logEndOffset: Offset = -1
   logStartOffset: Offset = -1
-  /** The last moment at which it held all that the leader held. */
+  /** The last time at which the follower had all of the leader's records. */
   lastCaughtUpTime: Millis
-  /** The broker epoch of its last fetch; -1 when it told none. */
+  /** The broker epoch in the last fetch; -1 if the fetch had none. */
   brokerEpoch = -1
   inIsr: boolean
   inMaximalIsr: boolean
   private lastFetchTime: Millis = -Infinity
   private leaderLogEndOffsetAtLastFetch: Offset = -1
   /**
-   * The leader's log end at some earlier fetch, kept until the follower has got there. Kafka looks one fetch back only: where producers keep more on its way than one
-   * fetch carries, a follower that is a moment behind never counts as caught up, and leaves the ISR.
+   * The leader's log end offset at an earlier fetch, kept until the follower reaches it. Kafka looks back only one fetch. There, if
+   * producers keep more data in flight than one fetch carries, a follower that is only slightly behind never counts as caught up and leaves
+   * the ISR.
    */
   private goalOffset: Offset = -1
   private goalTime: Millis = -Infinity
 
-  /** A member of the ISR is given the benefit of `replica.lag.time.max.ms` from the beginning of the epoch. */
+  /** An ISR member gets a full `replica.lag.time.max.ms` from the start of the epoch. */
   constructor(brokerId: NodeId, inIsr: boolean, now: Millis) {
     this.brokerId = brokerId
     this.inIsr = inIsr
@@ -32,7 +33,10 @@ export class FollowerProgress {
     this.lastCaughtUpTime = inIsr ? now : -Infinity
   }
 
-  /** It was caught up then if it holds now all that the leader held when it fetched the time before, or when its goal was set. */
+  /**
+   * Records a fetch. If it reaches the leader's log end offset as of the previous fetch or of `goalTime`, the follower was caught up at
+   * that time.
+   */
   fetched(now: Millis, fetchOffset: Offset, brokerEpoch: number, leaderLogEndOffset: Offset): void {
     if (brokerEpoch !== this.brokerEpoch) this.forgetFetches()
     if (fetchOffset >= leaderLogEndOffset) this.caughtUpAt(now)
@@ -49,7 +53,7 @@ export class FollowerProgress {
     this.leaderLogEndOffsetAtLastFetch = leaderLogEndOffset
   }
 
-  /** The leader is about to have more than `logEndOffset`: whoever had all of that was caught up until now, fetching or not. */
+  /** Called before the leader appends at `logEndOffset`. A follower at that offset was caught up until now, even without fetching. */
   leaderAppends(now: Millis, logEndOffset: Offset): void {
     if (this.logEndOffset === logEndOffset) this.caughtUpAt(now)
   }
@@ -58,19 +62,22 @@ export class FollowerProgress {
     return this.logEndOffset === leaderLogEndOffset || now < this.lastCaughtUpTime + lagMs
   }
 
-  /** A follower that has everything has no reason to fetch anew. */
+  /** A follower at the log end counts as fetching, because its session need not mention the partition. */
   isFetching(now: Millis, leaderLogEndOffset: Offset, lagMs: Millis): boolean {
     return this.logEndOffset === leaderLogEndOffset || now < this.lastFetchTime + lagMs
   }
 
-  /** Who joins has the same benefit as at the beginning of an epoch: it needs only the high watermark for that, and would be put out again at once, over and over. */
+  /**
+   * A follower that joins the ISR gets a full lag period, as at the start of an epoch. Joining needs only the high watermark, so without
+   * that period it would be removed again immediately, over and over.
+   */
   isrCommitted(now: Millis, inIsr: boolean): void {
     if (inIsr && !this.inIsr) this.caughtUpAt(now)
     this.inIsr = inIsr
     this.inMaximalIsr = inIsr
   }
 
-  /** It counts again from its next fetch on. */
+  /** Discards the follower's progress until its next fetch. */
   left(): void {
     this.logEndOffset = -1
     this.lastCaughtUpTime = -Infinity

@@ -14,39 +14,42 @@ import type {
   PartitionReplicaOptions,
 } from './partition-replica.ts'
 
-/** LeaderRecoveryState of a proposal: whoever leads after an unclean election has recovered by leading (Partition.makeLeader). */
+/** The LeaderRecoveryState in every proposal. After an unclean election, becoming leader completes the recovery (Partition.makeLeader). */
 const recovered: LeaderRecoveryState = 0
 
-/** What outlives one leadership of the partition. */
+/** The partition's state that outlives a leader epoch. */
 export interface LeadershipHost {
   readonly options: PartitionReplicaOptions
   readonly effects: EffectList<PartitionEffect>
-  /** Numbers rise for as long as the partition is hosted, so that an answer to an earlier leadership is never taken for one to this. */
+  /**
+   * Proposal numbers increase while the partition is hosted, so a response from an earlier leader epoch never matches a current proposal.
+   */
   nextProposal(): number
 }
 
 /**
- * A proposal to the controller whose outcome is not known. `isr` is what is asked for; until the outcome is known the ISR counts as the
- * union of it and the committed one. Waits either for an answer (`resendAt` NEVER) or for the moment to ask again.
+ * An AlterPartition request with an unknown outcome. Until the outcome is known, the maximal ISR is the union of `isr` and the committed
+ * ISR. The proposal is waiting either for a response (`resendAt` is NEVER) or for its retry.
  */
 interface Proposal {
   readonly number: number
   readonly isr: readonly NodeId[]
   readonly resendAt: Millis
-  /** When an attempt was last given up without an answer; -Infinity: never. Until it is dead for certain it may still be carried out. */
+  /** When the last attempt ended with an unknown outcome; -Infinity if none did. The controller may still execute that attempt. */
   readonly unansweredAt: Millis
 }
 
-/** What the leader does once the controller has said `error` to a proposal (kafka.cluster.Partition.handleAlterPartitionError). */
+/** How the leader handles an AlterPartition error (kafka.cluster.Partition.handleAlterPartitionError). */
 type AfterRefusal = 'withdraw' | 'wait for metadata' | 'ask again'
 
 function afterRefusal(error: ErrorCode): AfterRefusal {
   switch (error) {
-    // The controller says that the partition epoch is right and nothing was written, now or by a controller before.
+    // The partition epoch is current, and neither this controller nor an earlier one wrote a change.
     case ErrorCode.INELIGIBLE_REPLICA:
     case ErrorCode.OPERATION_NOT_ATTEMPTED:
       return 'withdraw'
-    // Something was written that is not known here yet (perhaps by this very proposal, sent twice): only metadata can tell what.
+    // The controller has a change that this broker has not seen, perhaps from a duplicate of this proposal. Only the metadata shows what it
+    // is.
     case ErrorCode.INVALID_UPDATE_VERSION:
     case ErrorCode.FENCED_LEADER_EPOCH:
     case ErrorCode.NEW_LEADER_ELECTED:
@@ -60,19 +63,21 @@ function afterRefusal(error: ErrorCode): AfterRefusal {
 }
 
 /**
- * What a partition's leader knows in one leader epoch (kafka.cluster.Partition).
+ * The state of a partition's leader in one leader epoch (kafka.cluster.Partition).
  *
  * Invariants:
- * 1. The high watermark never falls. It rises at most to the log end offset of each other member of the maximal ISR, as told by a fetch of this
- *    epoch, and to the settled offset here: a follower claims only what is as durable as the topic asks, and the leader counts itself like one.
- * 2. It rises only while the committed ISR has at least min(`min.insync.replicas`, number of replicas) members (KIP-966).
- * 3. The maximal ISR is the committed ISR united with the proposal of unknown outcome; a shrink counts only once it is committed.
- * 4. At most one proposal is under way; its fate is decided by its answer or by metadata with a higher partition epoch, nothing else.
+ * 1. The high watermark never decreases. It is at most the log end offset of every follower in the maximal ISR, as reported by a fetch in
+ *    this epoch, and at most the leader's durable offset. Leader and followers count only records that are as durable as the topic
+ *    requires.
+ * 2. It advances only while the committed ISR has at least min(`min.insync.replicas`, number of replicas) members (KIP-966).
+ * 3. The maximal ISR is the union of the committed ISR and the pending proposal, so a shrink takes effect only once it is committed.
+ * 4. At most one proposal is pending. Only its response, or metadata with a higher partition epoch, resolves it.
  *
- * Transitions of the ISR:  committed --propose--> pending --answered NONE, or newer metadata--> committed
- *                          pending --INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED--> committed as before (see proposalRefused)
- *                          pending --outcome unknown--> pending, asked again after a while
- *                          pending --anything else--> pending until metadata tells
+ * ISR transitions:
+ *   committed --propose--> pending --response NONE, or newer metadata--> committed
+ *   pending --INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED--> committed, unchanged (see proposalRejected)
+ *   pending --unknown outcome--> pending, retried after a backoff
+ *   pending --any other error--> pending until newer metadata arrives
  */
 export class Leadership {
   readonly epoch: Epoch
@@ -92,12 +97,12 @@ export class Leadership {
   private readonly parked: ParkedProduces
   private followers: readonly FollowerProgress[]
   private proposal: Proposal | null = null
-  /** After a refusal nothing is proposed before this time. NEVER when there was none. */
+  /** After a rejection, no ISR change is proposed before this time. NEVER if there was no rejection. */
   private lookAgainAt: Millis = NEVER
-  /** A replica outside the ISR that is about to join holds the high watermark back, at most until then. */
+  /** The time until which a replica that is about to join the ISR holds the high watermark back. */
   private heldBackUntil: Millis = NEVER
 
-  /** `previous` is this broker's own leadership of an earlier epoch, if that is what went before: its parked produces wait on. */
+  /** `previous` is set if this broker was also the leader in the preceding epoch. Its parked produce requests keep waiting. */
   constructor(now: Millis, assignment: PartitionAssignment, highWatermark: Offset, host: LeadershipHost, previous: Leadership | null) {
     assert(highWatermark <= assignment.logEndOffset, 'the high watermark is beyond the end of the log')
     this.epoch = assignment.leaderEpoch
@@ -134,9 +139,9 @@ export class Leadership {
     return undefined
   }
 
-  /** Metadata of this leader epoch with a higher partition epoch: whatever was proposed against the old one has been decided by it. */
+  /** Applies metadata with this leader epoch and a higher partition epoch, which resolves any pending proposal. */
   reassign(now: Millis, assignment: PartitionAssignment): void {
-    assert(assignment.leaderEpoch === this.epoch, 'assignment of another leader epoch')
+    assert(assignment.leaderEpoch === this.epoch, 'the assignment has another leader epoch')
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
     this.lookAgainAt = NEVER
@@ -151,8 +156,9 @@ export class Leadership {
   }
 
   /**
-   * Nobody here proposed it, and its broker is in service: it left by itself (for want of room), having stopped to fetch. What it fetched before that
-   * is no reason to take it back. Where metadata has skipped what was in between, it may have been fenced and have come back, and fetches on.
+   * Whether the follower removed itself from the ISR (because its disk is full): this leader did not propose the removal, and the broker is
+   * active. The follower has stopped fetching, so its earlier fetches must not bring it back. After a metadata snapshot this cannot be
+   * concluded, because the broker may have been fenced and unfenced, and still be fetching.
    */
   private hasLeft(follower: FollowerProgress, { isr, isReplaced = false }: PartitionAssignment): boolean {
     const { brokerId } = follower
@@ -160,7 +166,7 @@ export class Leadership {
     return !isReplaced && follower.inIsr && !isr.includes(brokerId) && !wasProposed && this.isEligible(follower)
   }
 
-  /** Somebody may have become eligible for the ISR, or no longer be worth waiting for. */
+  /** A broker may have become eligible or ineligible for the ISR. */
   brokersChanged(now: Millis): void {
     this.proposeExpansion(now)
     this.advance(now)
@@ -176,7 +182,7 @@ export class Leadership {
   }
 
   settled(now: Millis, settledOffset: Offset): void {
-    assert(settledOffset <= this.logEndOffset, 'more is settled than there is')
+    assert(settledOffset <= this.logEndOffset, 'the durable offset is beyond the end of the log')
     this.settledOffset = settledOffset
     this.advance(now)
   }
@@ -187,7 +193,7 @@ export class Leadership {
   }
 
   produce(now: Millis, ticket: Ticket, lastOffset: Offset, deadline: Millis): void {
-    assert(lastOffset < this.logEndOffset, 'a produce waits for what is not in the log')
+    assert(lastOffset < this.logEndOffset, 'a produce waits for an offset beyond the end of the log')
     if (lastOffset < this.highWatermark) this.produceDone(ticket, this.errorOfCommitted())
     else if (deadline <= now) this.produceDone(ticket, ErrorCode.REQUEST_TIMED_OUT)
     else this.parked.park(ticket, lastOffset + 1, deadline)
@@ -204,7 +210,7 @@ export class Leadership {
     this.updateLowWatermark()
   }
 
-  /** A fetch of an incarnation of the broker that is known to be gone (KIP-903). */
+  /** Whether the fetch comes from an earlier incarnation of the broker (KIP-903). */
   isStale(follower: FollowerProgress, brokerEpoch: number): boolean {
     if (brokerEpoch === -1) return false
     return brokerEpoch < follower.brokerEpoch || brokerEpoch < this.options.brokers.brokerEpoch(follower.brokerId)
@@ -228,7 +234,7 @@ export class Leadership {
     if (now >= this.heldBackUntil) this.advance(now)
   }
 
-  /** The end of this leadership: nobody waits here any longer. */
+  /** Ends this leadership, and fails all parked produce requests. */
   resign(error: ErrorCode): void {
     this.parked.drain((ticket) => this.produceDone(ticket, error))
     this.effects.push({ type: 'lostLeadership', error })
@@ -251,7 +257,7 @@ export class Leadership {
     this.effects.push({ type: 'produceDone', ticket, error })
   }
 
-  /** Raises the high watermark as far as it may go, and answers whoever waited for that. */
+  /** Advances the high watermark as far as possible, and completes the produce requests that it covers. */
   private advance(now: Millis): void {
     this.heldBackUntil = NEVER
     if (this.isr.length < this.effectiveMinIsr) return
@@ -270,7 +276,10 @@ export class Leadership {
     return least
   }
 
-  /** Without waiting for it, the high watermark could run ahead of it for ever. Not for long, and only while it could be proposed at all. */
+  /**
+   * The high watermark waits for an eligible follower that was caught up recently. Otherwise it could stay ahead forever, and the follower
+   * could never join.
+   */
   private isAboutToJoin(now: Millis, follower: FollowerProgress): boolean {
     if (follower.logEndOffset < 0) return false
     const until = follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs
@@ -297,7 +306,7 @@ export class Leadership {
     if (now >= proposal.resendAt) this.propose(proposal.isr, proposal.unansweredAt)
   }
 
-  /** When the first member of the ISR that is behind will have been so for too long. A member that is not behind has no deadline. */
+  /** The earliest time at which an ISR member exceeds the maximum lag. A member at the log end has no deadline. */
   private nextLag(): Millis {
     let next: Millis = NEVER
     for (const follower of this.followers) {
@@ -315,8 +324,8 @@ export class Leadership {
   }
 
   /**
-   * The join rule: in this epoch it has fetched from at or beyond both the high watermark and the start of the epoch, and the broker that
-   * did so is registered, not fenced and not shutting down. It must still be fetching, or it would go in and out by turns.
+   * Proposes followers that have fetched, in this epoch, at or beyond both the high watermark and the epoch's start offset. The broker must
+   * be registered, unfenced and not shutting down. It must also still be fetching, or it would flap in and out of the ISR.
    */
   private proposeExpansion(now: Millis): void {
     if (this.proposal !== null || this.lookAgainAt !== NEVER) return
@@ -356,9 +365,9 @@ export class Leadership {
   }
 
   /**
-   * A refusal speaks for the attempt it answers. If an earlier attempt of the same proposal was given up unanswered, it may be waiting in
-   * some buffer and be carried out once the candidate is eligible again, for the partition epoch is still the same. Then the proposal stays
-   * pending until that attempt is so old that it cannot be alive.
+   * A rejection applies only to the attempt that it responds to. An earlier attempt with an unknown outcome may still be in a network
+   * buffer, and could succeed once the follower is eligible again, because the partition epoch is unchanged. The proposal therefore stays
+   * pending until that attempt is too old to arrive.
    */
   private proposalRefused(now: Millis, proposal: Proposal, error: ErrorCode): void {
     const after = afterRefusal(error)
@@ -374,7 +383,7 @@ export class Leadership {
     this.commitIsr(now, this.isr)
   }
 
-  /** The ISR is known for certain: nothing is pending any longer, and what was put off may go on. */
+  /** Adopts a committed ISR, clears the pending proposal, and resumes the work that waited for it. */
   private commitIsr(now: Millis, isr: readonly NodeId[]): void {
     const changed = isr.length !== this.isr.length || isr.some((id) => !this.isr.includes(id))
     this.proposal = null
@@ -386,7 +395,7 @@ export class Leadership {
     this.updateLowWatermark()
   }
 
-  /** Over the replicas that live; what a dead one still holds delays no DeleteRecords. */
+  /** Considers only live replicas, so that a dead one does not delay DeleteRecords. */
   private updateLowWatermark(): void {
     let least = this.logStartOffset
     for (const follower of this.followers) {

@@ -4,19 +4,19 @@ import { NEVER, type Millis, type Offset } from '../base/units.ts'
 
 interface Parked {
   readonly ticket: Ticket
-  /** Committed once the high watermark is here. */
+  /** The request is committed once the high watermark reaches this offset. */
   readonly requiredOffset: Offset
   readonly deadline: Millis
 }
 
 /**
- * Produces with acks=all that wait for the high watermark, in order of the offset they need. A produce nearly always goes to the end;
- * only the repetition of one that is still waiting (an idempotent producer's retry) goes in between.
+ * Produce requests with acks=all that wait for the high watermark, ordered by required offset (Kafka's produce purgatory). A request almost
+ * always goes to the end. Only an idempotent producer's retry of a waiting request is inserted earlier.
  */
 export class ParkedProduces {
   private queue: Parked[] = []
   private head = 0
-  /** No deadline is before this one; it may be earlier than the earliest, for produces that are done leave it as it is. */
+  /** A lower bound of all deadlines. Completing a request does not raise it. */
   private noDeadlineBefore: Millis = NEVER
 
   get size(): number {
@@ -36,7 +36,7 @@ export class ParkedProduces {
     if (deadline < this.noDeadlineBefore) this.noDeadlineBefore = deadline
   }
 
-  /** Hands out, in order, those that need no more than `highWatermark`. */
+  /** Completes, in order, the requests that `highWatermark` covers. */
   reach(highWatermark: Offset, done: (ticket: Ticket) => void): void {
     while (this.head < this.queue.length && this.at(this.head).requiredOffset <= highWatermark) {
       const { ticket } = this.at(this.head)
@@ -46,7 +46,7 @@ export class ParkedProduces {
     this.dropHanded()
   }
 
-  /** Hands out those whose deadline has come. */
+  /** Completes the requests whose deadline has passed. */
   expire(now: Millis, done: (ticket: Ticket) => void): void {
     if (now < this.noDeadlineBefore) return
     const waiting = this.queue.slice(this.head)
@@ -56,7 +56,7 @@ export class ParkedProduces {
     for (const parked of waiting) if (parked.deadline <= now) done(parked.ticket)
   }
 
-  /** Hands out all. */
+  /** Completes all requests. */
   drain(done: (ticket: Ticket) => void): void {
     this.reach(Infinity, done)
   }

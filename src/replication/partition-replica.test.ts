@@ -6,7 +6,7 @@ import { type PartitionAssignment, type PartitionEffect, type PartitionInput, Pa
 const topicId = 'topicAAAAAAAAAAAAAAAAA'
 const lagMs = 1000
 
-/** Broker 1 of 1, 2, 3, which has 10 records, 5 of them known to be committed. */
+/** Broker 1 leads replicas 1, 2 and 3. Its log has 10 records, and its stored high watermark is 5. */
 function assignment(changes: Partial<PartitionAssignment> = {}): PartitionAssignment {
   return {
     topicId,
@@ -65,7 +65,7 @@ const only = <T extends PartitionEffect['type']>(effects: readonly PartitionEffe
   effects.filter((effect): effect is Extract<PartitionEffect, { type: T }> => effect.type === type)
 const accepted = (isr: readonly number[], partitionEpoch = 11) => ({ error: ErrorCode.NONE, isr, leaderEpoch: 4, partitionEpoch }) as const
 
-test('a new leader begins at its stored high watermark and waits for each member of the ISR to fetch in its epoch', () => {
+test('a new leader starts at its stored high watermark, and waits for every ISR member to fetch in its epoch', () => {
   const bench = new Bench()
   assert.equal(bench.replica.highWatermark, 5)
   assert.equal(bench.replica.epochStartOffset, 10)
@@ -84,7 +84,7 @@ test('a leader whose followers are caught up has no deadline and a step without 
   assert.deepEqual(first, [])
 })
 
-test('a fetch of another epoch, of no replica, of a dead incarnation or beyond the log counts for nothing', () => {
+test('a fetch is ignored if it has another epoch, a non-replica, a stale broker epoch or an offset beyond the log', () => {
   const bench = new Bench()
   bench.brokerEpochs.set(3, 500)
   bench.fetch(1, 2, 10)
@@ -99,7 +99,7 @@ test('a fetch of another epoch, of no replica, of a dead incarnation or beyond t
   assert.equal(bench.replica.highWatermark, 5)
 })
 
-test('requests are refused by role and epoch', () => {
+test('requests are rejected according to role and epoch', () => {
   const { replica } = new Bench()
   const cases: readonly (readonly [number, ErrorCode])[] = [
     [replica.epochError(-1), ErrorCode.NONE],
@@ -120,7 +120,7 @@ test('requests are refused by role and epoch', () => {
   for (const [got, expected] of cases) assert.equal(got, expected)
 })
 
-test('acks=all produces are answered in order by the high watermark, or at their deadline', () => {
+test('acks=all produces complete in order when the high watermark advances, or time out', () => {
   const bench = new Bench()
   bench.step(1, { type: 'appended', logEndOffset: 13 })
   bench.step(1, { type: 'produce', ticket: 1, lastOffset: 10, deadline: 50 }, { type: 'produce', ticket: 3, lastOffset: 12, deadline: 20 })
@@ -138,7 +138,7 @@ test('acks=all produces are answered in order by the high watermark, or at their
   assert.deepEqual(bench.replica.wake(20), [{ type: 'produceDone', ticket: 3, error: ErrorCode.REQUEST_TIMED_OUT }])
 })
 
-test('what is committed already is acknowledged at once, unless the ISR has become too small', () => {
+test('a produce of committed records is acknowledged immediately, unless the ISR has become too small', () => {
   const bench = new Bench({ storedHighWatermark: 10 })
   assert.deepEqual(bench.step(1, { type: 'produce', ticket: 1, lastOffset: 9, deadline: 50 }), [
     { type: 'produceDone', ticket: 1, error: ErrorCode.NONE },
@@ -148,7 +148,7 @@ test('what is committed already is acknowledged at once, unless the ISR has beco
   assert.deepEqual(late, [{ type: 'produceDone', ticket: 2, error: ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND }])
 })
 
-test('the high watermark stands still while the committed ISR is below the minimum, and moves on when it is not', () => {
+test('the high watermark advances only while the committed ISR has the minimum size', () => {
   const bench = new Bench({ isr: [1] })
   bench.step(1, { type: 'appended', logEndOffset: 12 })
   assert.equal(bench.replica.highWatermark, 5)
@@ -164,12 +164,12 @@ test('the high watermark stands still while the committed ISR is below the minim
   assert.equal(bench.replica.partitionEpoch, 11)
 })
 
-test('min.insync.replicas may change while the partition is led', () => {
+test('a change of min.insync.replicas takes effect on the leader', () => {
   const bench = new Bench({ isr: [1] })
   assert.deepEqual(bench.step(1, { type: 'configured', minInsyncReplicas: 1 }), [{ type: 'highWatermark', offset: 10 }])
 })
 
-test('a member that is behind for longer than the lag is proposed for removal, and counts until the controller has agreed', () => {
+test('a lagging follower is proposed for removal, and stays in the ISR until the controller accepts', () => {
   const bench = new Bench()
   bench.fetch(1, 2, 10)
   bench.fetch(1, 3, 10)
@@ -188,7 +188,7 @@ test('a member that is behind for longer than the lag is proposed for removal, a
   assert.equal(bench.replica.highWatermark, 11)
 })
 
-test('a follower that fetches but never quite catches up is not behind while it reaches what was there at its fetch before', () => {
+test('a follower stays in sync while each fetch reaches the log end offset as of its previous fetch', () => {
   const bench = new Bench({ isr: [1, 2], replicas: [1, 2] })
   for (let now = 100; now <= 3000; now += 100) {
     bench.step(now, { type: 'appended', logEndOffset: 10 + now / 10 })
@@ -206,13 +206,13 @@ test('a replica joins at the high watermark and the start of the epoch, if its b
   bench.ineligible.add(3)
   assert.deepEqual(types(bench.fetch(3, 3, 10)), [], 'fenced')
   bench.ineligible.delete(3)
-  assert.deepEqual(types(bench.fetch(4, 3, 10, { brokerEpoch: 104 })), [], 'an incarnation that metadata does not know')
+  assert.deepEqual(types(bench.fetch(4, 3, 10, { brokerEpoch: 104 })), [], 'a broker epoch that is not in the metadata')
   bench.brokerEpochs.set(3, 104)
   assert.deepEqual(types(bench.step(5, { type: 'brokersChanged' })), ['proposeIsr'])
   assert.deepEqual(bench.replica.maximalIsr, [1, 2, 3])
 })
 
-test('who joins at the high watermark has the whole lag to catch up in', () => {
+test('a follower that joins at the high watermark gets a full lag period to catch up', () => {
   const bench = new Bench({ isr: [1, 2] })
   bench.step(5000, { type: 'appended', logEndOffset: 20 })
   bench.fetch(5000, 3, 10)
@@ -230,7 +230,7 @@ test('a proposed member holds the high watermark back as soon as it is proposed'
   assert.equal(bench.replica.highWatermark, 10)
 })
 
-test('a replica that has stopped fetching is not proposed again, though it has all that is committed', () => {
+test('a replica that has stopped fetching is not proposed, even if it has all committed records', () => {
   const bench = new Bench({ isr: [1, 2], minInsyncReplicas: 1 })
   bench.ineligible.add(3)
   bench.fetch(1, 2, 10)
@@ -241,7 +241,7 @@ test('a replica that has stopped fetching is not proposed again, though it has a
   assert.deepEqual(types(bench.fetch(3 + lagMs, 3, 10)), ['proposeIsr'])
 })
 
-test('a caught-up replica that may join is waited for, but not for longer than the lag', () => {
+test('the high watermark waits for a caught-up replica that may join, but at most for the maximum lag', () => {
   const bench = new Bench({ isr: [1, 2], minInsyncReplicas: 1 })
   bench.ineligible.add(3)
   bench.fetch(1, 3, 10)
@@ -253,7 +253,7 @@ test('a caught-up replica that may join is waited for, but not for longer than t
   assert.deepEqual(bench.replica.wake(2 + lagMs), [{ type: 'highWatermark', offset: 12 }])
 })
 
-test('the outcome of a proposal decides what counts as the ISR', () => {
+test('the AlterPartition error determines the maximal ISR and the retry', () => {
   const outcomes: readonly (readonly [Exclude<ErrorCode, 0>, readonly number[], number])[] = [
     [ErrorCode.INELIGIBLE_REPLICA, [1, 2], 110],
     [ErrorCode.OPERATION_NOT_ATTEMPTED, [1, 2], 110],
@@ -276,7 +276,7 @@ test('the outcome of a proposal decides what counts as the ISR', () => {
   }
 })
 
-test('a refusal after an unanswered attempt does not end the proposal until that attempt cannot be alive', () => {
+test('after an attempt with an unknown outcome, a rejection ends the proposal only once that attempt has expired', () => {
   const bench = new Bench({ isr: [1, 2] })
   bench.fetch(1, 2, 10)
   bench.fetch(2, 3, 10)
@@ -289,7 +289,7 @@ test('a refusal after an unanswered attempt does not end the proposal until that
   assert.deepEqual(bench.replica.maximalIsr, [1, 2])
 })
 
-test('newer metadata of the same epoch settles a proposal; who left the ISR by itself has to fetch again; an answer that comes after is ignored', () => {
+test('newer metadata resolves a proposal, a late response is ignored, and a follower that removed itself must fetch again', () => {
   const bench = new Bench({ isr: [1, 2] })
   bench.fetch(1, 2, 10)
   bench.fetch(2, 3, 10)
@@ -302,7 +302,7 @@ test('newer metadata of the same epoch settles a proposal; who left the ISR by i
   assert.deepEqual(bench.replica.maximalIsr, [1, 3, 2])
 })
 
-test('when metadata has skipped what was in between, a follower that is not in the ISR any more need not fetch anew: it may have been fenced and be back', () => {
+test('after a metadata snapshot, a removed follower rejoins without a new fetch, because it may only have been fenced', () => {
   const bench = new Bench({ isr: [1, 2, 3] })
   bench.fetch(1, 2, 10)
   bench.fetch(2, 3, 10)
@@ -322,7 +322,7 @@ test('metadata of the same or an older partition epoch changes nothing', () => {
   assert.deepEqual(bench.replica.maximalIsr, [1, 2, 3])
 })
 
-test('a new epoch of the same leader forgets what followers told in the old one, and keeps produces waiting', () => {
+test('a new epoch with the same leader resets follower progress and keeps produces waiting', () => {
   const bench = new Bench()
   bench.fetch(1, 2, 10)
   bench.step(2, { type: 'appended', logEndOffset: 11 }, { type: 'produce', ticket: 1, lastOffset: 10, deadline: 500 })
@@ -333,7 +333,7 @@ test('a new epoch of the same leader forgets what followers told in the old one,
   assert.deepEqual(types(bench.fetch(5, 2, 11)), ['highWatermark', 'produceDone'])
 })
 
-test('a leader that is deposed answers its produces before it follows, and does not forget the high watermark', () => {
+test('a deposed leader fails its produces before it becomes a follower, and keeps its high watermark', () => {
   const bench = new Bench()
   bench.step(1, { type: 'appended', logEndOffset: 11 }, { type: 'produce', ticket: 1, lastOffset: 10, deadline: 500 })
   const effects = bench.step(2, {
@@ -349,7 +349,7 @@ test('a leader that is deposed answers its produces before it follows, and does 
   assert.equal(bench.replica.wakeAt(), Infinity)
 })
 
-test('a follower knows of the high watermark what its leader said, as far as its own log goes', () => {
+test("a follower's high watermark is the leader's, capped at its own log end offset", () => {
   const bench = new Bench({ leader: 2 })
   assert.deepEqual(bench.step(1, { type: 'leaderSaid', leaderEpoch: 4, highWatermark: 12 }), [{ type: 'highWatermark', offset: 10 }])
   assert.deepEqual(bench.step(2, { type: 'leaderSaid', leaderEpoch: 3, highWatermark: 10 }), [])
@@ -360,12 +360,12 @@ test('a follower knows of the high watermark what its leader said, as far as its
   assert.deepEqual(bench.step(5, { type: 'truncated', logEndOffset: 11 }), [{ type: 'highWatermark', offset: 11 }])
 })
 
-test('a stored high watermark is taken within the bounds of the log', () => {
+test('a stored high watermark is clamped to the bounds of the log', () => {
   assert.equal(new Bench({ storedHighWatermark: 50 }).replica.highWatermark, 10)
   assert.equal(new Bench({ storedHighWatermark: 0, logStartOffset: 3 }).replica.highWatermark, 3)
 })
 
-test('a partition that is not hosted is led by nobody and answers so', () => {
+test('an unassigned partition has no leader and returns NOT_LEADER_OR_FOLLOWER', () => {
   const bench = new Bench()
   bench.step(1, { type: 'produce', ticket: 7, lastOffset: 9, deadline: 500 })
   assert.deepEqual(types(bench.step(2, { type: 'unassigned' })), ['produceDone', 'lostLeadership'])
@@ -374,7 +374,7 @@ test('a partition that is not hosted is led by nobody and answers so', () => {
   assert.equal(replica.epochError(-1), ErrorCode.NOT_LEADER_OR_FOLLOWER)
 })
 
-test('the low watermark is the least log start of the live replicas', () => {
+test('the low watermark is the smallest log start offset of the live replicas', () => {
   const bench = new Bench()
   const at = (now: number, replica: number, logStartOffset: number): PartitionEffect[] =>
     bench.step(now, { type: 'followerFetched', replica, brokerEpoch: 100 + replica, leaderEpoch: 4, fetchOffset: 10, logStartOffset })
@@ -386,7 +386,7 @@ test('the low watermark is the least log start of the live replicas', () => {
   assert.deepEqual(only(bench.step(3, { type: 'brokersChanged' }), 'lowWatermark'), [{ type: 'lowWatermark', offset: 4 }])
 })
 
-test('the high watermark waits for the leader itself where the topic asks for syncs, and acks=all with it', () => {
+test("with flush.messages, the high watermark and acks=all wait for the leader's own fsync", () => {
   const bench = new Bench({ settledOffset: 10 })
   bench.fetch(1, 2, 10)
   bench.fetch(2, 3, 10)
@@ -400,7 +400,7 @@ test('the high watermark waits for the leader itself where the topic asks for sy
   ])
 })
 
-test('a leader that has not synced all it found begins with what counts, and never tells less than it told before', () => {
+test("a new leader's high watermark starts at its durable offset and never decreases", () => {
   const bench = new Bench({ settledOffset: 7, isr: [1], minInsyncReplicas: 1 })
   assert.equal(bench.replica.highWatermark, 7)
   bench.step(1, { type: 'settled', settledOffset: 10 })

@@ -5,34 +5,34 @@ import { ErrorCode } from '../protocol/errors.ts'
 import { EffectList } from './effect-list.ts'
 import { Leadership, type LeadershipHost } from './leadership.ts'
 
-/** What the partition needs to know of other brokers; the driver answers from the newest metadata it has applied. */
+/** The state of other brokers, from the latest metadata that the driver has applied. */
 export interface BrokerView {
   /** Registered with exactly this broker epoch (-1: any), not fenced, not in controlled shutdown (KIP-841, KIP-903). */
   isEligibleForIsr(brokerId: NodeId, brokerEpoch: number): boolean
-  /** The broker epoch of the registration known here; -1 when there is none. For this broker itself: its own current epoch. */
+  /** The broker epoch of the known registration, or -1 if there is none. For this broker, its own current epoch. */
   brokerEpoch(brokerId: NodeId): number
 }
 
 export interface PartitionReplicaOptions {
   readonly brokerId: NodeId
   readonly brokers: BrokerView
-  /** `replica.lag.time.max.ms`: a member of the ISR that has been behind for longer is proposed for removal. */
+  /** `replica.lag.time.max.ms`: an ISR member that lags for longer is proposed for removal. */
   readonly replicaLagTimeMaxMs: Millis
-  /** How long to wait before an AlterPartition of unknown outcome is sent again, and before a refused candidate is looked at again. */
+  /** The backoff before resending an AlterPartition with an unknown outcome, and before proposing a rejected follower again. */
   readonly isrRetryBackoffMs: Millis
 }
 
 /** 0 RECOVERED; 1 RECOVERING: after an unclean election, until the leader's next ISR change. */
 export type LeaderRecoveryState = 0 | 1
 
-/** What metadata says of the partition, and where this broker's log stands at that moment. */
+/** The partition's metadata, and the state of the local log at that moment. */
 export interface PartitionAssignment {
   readonly topicId: Uuid
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
-  /** The metadata was replaced as a whole (a snapshot): what the partition went through since the assignment before is not known. */
+  /** A snapshot replaced the metadata, so the changes since the previous assignment are unknown. */
   readonly isReplaced?: boolean
-  /** -1: nobody leads. */
+  /** -1 if the partition has no leader. */
   readonly leader: NodeId
   readonly leaderEpoch: Epoch
   readonly partitionEpoch: Epoch
@@ -42,49 +42,50 @@ export interface PartitionAssignment {
   /** `min.insync.replicas` of the topic; the effective minimum is the lesser of it and the number of replicas. */
   readonly minInsyncReplicas: number
   readonly logEndOffset: Offset
-  /** As of `appended`. */
+  /** See the `appended` input. */
   readonly settledOffset?: Offset
   readonly logStartOffset: Offset
-  /** From the high watermark checkpoint; looked at only when the partition was not hosted before. */
+  /** From the high watermark checkpoint. Used only when the partition was not hosted before. */
   readonly storedHighWatermark: Offset
 }
 
 export interface IsrMember {
   readonly brokerId: NodeId
-  /** -1: not known (bypasses the controller's check of KIP-903, as for members that have not fetched from this leader yet). */
+  /** -1 if unknown, as for a member that has not fetched from this leader yet. The controller then skips the KIP-903 check. */
   readonly brokerEpoch: number
 }
 
-/** The controller's word on one proposal, or that there was none (`error` NETWORK_EXCEPTION or REQUEST_TIMED_OUT: the outcome is unknown). */
+/** The result of one proposal. NETWORK_EXCEPTION and REQUEST_TIMED_OUT mean that the outcome is unknown. */
 export type IsrAnswer =
   | { readonly error: typeof ErrorCode.NONE; readonly isr: readonly NodeId[]; readonly leaderEpoch: Epoch; readonly partitionEpoch: Epoch }
   | { readonly error: Exclude<ErrorCode, typeof ErrorCode.NONE> }
 
 export type PartitionInput =
-  /** Metadata said something about the partition, new or not. An older `partitionEpoch` than known is ignored. */
+  /** The partition's metadata, changed or not. It is ignored unless `partitionEpoch` has increased or the topic id has changed. */
   | { readonly type: 'assigned'; readonly assignment: PartitionAssignment }
-  /** The partition is no longer hosted here: deleted, reassigned away, or its log directory failed. */
+  /** The partition was deleted or reassigned to other brokers, or its log directory failed. */
   | { readonly type: 'unassigned' }
   /** `min.insync.replicas` of the topic changed. */
   | { readonly type: 'configured'; readonly minInsyncReplicas: number }
-  /** Fencing, shutdown or registration of some broker changed: `BrokerView` may answer otherwise than before. */
+  /** A broker was registered, fenced, unfenced or began to shut down, so `BrokerView` may have changed. */
   | { readonly type: 'brokersChanged' }
   /**
-   * The local log now ends here: the leader appended, or a follower copied. Below `settledOffset` it is as durable as the topic asks
-   * (`flush.messages`), and counts for the high watermark of a leader; absent: all of it.
+   * The leader or follower appended up to `logEndOffset`. Records below `durableOffset` are as durable as the topic requires
+   * (`flush.messages`), and count towards a leader's high watermark. It defaults to the log end offset.
    */
   | { readonly type: 'appended'; readonly logEndOffset: Offset; readonly settledOffset?: Offset }
-  /** A flush is done: the local log counts up to here. Never below what was said before, but after a truncation. */
+  /** A flush advanced the durable offset. The offset decreases only after a truncation. */
   | { readonly type: 'settled'; readonly settledOffset: Offset }
-  /** A follower cut its log. A leader's log is never cut. */
+  /** A follower truncated its log. A leader never truncates. */
   | { readonly type: 'truncated'; readonly logEndOffset: Offset }
-  /** Retention, DeleteRecords, or the leader moved the start of the local log. */
+  /** Retention, DeleteRecords or the leader advanced the local log start offset. */
   | { readonly type: 'logStartMoved'; readonly logStartOffset: Offset }
-  /** A produce with acks=all whose records are in the local log, the last at `lastOffset`, waits for them to be committed. */
+  /** An acks=all produce request waits for its records, which end at `lastOffset` in the local log, to be committed. */
   | { readonly type: 'produce'; readonly ticket: Ticket; readonly lastOffset: Offset; readonly deadline: Millis }
   /**
-   * A replica fetched. The offset is its acknowledgement of all before it. Only after `fetchError` said NONE, and only if the log found no
-   * diverging epoch. A fetch of another epoch, of no replica, beyond the end of the log or of a stale broker epoch is ignored.
+   * A replica fetched, which acknowledges all records below `fetchOffset`. Send this only if `fetchError` returned NONE and the log found
+   * no diverging epoch. A fetch is ignored if it has another leader epoch, a stale broker epoch, an offset beyond the log end, or comes
+   * from a broker that is not a replica.
    */
   | {
       readonly type: 'followerFetched'
@@ -95,19 +96,19 @@ export type PartitionInput =
       readonly fetchOffset: Offset
       readonly logStartOffset: Offset
     }
-  /** The leader this broker follows in `leaderEpoch` answered a fetch; told after the records of that answer are appended. */
+  /** A fetch response arrived from the leader of `leaderEpoch`. Send this after appending the response's records. */
   | { readonly type: 'leaderSaid'; readonly leaderEpoch: Epoch; readonly highWatermark: Offset }
-  /** What became of `proposeIsr` number `proposal`. */
+  /** The result of the `proposeIsr` effect with the number `proposal`. */
   | { readonly type: 'isrAnswered'; readonly proposal: number; readonly answer: IsrAnswer }
 
 export type PartitionEffect =
-  /** The high watermark is now here: parked fetches of consumers may go on, the checkpoint may take it up. */
+  /** The high watermark changed. The driver wakes waiting consumer fetches and may checkpoint it. */
   | { readonly type: 'highWatermark'; readonly offset: Offset }
-  /** The least log start offset of the live replicas rose (a leader's DeleteRecords waits for it). */
+  /** The smallest log start offset of the live replicas increased. DeleteRecords waits for this on the leader. */
   | { readonly type: 'lowWatermark'; readonly offset: Offset }
   /** NONE, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER. */
   | { readonly type: 'produceDone'; readonly ticket: Ticket; readonly error: ErrorCode }
-  /** Send AlterPartition; answer with `isrAnswered` exactly once for each, whatever happens. */
+  /** Send AlterPartition, and report the result with exactly one `isrAnswered`, even if the request fails. */
   | {
       readonly type: 'proposeIsr'
       readonly proposal: number
@@ -117,13 +118,13 @@ export type PartitionEffect =
       readonly partitionEpoch: Epoch
       readonly leaderRecoveryState: LeaderRecoveryState
     }
-  /** The ISR known here changed (for a line in the log and for metrics). */
+  /** The committed ISR changed. For logging and metrics. */
   | { readonly type: 'isrChanged'; readonly isr: readonly NodeId[]; readonly partitionEpoch: Epoch }
-  /** A new leader epoch begins here: assign it to the log's epoch history at `epochStartOffset` before anything is appended or served. */
+  /** This broker leads a new epoch. Add it to the leader epoch cache at `epochStartOffset` before appending or serving any records. */
   | { readonly type: 'becameLeader'; readonly epoch: Epoch; readonly epochStartOffset: Offset }
-  /** Fetch from `leader` in `epoch` (-1: from nobody). */
+  /** Fetch from `leader` in `epoch`. The leader is -1 if there is none. */
   | { readonly type: 'becameFollower'; readonly leader: NodeId; readonly epoch: Epoch }
-  /** No longer leader: parked produces have been answered by the effects before; parked fetches are the driver's to answer. */
+  /** This broker lost leadership. Earlier effects have completed the parked produces; the driver must complete the waiting fetches. */
   | { readonly type: 'lostLeadership'; readonly error: ErrorCode }
 
 type LeaderInput = Extract<
@@ -133,7 +134,7 @@ type LeaderInput = Extract<
 
 export type PartitionRole = 'none' | 'leader' | 'follower'
 
-/** Hosted, but another broker leads, or nobody. */
+/** The partition is hosted here, and has another leader or none. */
 interface Following {
   readonly kind: 'follower'
   readonly leader: NodeId
@@ -157,15 +158,15 @@ const noRole: Role = { kind: 'none' }
 const nobody: readonly NodeId[] = []
 
 /**
- * One partition hosted on this broker.
+ * The replication state machine of one partition on this broker.
  *
- *   none --assigned, leader here--> leader          none --assigned, leader elsewhere or nobody--> follower
- *   leader --assigned, higher epoch, leader elsewhere--> follower: parked produces end with NOT_LEADER_OR_FOLLOWER
- *   leader --assigned, higher epoch, still here--> leader: all progress of followers is forgotten, parked produces stay
- *   leader --assigned, same epoch--> leader: progress stays, ISR and replicas change
- *   follower --assigned--> leader or follower       any --unassigned--> none
+ *   none --assigned, this broker leads--> leader       none --assigned, another leader or none--> follower
+ *   leader --assigned, higher epoch, another leader--> follower: parked produces fail with NOT_LEADER_OR_FOLLOWER
+ *   leader --assigned, higher epoch, same leader--> leader: follower progress is reset, parked produces stay
+ *   leader --assigned, same epoch--> leader: progress stays, the ISR and the replicas change
+ *   follower --assigned--> leader or follower          any --unassigned--> none
  *
- * The high watermark of a hosted partition never falls but by a truncation below it: what it told once is committed, whoever leads.
+ * The high watermark decreases only when the log is truncated below it. Committed records stay committed across leader changes.
  */
 export class PartitionReplica implements Machine<PartitionInput, PartitionEffect>, LeadershipHost {
   readonly options: PartitionReplicaOptions
@@ -222,7 +223,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     return this.state.kind
   }
 
-  /** -1 when nobody is known to lead. */
+  /** -1 when no leader is known. */
   get leader(): NodeId {
     if (this.state.kind === 'leader') return this.options.brokerId
     return this.state.kind === 'follower' ? this.state.leader : NO_NODE
@@ -246,31 +247,31 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     return this.state.kind === 'follower' ? this.state.highWatermark : 0
   }
 
-  /** The committed ISR, as far as known here. */
+  /** The latest known committed ISR. */
   get isr(): readonly NodeId[] {
     if (this.state.kind === 'leader') return this.state.leadership.isr
     return this.state.kind === 'follower' ? this.state.isr : nobody
   }
 
-  /** The committed ISR united with what is proposed. */
+  /** The union of the committed ISR and the proposed ISR. */
   get maximalIsr(): readonly NodeId[] {
     return this.state.kind === 'leader' ? this.state.leadership.maximalIsr : this.isr
   }
 
   /**
-   * Where the leader's epoch begins; -1 when not leading. ListOffsets of the latest offset is refused with OFFSET_NOT_AVAILABLE while the
-   * high watermark is below it (KIP-207).
+   * The start offset of the leader epoch; -1 unless this broker is the leader. ListOffsets for the latest offset fails with
+   * OFFSET_NOT_AVAILABLE while the high watermark is below it (KIP-207).
    */
   get epochStartOffset(): Offset {
     return this.state.kind === 'leader' ? this.state.leadership.epochStartOffset : NO_OFFSET
   }
 
-  /** The least log start offset of the live replicas; -1 when not leading or not yet known of all. */
+  /** The smallest log start offset of the live replicas; -1 unless this broker is the leader and knows all of them. */
   get lowWatermark(): Offset {
     return this.state.kind === 'leader' ? this.state.leadership.lowWatermark : NO_OFFSET
   }
 
-  /** To be asked right before an append: NONE, NOT_LEADER_OR_FOLLOWER or (acks -1) NOT_ENOUGH_REPLICAS. */
+  /** Call immediately before an append. Returns NONE, NOT_LEADER_OR_FOLLOWER or, for acks=all, NOT_ENOUGH_REPLICAS. */
   appendError(acks: number): ErrorCode {
     if (this.state.kind !== 'leader') return ErrorCode.NOT_LEADER_OR_FOLLOWER
     const { isr, effectiveMinIsr } = this.state.leadership
@@ -278,7 +279,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   }
 
   /**
-   * KIP-320, for requests of consumers and tools that only a leader may answer: FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
+   * Validates a client request that only the leader may serve (KIP-320). Returns FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
    * NOT_LEADER_OR_FOLLOWER or NONE. An epoch of -1 is not compared.
    */
   epochError(currentLeaderEpoch: Epoch): ErrorCode {
@@ -289,8 +290,8 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   }
 
   /**
-   * As epochError, for a fetch of a replica; without an epoch (-1) it is FENCED_LEADER_EPOCH, for such a fetch proves nothing. A broker that
-   * is not known to be a replica (yet) gets UNKNOWN_LEADER_EPOCH and comes again; an incarnation that is gone, NOT_LEADER_OR_FOLLOWER.
+   * Like `epochError`, for a replica's fetch. A fetch without a leader epoch proves nothing and gets FENCED_LEADER_EPOCH. A broker that is
+   * not yet known as a replica gets UNKNOWN_LEADER_EPOCH and retries. A stale broker epoch gets NOT_LEADER_OR_FOLLOWER.
    */
   fetchError(replica: NodeId, brokerEpoch: number, currentLeaderEpoch: Epoch): ErrorCode {
     const error = this.epochError(currentLeaderEpoch)
@@ -332,7 +333,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     const before = this.state
     if (before.kind !== 'none' && before.topicId !== assignment.topicId) this.onUnassigned()
     else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) return
-    assert(assignment.leaderEpoch >= this.leaderEpoch, 'a leader epoch went back')
+    assert(assignment.leaderEpoch >= this.leaderEpoch, 'the leader epoch decreased')
     if (assignment.leader === this.options.brokerId) this.lead(now, assignment)
     else this.follow(assignment)
   }
@@ -358,7 +359,10 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     if (isNewEpoch) this.effects.push({ type: 'becameFollower', leader, epoch: leaderEpoch })
   }
 
-  /** What is known while hosted; else the checkpoint, which may be older than the log's start or (after a lossy crash) beyond its end. */
+  /**
+   * The current high watermark if the partition is hosted, or else the checkpoint. A checkpoint may be below the log start or, after a
+   * crash that lost records, beyond the log end.
+   */
   private highWatermarkFor(assignment: PartitionAssignment): Offset {
     const known = this.state.kind === 'none' ? Math.max(assignment.storedHighWatermark, assignment.logStartOffset) : this.highWatermark
     return Math.min(known, assignment.logEndOffset)

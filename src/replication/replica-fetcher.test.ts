@@ -46,7 +46,7 @@ const forgotten = (request: FetchRequestDraft): number[] =>
   (request.forgottenTopicsData ?? []).flatMap(({ partitions }) => [...(partitions ?? [])])
 const types = (actions: readonly FetchAction[]): string[] => actions.map(({ type, partition }) => `${type} ${partition}`)
 
-/** With a session of id 77. */
+/** Returns a fetcher with an open session whose id is 77. */
 function inSession(...partitions: readonly number[]): ReplicaFetcher {
   const fetcher = newFetcher(...partitions)
   sent(fetcher)
@@ -54,7 +54,7 @@ function inSession(...partitions: readonly number[]): ReplicaFetcher {
   return fetcher
 }
 
-test('partitions that are followed from later on are named together then, and hold up no other', () => {
+test('partitions with a delayed start are added together when it is due, and do not delay other partitions', () => {
   const fetcher = inSession(0)
   fetcher.follow(at(1), 40)
   fetcher.follow(at(2), 40)
@@ -66,7 +66,7 @@ test('partitions that are followed from later on are named together then, and ho
   ])
 })
 
-test('the first request names all partitions and who asks; those after it only what changed', () => {
+test("the first request has all partitions and the replica's identity, and later ones only the changes", () => {
   const fetcher = newFetcher(0, 1)
   const first = sent(fetcher)
   assert.deepEqual([first.sessionId, first.sessionEpoch, first.replicaState], [0, 0, { replicaId: 2, replicaEpoch: brokerEpoch }])
@@ -79,7 +79,7 @@ test('the first request names all partitions and who asks; those after it only w
     partitionMaxBytes: 100,
   })
   assert.deepEqual(types(fetcher.onResponse(1, answer(77, data(0, records('xyz')), data(1)))), ['append 0', 'advance 1'])
-  assert.equal(fetcher.nextRequest(2, brokerEpoch), null, 'nothing leaves before the records are in the log')
+  assert.equal(fetcher.nextRequest(2, brokerEpoch), null, 'no request is sent before the records are appended')
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 13, logStartOffset: 0, lastEpoch: 3 })
   const second = sent(fetcher, 3)
   assert.deepEqual([second.sessionId, second.sessionEpoch, named(second)], [77, 1, [[0, 13]]])
@@ -88,7 +88,7 @@ test('the first request names all partitions and who asks; those after it only w
   assert.deepEqual([third.sessionEpoch, named(third)], [2, []])
 })
 
-test('a leader without room for a session, or one that left a partition out, is asked for everything again', () => {
+test('the next request is a full one if the leader opened no session or omitted a partition', () => {
   const fetcher = newFetcher(0, 1)
   sent(fetcher)
   fetcher.onResponse(0, answer(0, data(0), data(1)))
@@ -113,7 +113,7 @@ test('session errors lead to a full request', () => {
   }
 })
 
-test('after a failure everything is asked again, later, and the old session is closed', () => {
+test('a failure leads to a full request after a backoff, which closes the old session', () => {
   const fetcher = inSession(0)
   sent(fetcher)
   fetcher.onFailure(10)
@@ -132,7 +132,7 @@ test('a diverging epoch is truncated before anything else is fetched', () => {
   assert.deepEqual(named(sent(fetcher)), [[0, 6]])
 })
 
-test('errors that pass leave the session for a while; a fenced partition waits for metadata', () => {
+test('a partition with a retriable error leaves the session for a backoff, and a fenced one waits for metadata', () => {
   const fetcher = inSession(0, 1, 2)
   sent(fetcher)
   const actions = fetcher.onResponse(
@@ -149,7 +149,7 @@ test('errors that pass leave the session for a while; a fenced partition waits f
   assert.deepEqual(named(sent(fetcher, 200)), [[1, 10]])
 })
 
-test('when all partitions are delayed nothing is sent until the first may be tried again', () => {
+test('when all partitions are delayed, no request is sent until the first is due', () => {
   const fetcher = inSession(0)
   sent(fetcher)
   fetcher.onResponse(50, answer(77, data(0, { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH })))
@@ -159,7 +159,7 @@ test('when all partitions are delayed nothing is sent until the first may be tri
   assert.deepEqual([named(next), forgotten(next)], [[[0, 10]], []])
 })
 
-test('a partition out of range starts anew where the leader starts, if the leader says so or once it has been asked', () => {
+test('after OFFSET_OUT_OF_RANGE the follower uses the log start offset in the response, or asks the leader for its offsets', () => {
   const outOfRange = (logStartOffset: number): PartitionData =>
     data(0, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, highWatermark: -1, logStartOffset })
   const told = inSession(0)
@@ -180,7 +180,7 @@ test('a partition out of range starts anew where the leader starts, if the leade
   }
 })
 
-test('an action that cannot be done is tried again later', () => {
+test('a failed action is retried after a backoff', () => {
   const fetcher = inSession(0)
   sent(fetcher)
   fetcher.onResponse(1, answer(77, data(0, records('xyz'))))
@@ -188,7 +188,7 @@ test('an action that cannot be done is tried again later', () => {
   assert.deepEqual(named(sent(fetcher, 5 + retryBackoffMs)), [[0, 10]])
 })
 
-test('partitions that come, go or change while a request waits at the leader are told at once, in a second request', () => {
+test('partition changes are sent in a second request while the first waits at the leader', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher)
   assert.equal(fetcher.nextRequest(1, brokerEpoch), null)
@@ -197,13 +197,13 @@ test('partitions that come, go or change while a request waits at the leader are
   const second = sent(fetcher, 2)
   assert.deepEqual([second.sessionEpoch, named(second), forgotten(second)], [2, [[2, 10]], [1]])
   fetcher.follow(at(3))
-  assert.equal(fetcher.nextRequest(3, brokerEpoch), null, 'two are enough')
+  assert.equal(fetcher.nextRequest(3, brokerEpoch), null, 'at most two requests are in flight')
   assert.deepEqual(types(fetcher.onResponse(4, answer(77, data(0, records('x')), data(1, records('x'))))), ['append 0'])
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 11, logStartOffset: 0, lastEpoch: 3 })
   assert.deepEqual(named(sent(fetcher, 5)), [[3, 10], [0, 11]]) // prettier-ignore
 })
 
-test('an answer to an earlier request says nothing of a position that was sent in a later one, but the high watermark holds', () => {
+test('a response to a superseded position delivers only its high watermark', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher)
   fetcher.follow(at(2))
@@ -216,7 +216,7 @@ test('an answer to an earlier request says nothing of a position that was sent i
   assert.deepEqual(types(fetcher.onResponse(3, answer(77, data(0, records('y'))))), ['append 0'])
 })
 
-test('an answer of an older epoch of a partition is void', () => {
+test('a response from an earlier leader epoch of a partition is ignored', () => {
   const fetcher = inSession(0)
   sent(fetcher)
   fetcher.follow(at(0, { leaderEpoch: 4 }))
@@ -224,21 +224,21 @@ test('an answer of an older epoch of a partition is void', () => {
   assert.deepEqual(named(sent(fetcher)), [[0, 10]])
 })
 
-test('where an idle log stands is said again when it was said a while ago and answered, and not sooner', () => {
+test("an idle partition's position is resent only after the maximum wait and after the previous response", () => {
   const fetcher = inSession(0, 1)
   fetcher.repeat(499, topicId, 0)
   assert.deepEqual(named(sent(fetcher, 499)), [])
   fetcher.repeat(500, topicId, 0)
   assert.deepEqual(named(sent(fetcher, 500)), [[0, 10]])
   fetcher.repeat(1_200, topicId, 0)
-  assert.equal(fetcher.nextRequest(1_200, brokerEpoch), null, 'its answer is still awaited')
+  assert.equal(fetcher.nextRequest(1_200, brokerEpoch), null, 'the previous response is still pending')
   fetcher.onResponse(1_200, answer(77))
   fetcher.onResponse(1_200, answer(77))
   fetcher.repeat(1_200, topicId, 0)
   assert.deepEqual(named(sent(fetcher, 1_200)), [[0, 10]])
 })
 
-test('a thousand idle partitions make an empty request', () => {
+test('a thousand idle partitions produce an empty request', () => {
   const fetcher = inSession(...Array.from({ length: 1000 }, (_, i) => i))
   assert.equal(fetcher.size, 1000)
   assert.deepEqual(named(sent(fetcher)), [])
@@ -246,12 +246,12 @@ test('a thousand idle partitions make an empty request', () => {
 
 const after13 = { logEndOffset: 13, logStartOffset: 0, lastEpoch: 3 }
 
-test('what is still being synced is not claimed: a quick sync goes with the next request, a slow one is left out of the session', () => {
+test('a partition is not acknowledged during its fsync, and leaves the session if the fsync is slow', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, answer(77, data(0, records('xyz'))))
   assert.equal(fetcher.settling(2, topicId, 0, 3), true)
-  assert.equal(fetcher.settling(2, topicId, 0, 3), false, 'it is so already')
+  assert.equal(fetcher.settling(2, topicId, 0, 3), false, 'the partition is already flushing')
   assert.equal(fetcher.nextRequest(2, brokerEpoch), null)
   assert.equal(fetcher.wakeAt(), 5)
   const slow = sent(fetcher, 5)
@@ -261,7 +261,7 @@ test('what is still being synced is not claimed: a quick sync goes with the next
   assert.deepEqual([named(done), forgotten(done)], [[[0, 13]], []])
 })
 
-test('a sync that is done in time costs no request of its own', () => {
+test('a fast fsync costs no extra request', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, answer(77, data(0, records('xyz'))))
@@ -271,13 +271,13 @@ test('a sync that is done in time costs no request of its own', () => {
   assert.deepEqual([named(next), forgotten(next)], [[[0, 13]], []])
 })
 
-test('a partition that is being synced can be followed in another epoch, or no more, and leaves nothing behind', () => {
+test('a partition can change its epoch or be removed during its fsync', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, answer(77, data(0, records('xyz')), data(1, records('xyz'))))
   fetcher.settling(2, topicId, 0, 3)
   fetcher.settling(2, topicId, 1, 3)
-  assert.equal(fetcher.wakeAt(), Infinity, 'there is nothing else to ask for')
+  assert.equal(fetcher.wakeAt(), Infinity, 'there is no other partition to fetch')
   fetcher.unfollow(topicId, 1)
   fetcher.follow(at(0, { leaderEpoch: 4, logEndOffset: 12 }))
   fetcher.positioned(topicId, 0, 3, after13)
@@ -285,14 +285,14 @@ test('a partition that is being synced can be followed in another epoch, or no m
   assert.deepEqual([named(next), forgotten(next)], [[[0, 12]], [1]])
 })
 
-test('where nothing happens a fetch waits for longer, until something does or the driver says otherwise', () => {
+test('an idle fetcher uses the longer wait until a response has data or the driver forbids it', () => {
   const fetcher = inSession(0)
   const nothing = toResponse({ errorCode: 0, sessionId: 77, responses: [] })
-  assert.equal(sent(fetcher).maxWaitMs, 500, 'it has just been told something')
+  assert.equal(sent(fetcher).maxWaitMs, 500, 'the last response had data')
   fetcher.onResponse(500, nothing)
   assert.equal(sent(fetcher, 500).maxWaitMs, 2000)
   fetcher.onResponse(2500, nothing)
-  assert.equal(fetcher.nextRequest(2500, brokerEpoch, false)?.maxWaitMs, 500, 'the driver waits for something')
+  assert.equal(fetcher.nextRequest(2500, brokerEpoch, false)?.maxWaitMs, 500, 'the driver forbids the idle wait')
   fetcher.onResponse(3000, answer(77, data(0, { highWatermark: 9 })))
   assert.equal(sent(fetcher, 3000).maxWaitMs, 500)
 })

@@ -11,8 +11,8 @@ export interface ReplicaFetcherOptions {
   /** `replica.fetch.wait.max.ms` */
   readonly maxWaitMs: Millis
   /**
-   * The same where nothing happens: from the second answer in a row that has nothing new. The first tells how far records are committed, which a follower must know when it
-   * leads next; after that, asking only costs both ends a waking.
+   * The longer maximum wait of an idle fetcher, used after an empty response. The normal wait comes first, because it delivers the high
+   * watermark, which the follower needs if it becomes leader. After that, frequent fetches only wake both ends.
    */
   readonly restWaitMs: Millis
   /** `replica.fetch.min.bytes` */
@@ -25,11 +25,11 @@ export interface ReplicaFetcherOptions {
   readonly retryBackoffMs: Millis
 }
 
-/** Where the local log stands: what the next fetch may claim to hold. */
+/** The position of the local log, which the next fetch acknowledges. */
 export interface LogPosition {
   readonly logEndOffset: Offset
   readonly logStartOffset: Offset
-  /** The last epoch in the log's epoch history; -1 for a log without one. */
+  /** The last epoch in the leader epoch cache; -1 if the cache is empty. */
   readonly lastEpoch: Epoch
 }
 
@@ -42,45 +42,52 @@ export interface PartitionToFetch extends LogPosition {
 interface OnPartition {
   readonly topicId: Uuid
   readonly partition: number
-  /** Of the follower when it asked: an action is void once the partition is in another epoch. */
+  /** The leader epoch of the request. The action is obsolete once the partition is in another epoch. */
   readonly leaderEpoch: Epoch
 }
 
 /**
- * What the driver has to do with a partition. After `append`, `truncate`, `truncateTo` and `startAt` it must say `positioned` or `failed`,
- * after `askLeaderOffsets` it must say `leaderOffsets`; until then no further request leaves. When the new position may not be claimed yet, it
- * says `settling`, and `positioned` later.
+ * Work for the driver on one partition. After `append`, `truncate`, `truncateTo` and `startAt` it must call `positioned` or `failed`, and
+ * after `askLeaderOffsets` it must call `leaderOffsets`. No request is sent until then. If the new position is not yet durable, the driver
+ * calls `flushing` first and `positioned` later.
  */
 export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
   /**
-   * Append whole batches, which begin at the log's end; stop before a batch whose partition leader epoch is above `leaderEpoch`
-   * (KAFKA-18723). Then, as for `advance`: the leader's high watermark and log start.
+   * Append complete batches at the log end, and stop before a batch whose partition leader epoch is above `leaderEpoch` (KAFKA-18723). Then
+   * proceed as for `advance`.
    */
   | (OnPartition & { readonly type: 'append'; readonly records: Bytes; readonly highWatermark: Offset; readonly logStartOffset: Offset })
-  /** Nothing new but what the leader said of itself. */
+  /** There are no records. Apply the leader's high watermark and log start offset. */
   | (OnPartition & { readonly type: 'advance'; readonly highWatermark: Offset; readonly logStartOffset: Offset })
-  /** The logs differ: at the leader, `epoch` is the last epoch not above the follower's last one, and ends at `endOffset`. See `truncationOffset`. */
+  /**
+   * The logs diverge. `epoch` is the leader's largest epoch that is at most the follower's last, and it ends at `endOffset`. See
+   * `truncationOffset`.
+   */
   | (OnPartition & { readonly type: 'truncate'; readonly epoch: Epoch; readonly endOffset: Offset })
-  /** The leader's log ends before ours and its epochs do not say where we part: only an unclean election does that. */
+  /** The leader's log ends before the local log, and the epochs show no divergence. Only an unclean election causes this. */
   | (OnPartition & { readonly type: 'truncateTo'; readonly offset: Offset })
-  /** The leader no longer has what we would need: drop the whole log and begin at its log start offset. */
+  /** The leader has deleted the records that the follower needs. Drop the whole log and restart at the leader's log start offset. */
   | (OnPartition & { readonly type: 'startAt'; readonly offset: Offset })
-  /** Ask the leader (ListOffsets, as a replica) where its log starts and ends. */
+  /** Request the leader's log start and end offsets with ListOffsets, as a replica. */
   | (OnPartition & { readonly type: 'askLeaderOffsets' })
-  /** The leader refused; it is tried again later or, if fenced, when metadata brings a new epoch. For the log and for metrics. */
+  /**
+   * The leader returned an error. The partition is retried after a backoff or, if fenced, in its next leader epoch. For logging and
+   * metrics.
+   */
   | (OnPartition & { readonly type: 'refused'; readonly error: number; readonly waitsForMetadata: boolean })
 
 /**
- * Fetches the partitions that this broker follows from one leader broker, all in one incremental fetch session (KIP-227): a request names
- * only partitions whose position changed, a response only those with something new, so idle partitions cost nothing.
+ * Fetches all partitions that this broker follows from one leader, in one incremental fetch session (KIP-227). A request lists only
+ * partitions whose position changed, and a response only those with changes, so idle partitions cost nothing.
  *
- * A partition is  ready --append, truncate, …--> busy --positioned--> ready
- *                 busy --settling--> settling --positioned--> ready
- *                 ready --an error that passes, follow() from later on--> delayed --the time is over--> ready
- *                 ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
+ * Partition states:
+ *   ready --append, truncate, …--> busy --positioned--> ready
+ *   busy --flushing--> flushing --positioned--> ready
+ *   ready --retriable error, or follow() with a start time--> delayed --timeout--> ready
+ *   ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
  *
- * Usually one request is under way. A second one may follow while the leader sits on the first (there is nothing to send), to bring
- * partitions that were added meanwhile: a leader that has just been elected must not wait for a long poll to learn what its followers hold.
+ * Usually one request is in flight. While it waits at the leader, a second may carry newly added partitions, so that a newly elected leader
+ * learns its followers' offsets without waiting for the long poll.
  */
 export class ReplicaFetcher {
   private readonly options: ReplicaFetcherOptions
@@ -89,27 +96,27 @@ export class ReplicaFetcher {
   private busy = 0
   private readonly delayed = new Set<FetchedPartition>()
   private readonly settlingNow = new Set<FetchedPartition>()
-  /** While a partition is settling. */
+  /** While a partition is flushing, no request is sent before this time. */
   private heldBackUntil: Millis = -Infinity
   private fenced = 0
   private count = 0
-  /** The last request that was answered. */
+  /** The number of the last request that received a response. */
   private answered = 0
-  /** The last answer had nothing new. */
+  /** The last response was empty. */
   private isAtRest = false
-  /** Of all partitions: no request leaves before. */
+  /** No request is sent before this time. */
   private pausedUntil: Millis = -Infinity
 
   constructor(options: ReplicaFetcherOptions) {
     this.options = options
   }
 
-  /** Partitions that are fetched from this leader, in whatever state. */
+  /** The number of partitions fetched from this leader, in any state. */
   get size(): number {
     return this.count
   }
 
-  /** Begins to fetch a partition, or goes on with it in a new epoch or from a position that changed otherwise; not before `from`, if that is given. */
+  /** Starts fetching a partition, or restarts it with a new epoch or position. If `from` is given, fetching begins at that time. */
   follow(partition: PartitionToFetch, from?: Millis): void {
     this.unfollow(partition.topicId, partition.partition)
     const added = new FetchedPartition(partition)
@@ -132,7 +139,7 @@ export class ReplicaFetcher {
     this.count -= 1
   }
 
-  /** From when on `nextRequest` may give one: a time, -Infinity for at once, NEVER while it waits for the driver. */
+  /** The earliest time at which `nextRequest` can return a request: -Infinity for now, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
     if (this.busy > 0 || !this.session.mayHaveAnother) return NEVER
     let at: Millis = this.wantsRequest() ? -Infinity : NEVER
@@ -141,8 +148,8 @@ export class ReplicaFetcher {
   }
 
   /**
-   * The next request to send, or null. Each must be answered by `onResponse` or `onFailure`, in order. `brokerEpoch`: this broker's (KIP-903). `mayRest`: false while the
-   * driver wants to be asked again soon.
+   * Returns the next request, or null. The driver must complete the requests in order, with `onResponse` or `onFailure`. `brokerEpoch` is
+   * this broker's epoch (KIP-903). `mayIdle` is false if the driver needs a response soon.
    */
   nextRequest(now: Millis, brokerEpoch: number, mayRest = true): FetchRequestDraft | null {
     if (now < this.wakeAt()) return null
@@ -155,7 +162,7 @@ export class ReplicaFetcher {
     return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
   }
 
-  /** The records of an action are slices of the response's: they live as long as it. */
+  /** The records in the returned actions are views of the response's buffer, and are valid only as long as it is. */
   onResponse(now: Millis, response: Borrowed<FetchResponse>): readonly FetchAction[] {
     const request = this.session.answered(response)
     this.isAtRest = response.errorCode === ErrorCode.NONE && response.responses.length === 0
@@ -175,13 +182,13 @@ export class ReplicaFetcher {
     return actions
   }
 
-  /** The connection broke, or no answer came in time. All requests under way are void. */
+  /** The connection failed or a request timed out. Abandons all requests in flight. */
   onFailure(now: Millis): void {
     this.session.reset()
     this.pausedUntil = now + this.options.retryBackoffMs
   }
 
-  /** The action is done: the log stands here now. */
+  /** Completes an action, and reports the new position of the log. */
   positioned(topicId: Uuid, partition: number, leaderEpoch: Epoch, position: LogPosition): void {
     const done = this.find(topicId, partition)
     if (done === undefined || done.leaderEpoch !== leaderEpoch) return
@@ -191,8 +198,8 @@ export class ReplicaFetcher {
   }
 
   /**
-   * Says again where the log stands, if that was said `maxWaitMs` ago or longer. For a partition whose leader does not count on this replica: it may have
-   * forgotten what it was told, and within a session silence says nothing of a single partition.
+   * Resends the partition's position if it was last sent at least `maxWaitMs` ago. This is for a replica outside the ISR: the leader may
+   * have discarded its progress, and an incremental fetch that omits the partition does not restore it.
    */
   repeat(now: Millis, topicId: Uuid, partition: number): void {
     const found = this.find(topicId, partition)
@@ -200,9 +207,10 @@ export class ReplicaFetcher {
   }
 
   /**
-   * The log stands elsewhere now, but is still being synced up to there (`flush.messages`): the partition is left out of the session until
-   * `positioned`, for its fetch offset would claim what a loss of power may take. Other partitions are not kept waiting for a slow disk; a quick
-   * one is worth a moment, as all can then go into one request. False when it is so already.
+   * Reports that the log has a new position that is still being fsynced (`flush.messages`). The partition leaves the session until
+   * `positioned`, because its fetch offset would acknowledge records that a power loss could destroy. The next request waits briefly, so
+   * that a fast fsync needs no extra request and a slow one does not delay other partitions. Returns false if the partition is already
+   * flushing.
    */
   settling(now: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): boolean {
     const found = this.find(topicId, partition)
@@ -215,13 +223,13 @@ export class ReplicaFetcher {
     return true
   }
 
-  /** The action could not be done (a broken batch, a full disk): the same will be fetched again after the backoff. */
+  /** Reports that an action failed (a corrupt batch, a full disk). The same offset is fetched again after the backoff. */
   failed(now: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): void {
     const stuck = this.find(topicId, partition)
     if (stuck !== undefined && stuck.leaderEpoch === leaderEpoch) this.delay(now, stuck)
   }
 
-  /** The answer to `askLeaderOffsets`; null: there was none. */
+  /** Completes `askLeaderOffsets`. `leader` is null if the request failed. */
   leaderOffsets(
     now: Millis,
     topicId: Uuid,
@@ -276,7 +284,7 @@ export class ReplicaFetcher {
     return { type: 'append', topicId, partition: index, leaderEpoch, records, highWatermark, logStartOffset }
   }
 
-  /** What a leader says of itself holds whatever position it answers. */
+  /** The leader's offsets are valid even in a response to an outdated position. */
   private advance(
     { topicId, partition, leaderEpoch }: FetchedPartition,
     { highWatermark, logStartOffset }: PartitionResponse,
@@ -300,7 +308,7 @@ export class ReplicaFetcher {
     }
   }
 
-  /** A leader of ours says with the error where its log starts; Kafka's says -1, and is asked. */
+  /** An Odradek leader returns its log start offset with the error. Kafka returns -1, so the follower must send ListOffsets. */
   private outOfRange(partition: FetchedPartition, leaderLogStartOffset: Offset): FetchAction {
     if (leaderLogStartOffset > partition.logEndOffset) return this.startAt(partition, leaderLogStartOffset)
     this.becomeBusy(partition)
@@ -352,7 +360,7 @@ export class ReplicaFetcher {
   }
 }
 
-/** How long a request waits for partitions that are being synced. */
+/** How long a request waits for partitions that are being fsynced. */
 const settlingGraceMs: Millis = 3
 
 type PartitionResponse = Borrowed<FetchResponse>['responses'][number]['partitions'][number]

@@ -1,6 +1,6 @@
 /** Epochs of a fetch session (org.apache.kafka.common.requests.FetchMetadata). */
 export const initialSessionEpoch = 0
-/** The request closes the session it names, and asks for none. */
+/** The request closes its session and does not open a new one. */
 export const finalSessionEpoch = -1
 export const noSessionId = 0
 export const maxSessionEpoch = 2 ** 31 - 1

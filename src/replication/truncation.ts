@@ -1,17 +1,21 @@
 import type { Epoch, Offset } from '../base/units.ts'
 
-/** The end of an epoch in some log by the rules of OffsetForLeaderEpoch: the largest epoch not above the one asked for, and where it ends. -1, -1: not known. */
+/**
+ * The result of an OffsetForLeaderEpoch lookup: the largest epoch that is at most the requested one, and its end offset. Both are -1 if
+ * unknown.
+ */
 export interface EpochEndOffset {
   readonly epoch: Epoch
   readonly endOffset: Offset
 }
 
 /**
- * A leader's answer to a replica that says which epoch its log ends in (KIP-595): where the logs part, if they do. `leader` is what the leader
- * has of `lastFetchedEpoch`, `latest` of its own latest epoch. `out of range`: the leader knows nothing of that epoch.
+ * Checks a replica's last fetched epoch against the leader's log, and returns the diverging epoch if there is one (KIP-595). `leader` is
+ * the leader's lookup of `lastFetchedEpoch`, and `latest` that of its latest epoch. Returns `out of range` if the epoch is unknown to the
+ * leader.
  *
- * A follower's epoch above the leader's latest is one that nobody ever led in (the field is outside the batch's checksum, and can rot): the follower is sent
- * back to what the leader has. Kafka answers OFFSET_OUT_OF_RANGE, and such a follower asks for ever.
+ * An epoch above the leader's latest never had a leader; it results from corruption, because the batch's CRC does not cover the field. Such
+ * a follower is sent back to the leader's latest epoch. Kafka returns OFFSET_OUT_OF_RANGE, and its follower retries forever.
  */
 export function divergence(
   lastFetchedEpoch: Epoch,
@@ -25,8 +29,8 @@ export function divergence(
 }
 
 /**
- * Where a follower cuts its log when the leader says that `leader.epoch` ends at `leader.endOffset` there (KIP-279). `endOffsetFor` is the
- * follower's own, of `leader.epoch`. If the follower has never had that epoch, the cut is only a step: the next fetch asks with an older one.
+ * The offset to which a follower truncates when `leader.epoch` ends at `leader.endOffset` on the leader (KIP-279). `own` is the follower's
+ * lookup of `leader.epoch`. If the follower lacks that epoch, this is only one step, and the next fetch carries an older epoch.
  */
 export function truncationOffset(leader: EpochEndOffset, own: EpochEndOffset, logEndOffset: Offset): Offset {
   if (own.epoch < 0 || own.endOffset < 0) return Math.min(leader.endOffset, logEndOffset)

@@ -2,11 +2,11 @@ import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
 
 /**
- * Partitions whose high watermark has risen since a follower was last told of it. Most often the next records take it along: an entry of its own for each batch would be
- * half of all that followers are told. Where none come, it is told after the time for which the follower would have waited for some.
+ * Partitions whose high watermark has advanced since it was last sent to a follower. The next records usually carry it; a separate entry
+ * for every batch would double the entries sent to followers. Without new records, it is sent after the fetch's maximum wait.
  */
 export class UntoldWatermarks<Partition> {
-  /** When the first of the rises was, or a little earlier; the longest ago first. */
+  /** The time of the first unsent advance, or slightly earlier. Oldest first. */
   private readonly since = new TurnoverMap<Partition, Millis>()
 
   note(partition: Partition, now: Millis): void {
@@ -17,12 +17,12 @@ export class UntoldWatermarks<Partition> {
     return this.since.has(partition)
   }
 
-  /** Told, or of no interest any more. */
+  /** Called when the high watermark has been sent or the partition leaves the session. */
   forget(partition: Partition): void {
     this.since.delete(partition)
   }
 
-  /** Those that have waited since `time` or longer; they are forgotten with that. */
+  /** Removes and returns the partitions that have waited since `time` or earlier. */
   takeUntil(time: Millis): readonly Partition[] {
     const due: Partition[] = []
     for (const [partition, since] of this.since) {
