@@ -24,12 +24,12 @@ export { ZooKeeperSettingError } from './connect-string.ts'
 export type { ZooKeeperOptions, ZooKeeperPorts } from './options.ts'
 
 /**
- * A client of a ZooKeeper ensemble, 3.5 or later: requests of the port as those of the wire, below the chroot.
+ * A client for ZooKeeper 3.5 or later. It translates the `ZooKeeper` interface into wire requests under the chroot.
  *
- * `expiresAt` takes the time of the last request or ping that was answered for the beginning of the session's time, and so does the server that answered.
- * But only the leader of the ensemble expires sessions: it hears of that moment up to half a tick later, never when that server dies in between, and a
- * server that is cut off from its leader goes on answering pings for `syncLimit` ticks. So the ensemble may have expired a session earlier, by up
- * to those ticks and a third of the timeout: `expiresAt` says when to stop at the latest, and what must be safe is fenced by epoch and version.
+ * `expiresAt` counts the session timeout from the last acknowledged request or ping, as the responding server does. But only the ensemble's
+ * leader expires sessions. It learns of that request up to half a tick later, or never if the server dies first, and a server that is
+ * partitioned from its leader keeps acknowledging pings for `syncLimit` ticks. A session can therefore expire earlier, by up to those ticks
+ * plus a third of the timeout. Treat `expiresAt` as the latest time to stop, and fence writes by epoch and version.
  */
 export class ZooKeeperClient implements ZooKeeper {
   readonly chrootBytes: number
@@ -38,7 +38,7 @@ export class ZooKeeperClient implements ZooKeeper {
   private readonly session: Session
   private listener: ZooKeeperListener | null = null
 
-  /** @throws ZooKeeperSettingError for options that cannot be used */
+  /** @throws ZooKeeperSettingError if the options are invalid */
   constructor(ports: ZooKeeperPorts, options: ZooKeeperOptions) {
     checkOptions(options)
     const { servers, chroot } = parseConnectString(options.connect)
@@ -82,8 +82,8 @@ export class ZooKeeperClient implements ZooKeeper {
   }
 
   /**
-   * Rejects with the code of the operation that was refused first, and its place in `at`; then none of them was carried out. What a create made has no stat
-   * here: servers (3.8) do not tell it in a multi.
+   * Rejects with the code of the first failed operation, and its index in `at`; no operation was executed in that case. The result of a
+   * create has no stat, because servers (3.8) do not return it in a multi.
    */
   multi(operations: readonly ZooKeeperOperation[]): Promise<readonly ZooKeeperResult[]> {
     for (const [at, it] of operations.entries()) {
@@ -107,7 +107,7 @@ export class ZooKeeperClient implements ZooKeeper {
     return this.askAt(path, { op: 'delete', path: this.full(path), version }, () => undefined)
   }
 
-  /** The bytes are the caller's, and keep no more than themselves and their frame. */
+  /** The caller owns the returned bytes. They retain only their own response frame. */
   get(path: string): Promise<ZNode> {
     return this.askAt(path, { op: 'get', path: this.full(path), watch: false }, (answer) => {
       const { data, stat } = expectOp(answer, 'get')
@@ -155,7 +155,7 @@ export class ZooKeeperClient implements ZooKeeper {
     return this.ask(path, request, read, forgive)
   }
 
-  /** `forgive`: an error that is an answer. What `read` throws rejects. */
+  /** `recover` turns an error code into a result. An exception from `read` rejects the promise. */
   private ask<T>(
     path: string,
     request: Request,
@@ -182,7 +182,7 @@ export class ZooKeeperClient implements ZooKeeper {
   private operationOf(operation: ZooKeeperOperation): Operation {
     const path = this.full(operation.path)
     if (operation.op !== 'create') return { ...operation, path }
-    // A sequential node of the root is below the chroot, not beside it.
+    // A sequential znode created at `/` must be a child of the chroot, not its sibling.
     const isSequential = operation.mode.endsWith('Sequential')
     return { ...operation, path: isSequential ? this.chroot + operation.path : path, acl: this.aclOf(operation.path), withStat: true }
   }
@@ -260,7 +260,7 @@ function checkOptions(options: ZooKeeperOptions): void {
   if (options.digest !== undefined && !/^[^:]+:/.test(options.digest)) throw new ZooKeeperSettingError("the digest must be 'user:password'")
 }
 
-/** The path that is looked at: a sequential node's name may end with a slash, as a number is put after it. */
+/** The path to validate. A sequential znode's path may end with a slash, because the server appends a number. */
 function sampleOf(operation: ZooKeeperOperation): string {
   return operation.op === 'create' && operation.mode.endsWith('Sequential') ? `${operation.path}1` : operation.path
 }

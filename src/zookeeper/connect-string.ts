@@ -1,4 +1,4 @@
-/** A setting that cannot be used; the message is for the person who set it. */
+/** An invalid setting. The message is written for the operator. */
 export class ZooKeeperSettingError extends Error {
   override readonly name = 'ZooKeeperSettingError'
 }
@@ -8,7 +8,7 @@ export interface ServerAddress {
   readonly port: number
 }
 
-/** `zookeeper.connect`, taken apart. `chroot` is '' or a path that starts with a slash and does not end with one. */
+/** A parsed `zookeeper.connect`. `chroot` is '' or a path that starts with a slash and does not end with one. */
 export interface ConnectString {
   readonly servers: readonly ServerAddress[]
   readonly chroot: string
@@ -31,16 +31,19 @@ function parseServer(name: string, text: string): ServerAddress {
   const host = match?.[1] ?? match?.[2]
   const port = Number(match?.[3] ?? defaultPort)
   if (host === undefined || port < 1 || port > 65_535)
-    throw new ZooKeeperSettingError(`'${name}' in '${text}' is not a server: expected is host:port`)
+    throw new ZooKeeperSettingError(`'${name}' in '${text}' is not a server address; expected host:port`)
   return { host, port }
 }
 
-/** What is wrong with a path of a node, as the end of a sentence; null: nothing (org.apache.zookeeper.common.PathUtils). */
+/**
+ * Validates a znode path (org.apache.zookeeper.common.PathUtils). Returns the problem as the end of a sentence, or null if the path is
+ * valid.
+ */
 export function pathProblem(path: string): string | null {
   if (!path.startsWith('/')) return 'does not start with a slash'
   if (path === '/') return null
   const parts = path.slice(1).split('/')
-  if (parts.some((it) => it === '' || it === '.' || it === '..')) return 'has an empty or relative part'
+  if (parts.some((it) => it === '' || it === '.' || it === '..')) return 'has an empty or relative component'
   // eslint-disable-next-line no-control-regex -- these are what it looks for
-  return /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/.test(path) ? 'has a character that no path may have' : null
+  return /[\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/.test(path) ? 'contains a character that is illegal in a path' : null
 }

@@ -10,7 +10,7 @@ import { writeAnswer, writeEvent } from './wire/answers.ts'
 import { writeConnectResponse } from './wire/handshake.ts'
 import { readRequest, type Request } from './wire/requests.ts'
 
-/** A server that takes any session, and answers as it is told. */
+/** A scripted server that accepts any session. */
 class Server {
   readonly clock = new ManualClock()
   readonly network = new MemoryNetwork(this.clock)
@@ -56,7 +56,7 @@ class Server {
     if (answer !== null) connection.write([answer])
   }
 
-  /** What becomes of it before a ping is due. */
+  /** The state of the promise after 200 ms, before the first ping is due. */
   async outcome(promise: Promise<unknown>): Promise<unknown> {
     let outcome: unknown = 'pending'
     promise.then(
@@ -70,7 +70,7 @@ class Server {
 
 const ok = (xid: number): Buffer => writeAnswer({ xid, zxid: 1n, error: 0 }, null)
 
-test('an answer that is no answer fails a read, leaves a write unknown, and ends the connection', async () => {
+test("a malformed response fails a read, leaves a write's outcome unknown, and closes the connection", async () => {
   const server = new Server()
   server.answer = ok
   const client = await server.client()
@@ -80,28 +80,28 @@ test('an answer that is no answer fails a read, leaves a write unknown, and ends
   assert.equal(server.states.filter((it) => it === 'disconnected').length, 2)
 })
 
-test('an answer to something else ends the connection', async () => {
+test('a response with the wrong xid closes the connection', async () => {
   const server = new Server()
   server.answer = (xid) => ok(xid + 1)
   const client = await server.client()
   assert.equal(await server.outcome(client.delete('/a', -1)), 'connectionLoss')
 })
 
-test('a frame longer than the bound ends the connection before it is received', async () => {
+test('an oversized frame closes the connection before its body is received', async () => {
   const server = new Server()
   server.answer = () => Buffer.from([0x7f, 0xff, 0xff, 0xff])
   const client = await server.client()
   assert.equal(await server.outcome(client.delete('/a', -1)), 'connectionLoss')
 })
 
-test('a multi with too few results is not taken for done', async () => {
+test('a multi response with too few results is rejected', async () => {
   const server = new Server()
   server.answer = (xid) => writeAnswer({ xid, zxid: 1n, error: 0 }, { op: 'multi', results: [] })
   const client = await server.client()
   assert.equal(await server.outcome(client.multi([{ op: 'check', path: '/a', version: 0 }])), 'marshallingError')
 })
 
-test('events of no node and of no known type are passed over', async () => {
+test('watch events of an unknown type are ignored', async () => {
   const server = new Server()
   const strange = Buffer.from(writeEvent({ type: 'created', path: '/x' }))
   strange.writeInt32BE(-1, 20)
@@ -111,7 +111,7 @@ test('events of no node and of no known type are passed over', async () => {
   assert.deepEqual(server.events, ['/y'])
 })
 
-test('a server that does not let us in is the end', async () => {
+test('an authentication failure ends the session', async () => {
   const server = new Server()
   server.answer = (_, request) => (request.op === 'auth' ? writeAnswer({ xid: -4, zxid: 0n, error: -115 }, null) : null)
   const client = await server.client({ digest: 'u:p' })
@@ -121,7 +121,7 @@ test('a server that does not let us in is the end', async () => {
   assert.equal(server.connections, 1)
 })
 
-test('a handshake that says nothing is given up, and the next attempt comes', async () => {
+test('a handshake without a response times out, and the client reconnects', async () => {
   const server = new Server()
   server.handshake = Buffer.alloc(0)
   await server.client()
@@ -130,7 +130,7 @@ test('a handshake that says nothing is given up, and the next attempt comes', as
   assert.deepEqual(server.states, [])
 })
 
-test('more requests than may wait are refused, and a closed client refuses all', async () => {
+test('requests beyond the pending limit are rejected, and a closed client rejects all requests', async () => {
   const server = new Server()
   const client = await server.client({ requestsWaitingMax: 2 })
   const waiting = Promise.allSettled([client.exists('/a'), client.exists('/b')])
@@ -152,7 +152,7 @@ test('an unimplemented request is reported as such when its response overtakes e
   assert.match(JSON.stringify(await read), /connectionLoss/)
 })
 
-test('a chroot is made from the top down before anything that waits is sent', async () => {
+test('the chroot is created from the top down before any queued request is sent', async () => {
   const server = new Server()
   server.answer = (xid, request) =>
     writeAnswer({ xid, zxid: 1n, error: request.op === 'exists' ? -101 : request.op === 'create' ? -110 : -6 }, null)

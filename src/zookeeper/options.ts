@@ -1,28 +1,34 @@
 import type { Network, Ports } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
-/** Whether it is TLS that the network speaks is its own matter. */
+/** The network decides whether connections use TLS. */
 export interface ZooKeeperPorts extends Pick<Ports, 'clock' | 'entropy'> {
   readonly network: Pick<Network, 'dial'>
 }
 
 export interface ZooKeeperOptions {
-  /** `zookeeper.connect`: `host:port,host:port/chroot`. The chroot is made when it is not there. */
+  /** `zookeeper.connect`: `host:port,host:port/chroot`. The chroot is created if it is missing. */
   readonly connect: string
-  /** `zookeeper.session.timeout.ms`: asked for; the ensemble may grant another. */
+  /** `zookeeper.session.timeout.ms`. The ensemble may grant a different timeout. */
   readonly sessionTimeoutMs: Millis
   /**
-   * `user:password` of the scheme `digest`. What is made then belongs to that user and can be read by all, as with Kafka's
-   * `zookeeper.set.acl=true`; without it anyone may do anything with it.
+   * `user:password` for the `digest` scheme. New znodes then belong to that user and are readable by all, as with Kafka's
+   * `zookeeper.set.acl=true`. Without it, they are open to everyone.
    */
   readonly digest?: string
-  /** Of paths below the chroot: with a digest, nodes that only that user may read (Kafka's ZkData.SensitiveRootPaths). None when left out. */
+  /**
+   * Selects, by path within the chroot, the znodes that only the digest user may read (Kafka's ZkData.SensitiveRootPaths). Defaults to
+   * none.
+   */
   readonly isSensitive?: (path: string) => boolean
-  /** `jute.maxbuffer` of the servers, which drop who sends more: a longer request is refused here (`badArguments`). 1,048,575 when left out. */
+  /**
+   * The servers' `jute.maxbuffer`. A larger request fails locally with `badArguments`, because the server would disconnect. Defaults to
+   * 1,048,575.
+   */
   readonly requestBytesMax?: number
-  /** A longer answer counts as malformed. 64 MiB when left out: a server does not bound its lists of children. */
+  /** A larger response counts as malformed. Defaults to 64 MiB, because servers do not limit the size of a child list. */
   readonly answerBytesMax?: number
-  /** Requests without an answer, those that wait for a connection included; more are refused (`systemError`). 100,000 when left out. */
+  /** The maximum number of queued and in-flight requests. Further requests fail with `systemError`. Defaults to 100,000. */
   readonly requestsWaitingMax?: number
 }
 

@@ -10,7 +10,7 @@ import { JuteReader, malformed } from './wire/jute.ts'
 import { type Request, writeRequest, xids } from './wire/requests.ts'
 import { isWatchUnsupported, ZooKeeperError, type ZooKeeperErrorCode } from './zookeeper.ts'
 
-/** A request with whoever waits for its answer. */
+/** A request with its callbacks. */
 export interface Outstanding {
   readonly xid: number
   readonly request: Request
@@ -20,22 +20,24 @@ export interface Outstanding {
 }
 
 export interface ServerLinkEvents {
-  /** The server has answered the handshake, which was sent at `sentAt`. */
+  /** The server responded to the handshake that was sent at `sentAt`. */
   onHandshake(response: ConnectResponse, sentAt: Millis): void
-  /** An answer is being taken, of something that was sent at `sentAt`; before whoever waits for it hears of it. */
+  /** A response proves that the session was alive at `sentAt`, the send time of its request. Called before the request's own callback. */
   onProof(sentAt: Millis): void
   onAnswered(request: Request, zxid: bigint, result: Answer | ZooKeeperErrorCode): void
   onEvent(event: WatchEvent): void
   onAuthFailed(code: 'authFailed' | 'authRequired'): void
   /** The server does not support persistent watches. The link is destroyed after this call. */
   onWatchesUnsupported(): void
-  /** Once, and last; `unsent` are as if they had never been asked. Those that were sent are rejected after it. */
+  /**
+   * Called once, as the last event. The `unsent` requests can be sent on another connection. Requests in flight are rejected afterwards.
+   */
   onLost(unsent: readonly Outstanding[]): void
 }
 
 export interface ServerLinkOptions {
   readonly handshake: ConnectRequest
-  /** For the answer to the handshake. */
+  /** The timeout for the handshake response. */
   readonly handshakeMs: Millis
   readonly answerBytesMax: number
 }
@@ -46,9 +48,9 @@ interface Sent {
 }
 
 /**
- * One connection to one server: the handshake, then requests out and answers back in their order, with events in between. When nothing was sent for a
- * third of the session's timeout a ping goes out; when nothing was heard for two thirds the link is given up, so that there is a third left to find
- * another server (org.apache.zookeeper.ClientCnxn).
+ * One connection to one server: a handshake, then requests and their responses in order, interleaved with watch events. The client pings
+ * after sending nothing for a third of the session timeout. It drops the connection after receiving nothing for two thirds, which leaves a
+ * third to find another server (org.apache.zookeeper.ClientCnxn).
  */
 export class ServerLink {
   private readonly clock: Clock
@@ -84,7 +86,7 @@ export class ServerLink {
     this.look()
   }
 
-  /** The session is granted: pings go out from now on. */
+  /** Starts the pings, once the server has granted the session. */
   open(timeoutMs: Millis): void {
     this.state = 'open'
     this.pingAfterMs = timeoutMs / 3
@@ -92,7 +94,7 @@ export class ServerLink {
     this.look()
   }
 
-  /** What has no answer that is waited for: authentication, watches that are set again. */
+  /** Sends a request whose response has no callback: authentication, SetWatches or a ping. */
   tell(xid: number, request: Request): void {
     this.connection.write([writeRequest(xid, request)])
     this.lastSent = this.clock.mono()
@@ -109,7 +111,7 @@ export class ServerLink {
     return this.inFlight.length + this.outgoing.length
   }
 
-  /** Ends it at once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     this.connection.destroy()
     this.lose()
@@ -131,7 +133,7 @@ export class ServerLink {
     this.flush()
   }
 
-  /** Pings when it is time, gives up when it is too long, comes back when one of these is next. */
+  /** Sends a ping or drops the connection if either is due, then schedules the next check. */
   private look(): void {
     this.timer?.cancel()
     this.timer = null
@@ -199,7 +201,7 @@ export class ServerLink {
     if (typeof result !== 'string') return onAnswer(result)
     onError(result)
     if (result === 'authFailed' || result === 'authRequired') this.events.onAuthFailed(result)
-    // Nothing comes of this connection any more: the next one tells how the session stands.
+    // This connection is useless now. The next handshake shows the state of the session.
     else if (result === 'sessionExpired' || result === 'sessionMoved') this.destroy()
   }
 
@@ -216,7 +218,7 @@ export class ServerLink {
     if (sentAt !== undefined) this.events.onProof(sentAt)
   }
 
-  /** A read whose answer cannot be read is told so; of a write nobody knows. */
+  /** A read with a malformed response fails with `marshallingError`. A write gets `connectionLoss`, because its outcome is unknown. */
   private onMalformed(): void {
     const first = this.inFlight[0]?.what
     if (first !== undefined && isRead(first.request)) {

@@ -11,14 +11,15 @@ const stableConnectionMs: Millis = 1_000
 const shortConnectionsMax = 2
 
 /**
- * The servers of the ensemble in an order of chance, so that clients spread over them. Whoever was lost is tried again last. A whole round that failed is
- * followed by a pause; without one a session of short timeout would be lost while one dead link is waited for.
+ * The ensemble's servers in random order, so that clients spread across them. A server whose connection was lost is retried last. The
+ * client pauses only after a whole round has failed, and limits each attempt, so that one dead server cannot use up a short session
+ * timeout.
  */
 export class ServerList {
   private readonly servers: readonly ServerAddress[]
   private readonly entropy: Entropy
   private at = 0
-  /** Attempts since a connection stood. */
+  /** Attempts since the last successful connection. */
   private tried = 0
   /** Consecutive connections that ended within `stableConnectionMs` of the handshake. */
   private shortConnections = 0
@@ -28,10 +29,13 @@ export class ServerList {
     this.entropy = entropy
   }
 
-  /** The server to try now, and how long: a third of its share of the session at first, up to its share when all have failed. */
+  /**
+   * The next server and the timeout of the attempt. The timeout starts at a third of the server's share of the session timeout, and doubles
+   * each round up to the whole share.
+   */
   next(sessionTimeoutMs: Millis): { readonly server: ServerAddress; readonly attemptMs: Millis } {
     const server = this.servers[this.at]
-    if (server === undefined) throw new RangeError('an ensemble without servers')
+    if (server === undefined) throw new RangeError('the server list is empty')
     const share = sessionTimeoutMs / this.servers.length
     const attemptMs = Math.max(attemptMsMin, Math.min(share, (share / 3) * 2 ** this.round))
     this.at = (this.at + 1) % this.servers.length
@@ -39,7 +43,7 @@ export class ServerList {
     return { server, attemptMs }
   }
 
-  /** Before the next attempt. */
+  /** The pause before the next attempt. */
   pauseMs(): Millis {
     if (this.tried === 0)
       return this.shortConnections > shortConnectionsMax ? this.backoffMs(this.shortConnections - shortConnectionsMax) : 0

@@ -14,7 +14,7 @@ import type { SessionState, ZooKeeperErrorCode } from './zookeeper.ts'
 export interface SessionEvents {
   onSession(state: SessionState): void
   onWatch(event: WatchEvent): void
-  /** Asked of each server that takes the session, before anything that waits is sent, until `ready` was called once. After `fail` the client reconnects. */
+  /** Runs on each new connection, before queued requests are sent, until it has called `ready` once. After `fail` the client reconnects. */
   prepare(ready: () => void, fail: (problem: string) => void): void
 }
 
@@ -24,19 +24,21 @@ const xidMax = 0x7fff_ffff
 const closeMsMax: Millis = 1_000
 
 /**
- * A session over one connection after another.
+ * A ZooKeeper session, which outlives its connections.
  *
- * new → connecting (a server is dialled, then asked for the session) → preparing (the first time) → connected → connecting (lost) …
- * From all of them → ended: closed, expired (a server said so), or not let in. What is asked while it is not connected waits; what was sent and not answered
- * when a connection is lost is rejected with `connectionLoss`, and is not sent again. A write of a lost connection is never carried out after
- * one of the next: a server that the session was moved away from has its writes refused (org.apache.zookeeper.server.SessionTracker).
+ *   new → connecting (dial, then handshake) → preparing (only the first time) → connected → connecting (connection lost) → …
+ *   any state → ended (closed, reported as expired by a server, or authentication failed)
+ *
+ * Requests are queued while the session is not connected. A request in flight on a lost connection fails with `connectionLoss` and is not
+ * resent. A write on a lost connection is never executed after a write on the next one, because the leader rejects writes from a server
+ * that the session has left (org.apache.zookeeper.server.SessionTracker).
  */
 export class Session {
   sessionId = 0n
   timeoutMs: Millis = 0
   /** See `ZooKeeper.connectProblem`. */
   problem: string | null = null
-  /** When what was last known to have been received was sent. */
+  /** The send time of the last acknowledged request. */
   private provedAt: Millis = 0
   private password: Buffer = Buffer.alloc(passwordBytes)
   private lastZxid = 0n
@@ -73,7 +75,7 @@ export class Session {
     this.dial()
   }
 
-  /** In the order of the calls; `onAnswer` and `onError` are called in that order too, and in the turn in which the answer is taken. */
+  /** Requests are sent in call order. `onResponse` and `onError` run in the same order, synchronously when the response is parsed. */
   ask(request: Request, { onAnswer, onError }: Ask): void {
     if (this.state === 'ended' || this.closing !== null) return onError(this.endedBy)
     if (this.queued.length + (this.link?.waiting ?? 0) >= (this.options.requestsWaitingMax ?? requestsWaitingMax))
@@ -84,7 +86,7 @@ export class Session {
     else this.queued.push(what)
   }
 
-  /** Past what waits: for whoever prepares. */
+  /** Sends a request ahead of the queue. For use in `prepare`. */
   askFirst(request: Request, ask: Ask): void {
     if (this.link === null) ask.onError('connectionLoss')
     else this.link.send(this.outstanding(request, ask))
@@ -209,7 +211,7 @@ export class Session {
     link.destroy()
   }
 
-  /** Who we are, and what is watched: before anything else, so that what was missed is told before it is read. */
+  /** Sends the credentials and watches before anything else, so that missed watch events arrive before any read. */
   private rearm(link: ServerLink): void {
     const { digest } = this.options
     if (digest !== undefined) link.tell(xids.auth, { op: 'auth', scheme: 'digest', auth: Buffer.from(digest) })
@@ -244,7 +246,7 @@ export class Session {
     if (this.linkOpenedAt === null) this.problem = connectProblems.noHandshake
     else this.servers.onDisconnected(this.ports.clock.mono() - this.linkOpenedAt)
     const wasConnected = this.state === 'connected'
-    // What was being prepared begins anew; it is not what anybody waits for.
+    // Requests of `prepare` are not queued again, because it restarts on the next connection.
     if (wasConnected) this.queued = [...unsent, ...this.queued]
     else rejectAll(unsent, 'connectionLoss')
     this.dialAgain()

@@ -22,12 +22,12 @@ test('zookeeper.connect names servers and a chroot', () => {
     assert.throws(() => parseConnectString(text), ZooKeeperSettingError, text)
 })
 
-test('paths are looked at before anybody is asked', () => {
+test('paths are validated locally', () => {
   for (const path of ['/', '/a', '/a/b.c', '/ä/…/a..b']) assert.equal(pathProblem(path), null, path)
   for (const path of ['', 'a', '/a/', '//', '/a/./b', '/..', '/a\n', '/\ue000']) assert.notEqual(pathProblem(path), null, path)
 })
 
-test('settings that cannot be used are refused with the reason', () => {
+test('invalid settings are rejected with the reason', () => {
   const clock = new ManualClock()
   const ports = { clock, network: new MemoryNetwork(clock), entropy: { uint32: () => 0, uuid: () => '' } }
   const make = (options: Partial<ZooKeeperOptions>) => () =>
@@ -37,7 +37,7 @@ test('settings that cannot be used are refused with the reason', () => {
   assert.doesNotThrow(make({ digest: 'user:' }))
 })
 
-test('servers take turns; a third of their share of the session at first, pauses only after whole rounds', () => {
+test('servers are tried in rotation with growing timeouts, and the client pauses only after a whole round', () => {
   let at = 0
   const entropy = { uint32: () => (at += 7919), uuid: () => '' }
   const servers = [1, 2, 3].map((port) => ({ host: 'zk', port }))

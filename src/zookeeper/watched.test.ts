@@ -35,13 +35,13 @@ function flat(watched: Watched): Record<'data' | 'exist' | 'child' | 'persistent
   return { data: of('data'), exist: of('exist'), child: of('child'), persistentRecursive: of('persistentRecursive') }
 }
 
-test('nothing is set where nothing is watched', () => {
+test('no watches are restored without a persistent watch', () => {
   const watched = watching()
   watched.onAnswer(read('get', '/a'), got)
   assert.deepEqual(watched.toSet(1n), [])
 })
 
-test('what was read below a watch is set as what it was', () => {
+test('znodes read under a persistent watch are restored as the matching standard watches', () => {
   const watched = watching('/w')
   watched.onAnswer(read('get', '/w/a'), got)
   watched.onAnswer(read('get', '/wrong'), got)
@@ -55,7 +55,7 @@ test('what was read below a watch is set as what it was', () => {
   })
 })
 
-test('what was told changes what is set', () => {
+test('watch events update the watches to restore', () => {
   const watched = watching('/w')
   watched.onMissing(read('get', '/w/d/new'))
   watched.onAnswer(read('children', '/w/gone'), listed)
@@ -68,7 +68,7 @@ test('what was told changes what is set', () => {
   assert.deepEqual(flat(watched).exist, [])
 })
 
-test('many paths go in several frames, none of them too long, the lasting watches last', () => {
+test('many paths are split into several small requests, with the persistent watches last', () => {
   const watched = watching('/')
   for (let at = 0; at < 10_000; at += 1) watched.onAnswer(read('get', `/a-path-of-some-forty-characters/${at}`), got)
   const all = watched.toSet(7n)

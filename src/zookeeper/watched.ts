@@ -1,16 +1,20 @@
 import type { Answer, WatchEvent } from './wire/answers.ts'
 import type { Request, WatchesToSet } from './wire/requests.ts'
 
-/** Paths per SetWatches request. A server closes the connection on a request above its `jute.maxbuffer`, which the client does not know. */
+/**
+ * Bytes of paths per SetWatches request. A server closes the connection on a request above its `jute.maxbuffer`, which the client does not
+ * know.
+ */
 const pathBytesMax = 1024
 
 /**
- * What has to be watched again on a new connection. A server tells at once of what changed while the client was away, but for its persistent recursive
- * watches it does not: it only arms them. So what this session has read below one, or was told of, is set again as a plain watch beside it; for
- * these the server compares the last transaction that was seen, and sends what was missed. Plain watches that have fired are gone; those that have not
- * give no second event, as a server tells each connection once of one change.
+ * Tracks the watches to restore on a new connection.
  *
- * A node that this session has neither read nor heard of, below one whose children it has never listed, is not told of when it changed meanwhile.
+ * A server reports missed changes for standard watches, but only re-arms persistent recursive ones. So every znode under a persistent watch
+ * that this session has read or received an event for is also restored as a standard watch. For those, the server compares the last seen
+ * zxid and sends the missed events. The extra watches cause no duplicates, because a server sends one event per change and connection.
+ *
+ * A missed change goes unreported only for a znode that the session has never seen, under a parent whose children it has never listed.
  */
 export class Watched {
   private readonly roots = new Set<string>()
@@ -33,7 +37,7 @@ export class Watched {
     this.data.add(request.path)
   }
 
-  /** The answer was that there is no such node. */
+  /** Called when a request fails with `noNode`. */
   onMissing(request: Request): void {
     if (request.op !== 'get' && request.op !== 'exists' && request.op !== 'children') return
     this.forget(request.path)
@@ -51,7 +55,7 @@ export class Watched {
     if (type === 'created' || type === 'deleted') this.watchParent(path, type)
   }
 
-  /** Who comes and goes below a node is told by the node. */
+  /** A child watch on the parent reports creations and deletions. */
   private watchParent(path: string, type: 'created' | 'deleted'): void {
     const parent = parentOf(path)
     if (path !== '/' && this.covers(parent)) this.child.add(parent)
@@ -68,7 +72,7 @@ export class Watched {
     return false
   }
 
-  /** All of it, in frames of a bearable size. None when nothing is watched. */
+  /** The SetWatches requests that restore all watches, split by size. Empty if nothing is watched. */
   toSet(relativeZxid: bigint): readonly WatchesToSet[] {
     if (this.roots.size === 0) return []
     for (const root of this.roots) if (!this.exist.has(root)) this.child.add(root)
@@ -78,7 +82,7 @@ export class Watched {
       ...cut(this.data).map((data) => ({ ...none, data })),
       ...cut(this.exist).map((exist) => ({ ...none, exist })),
       ...cut(this.child).map((child) => ({ ...none, child })),
-      // Last: servers of 3.8 keep one kind of watch for a path, the one that was set last.
+      // Persistent watches go last, because 3.8 servers keep only the most recently set kind of watch for a path.
       ...cut(this.roots).map((persistentRecursive) => ({ ...none, persistentRecursive })),
     ]
   }

@@ -1,23 +1,24 @@
 import type { Timestamp } from '../base/units.ts'
 
 /**
- * What the product asks of a ZooKeeper ensemble. `client.ts` is the real one, `sim/zookeeper` has a model of an ensemble behind the same bytes.
+ * The ZooKeeper operations that Odradek uses. `client.ts` implements them, and `sim/zookeeper` has a model ensemble for the same wire
+ * protocol.
  *
- * Rules for whoever uses it:
- *  1. Requests of one session are carried out in the order in which they were made, and their promises settle in that order.
- *  2. A request rejects with ZooKeeperError. `connectionLoss` says that nobody knows whether it was carried out; every other code says that it was not.
- *  3. Requests made while the session is not connected wait for it, until it is closed or has expired (`sessionExpired`).
- *  4. A watch event is delivered before the answer of any later read of the same session that shows what it tells of.
- *  5. A session that has expired is never used again: make a new one with `start` of a new client.
+ * Contract:
+ * 1. A session's requests are executed in submission order, and their promises settle in that order.
+ * 2. A request rejects with ZooKeeperError. After `connectionLoss` its outcome is unknown; after any other code it was not executed.
+ * 3. While the session is not connected, requests wait until it connects, is closed or expires (`sessionExpired`).
+ * 4. A watch event is delivered before the response to any read of the same session that shows the change.
+ * 5. An expired session is never reused. Start a new client to get a new session.
  */
 export interface ZooKeeper {
-  /** Starts to connect; the first news comes to `onSession`. */
+  /** Starts connecting. The result is reported to `onSession`. */
   start(listener: ZooKeeperListener): void
-  /** Ends the session (its ephemeral nodes go at once) if it is connected, and closes. Idempotent. */
+  /** Closes the client. If it is connected, this ends the session and deletes its ephemeral znodes immediately. Idempotent. */
   close(): Promise<void>
 
   readonly sessionId: bigint
-  /** What the ensemble granted, ms; 0 before the first connection. */
+  /** The timeout that the ensemble granted, ms; 0 before the first connection. */
   readonly sessionTimeoutMs: number
   /** The timeout that the client asked for, ms. */
   readonly requestedTimeoutMs: number
@@ -25,18 +26,20 @@ export interface ZooKeeper {
   readonly chrootBytes: number
   /** Why the client is not connected, as one or two sentences with the remedy. Null if it is connected or knows no specific cause. */
   readonly connectProblem: string | null
-  /** Monotonic ms at which the session may first have expired, judged by the own clock alone: last proof of life (sent, not received) + timeout. */
+  /**
+   * The monotonic time, in ms, from which the session may have expired: the send time of the last acknowledged request plus the timeout.
+   */
   readonly expiresAt: number
 
   multi(operations: readonly ZooKeeperOperation[]): Promise<readonly ZooKeeperResult[]>
   create(path: string, data: Buffer, mode: CreateMode): Promise<string>
   set(path: string, data: Buffer, version: number): Promise<ZNodeStat>
   delete(path: string, version: number): Promise<void>
-  /** Rejects with `noNode`. */
+  /** Rejects with `noNode` if the znode does not exist. */
   get(path: string): Promise<ZNode>
   exists(path: string): Promise<ZNodeStat | null>
   children(path: string): Promise<readonly string[]>
-  /** The answer comes after everything that the leader of the ensemble had committed when it took the request. */
+  /** Resolves once this session's server has applied everything that the leader had committed when it received the request. */
   sync(path: string): Promise<void>
   /** A persistent, recursive watch: all changes at `path` and below reach `onWatch` until the session ends, also across connections. */
   watch(path: string): Promise<void>
@@ -56,7 +59,7 @@ export interface ZooKeeperListener {
 
 export type CreateMode = 'persistent' | 'ephemeral' | 'persistentSequential' | 'ephemeralSequential'
 
-/** -1 as a version: any. */
+/** A version of -1 matches any version. */
 export type ZooKeeperOperation =
   | { readonly op: 'create'; readonly path: string; readonly data: Buffer; readonly mode: CreateMode }
   | { readonly op: 'set'; readonly path: string; readonly data: Buffer; readonly version: number }
@@ -77,7 +80,7 @@ export interface ZNode {
 export interface ZNodeStat {
   readonly czxid: bigint
   readonly mzxid: bigint
-  /** Of the last change of the children. */
+  /** The zxid of the last change to the list of children. */
   readonly pzxid: bigint
   readonly version: number
   readonly cversion: number
@@ -122,7 +125,7 @@ export function isWatchUnsupported(code: ZooKeeperErrorCode): boolean {
   return code === 'unimplemented' || code === 'marshallingError'
 }
 
-/** `at`: for a failed multi, which of its operations was refused first. */
+/** For a failed multi, `at` is the index of the first rejected operation. */
 export class ZooKeeperError extends Error {
   override readonly name = 'ZooKeeperError'
   readonly code: ZooKeeperErrorCode

@@ -3,7 +3,7 @@ import { type MultiResult, type OperationResult, readResult, readResults, typeOf
 import { readStat, type Stat, writeStat } from './records.ts'
 import { type Request, xids } from './requests.ts'
 
-/** org.apache.zookeeper.proto.ReplyHeader: `zxid` is the last transaction that the server had carried out; `error` 0 when there was none. */
+/** org.apache.zookeeper.proto.ReplyHeader. `zxid` is the last transaction that the server had applied, and `error` is 0 on success. */
 export interface ReplyHeader {
   readonly xid: number
   readonly zxid: bigint
@@ -28,14 +28,14 @@ export interface WatchEvent {
 
 /** In the order of Watcher.Event.EventType, from 1. */
 const eventTypes: readonly WatchEventType[] = ['created', 'deleted', 'changed', 'childrenChanged']
-/** Watcher.Event.KeeperState.SyncConnected, which all events of nodes have. */
+/** Watcher.Event.KeeperState.SyncConnected, the state in every znode event. */
 const syncConnected = 3
 
 export function readReplyHeader(from: JuteReader): ReplyHeader {
   return { xid: from.int(), zxid: from.long(), error: from.int() }
 }
 
-/** The body of an answer without error. @throws ZooKeeperError (`marshallingError`) */
+/** Reads the body of a successful response. @throws ZooKeeperError (`marshallingError`) */
 export function readAnswer(request: Request, from: JuteReader): Answer {
   switch (request.op) {
     case 'create':
@@ -58,7 +58,7 @@ export function readAnswer(request: Request, from: JuteReader): Answer {
   }
 }
 
-/** Null: an event that is not of a node (the state of the session, a watch that was removed). */
+/** Returns null for an event that is not a znode change, such as a session state or a removed watch. */
 export function readEvent(from: JuteReader): WatchEvent | null {
   const type = eventTypes[from.int() - 1]
   from.int()
@@ -66,7 +66,7 @@ export function readEvent(from: JuteReader): WatchEvent | null {
   return type === undefined ? null : { type, path }
 }
 
-/** A server's answer; without a body when there is an error. A frame, its size included. */
+/** Encodes a server's response, including the size prefix. An error response has no body. */
 export function writeAnswer(header: ReplyHeader, answer: Answer | null): Buffer {
   const to = new JuteWriter().int(header.xid).long(header.zxid).int(header.error)
   switch (answer?.op) {
@@ -106,7 +106,7 @@ export function writeEvent(event: WatchEvent): Buffer {
     .frame()
 }
 
-/** Gives what an answer must be by its request. @throws ZooKeeperError (`marshallingError`) when it is another */
+/** Narrows a response to the type that its request expects. @throws ZooKeeperError (`marshallingError`) for another type */
 export function expectOp<Op extends Answer['op']>(answer: Answer, op: Op): Extract<Answer, { readonly op: Op }> {
   if (!isOf(answer, op)) throw malformed()
   return answer

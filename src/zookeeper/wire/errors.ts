@@ -1,6 +1,6 @@
 import type { ZooKeeperErrorCode } from '../zookeeper.ts'
 
-/** org.apache.zookeeper.KeeperException.Code, as far as a server sends it. */
+/** The values of org.apache.zookeeper.KeeperException.Code that a server can send. */
 const codes: readonly (readonly [number, ZooKeeperErrorCode])[] = [
   [-1, 'systemError'],
   [-4, 'connectionLoss'],
@@ -29,10 +29,10 @@ const codes: readonly (readonly [number, ZooKeeperErrorCode])[] = [
 const byNumber = new Map(codes)
 const byCode = new Map([...codes].reverse().map(([number, code]) => [code, number]))
 
-/** Of an operation of a failed multi that comes after the one that was refused. */
+/** In a failed multi, the error of every operation after the rejected one. */
 export const RUNTIME_INCONSISTENCY = -2
 
-/** A number that is not known (such as an inconsistency of the server) is a `systemError`. */
+/** Maps an unknown number, such as a server-side inconsistency, to `systemError`. */
 export function errorCodeOf(number: number): ZooKeeperErrorCode {
   return byNumber.get(number) ?? 'systemError'
 }

@@ -2,17 +2,17 @@ import { JuteReader, JuteWriter } from './jute.ts'
 
 /** org.apache.zookeeper.proto.ConnectRequest: the first frame of a connection. */
 export interface ConnectRequest {
-  /** A server that has not seen it yet refuses. */
+  /** A server that has not reached this zxid closes the connection. */
   readonly lastZxidSeen: bigint
   readonly timeoutMs: number
   /** 0 for a new session. */
   readonly sessionId: bigint
   readonly password: Buffer
-  /** A server without a quorum will do. */
+  /** Whether the client accepts a read-only server, which has no quorum. */
   readonly readOnly: boolean
 }
 
-/** `timeoutMs` 0: the session has expired. */
+/** A `timeoutMs` of 0 means that the session has expired. */
 export interface ConnectResponse {
   readonly timeoutMs: number
   readonly sessionId: bigint
@@ -37,7 +37,7 @@ export function readConnectRequest(frame: Buffer): ConnectRequest {
     timeoutMs: from.int(),
     sessionId: from.long(),
     password: from.buffer() ?? Buffer.alloc(passwordBytes),
-    // Clients before 3.4 do not say it.
+    // Clients before 3.4 omit this field.
     readOnly: from.remaining > 0 && from.bool(),
   }
 }

@@ -1,11 +1,14 @@
 import { ZooKeeperError } from '../zookeeper.ts'
 
-/** Of a frame that is not what it claims to be. */
+/** The error for a malformed frame. */
 export function malformed(): ZooKeeperError {
   return new ZooKeeperError('marshallingError', '')
 }
 
-/** Reads Jute's primitive types. Never allocates by a claimed length; every method throws ZooKeeperError (`marshallingError`) when the bytes do not do. */
+/**
+ * Reads Jute's primitive types. It never allocates based on an unchecked length. Every method throws ZooKeeperError (`marshallingError`) on
+ * malformed input.
+ */
 export class JuteReader {
   private readonly bytes: Buffer
   private at = 0
@@ -45,12 +48,12 @@ export class JuteReader {
     return this.bytes.subarray(from, from + length)
   }
 
-  /** Jute's null text is read as the empty one. */
+  /** Reads a null string as ''. */
   text(): string {
     return this.buffer()?.toString('utf8') ?? ''
   }
 
-  /** Null is read as no elements. */
+  /** Reads a null vector as empty. */
   vector<T>(element: () => T): T[] {
     const count = this.int()
     // Each element takes at least four bytes.
@@ -62,7 +65,7 @@ export class JuteReader {
 const firstBytes = 256
 const sizeBytes = 4
 
-/** Writes a frame of Jute's primitive types; its size stands before it. */
+/** Writes Jute's primitive types into a size-prefixed frame. */
 export class JuteWriter {
   private bytes = Buffer.allocUnsafe(firstBytes)
   private at = sizeBytes
@@ -113,7 +116,7 @@ export class JuteWriter {
     return this
   }
 
-  /** The frame with its size. */
+  /** The frame, including its size prefix. */
   frame(): Buffer {
     this.bytes.writeInt32BE(this.at - sizeBytes, 0)
     return this.bytes.subarray(0, this.at)

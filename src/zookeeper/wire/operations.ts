@@ -2,7 +2,7 @@ import type { CreateMode } from '../zookeeper.ts'
 import { type JuteReader, type JuteWriter, malformed } from './jute.ts'
 import { type Acl, readAcl, readMode, readStat, type Stat, writeAcl, writeMode, writeStat } from './records.ts'
 
-/** What can stand by itself or in a multi. */
+/** An operation that can be sent alone or in a multi. */
 export type Operation =
   | {
       readonly op: 'create'
@@ -10,7 +10,7 @@ export type Operation =
       readonly data: Buffer
       readonly acl: readonly Acl[]
       readonly mode: CreateMode
-      /** create2, whose answer has the node's stat; create has none. */
+      /** Selects create2, whose response includes the znode's stat. */
       readonly withStat: boolean
     }
   | { readonly op: 'set'; readonly path: string; readonly data: Buffer; readonly version: number }
@@ -23,7 +23,7 @@ export type OperationResult =
   | { readonly op: 'delete' }
   | { readonly op: 'check' }
 
-/** In the answer of a multi that failed each operation has an error: 0 before the one that was refused, RUNTIME_INCONSISTENCY after it. */
+/** In a failed multi every operation has an error: 0 before the rejected one, and RUNTIME_INCONSISTENCY after it. */
 export type MultiResult = OperationResult | { readonly op: 'error'; readonly error: number }
 
 /** org.apache.zookeeper.ZooDefs.OpCode */
@@ -42,7 +42,7 @@ export function writeOperation(to: JuteWriter, operation: Operation): void {
   } else to.int(operation.version)
 }
 
-/** Null: not an operation of these. */
+/** Returns null if `type` is not an `Operation`. */
 export function readOperation(type: number, from: JuteReader): Operation | null {
   switch (type) {
     case types.create:
@@ -66,7 +66,7 @@ export function readOperation(type: number, from: JuteReader): Operation | null 
   }
 }
 
-/** The answer of one operation by itself; a create's has a stat when there is one. */
+/** Writes the result of one operation. A create includes its stat if it has one. */
 export function writeResult(to: JuteWriter, result: OperationResult): void {
   if (result.op === 'create') to.text(result.path)
   if ((result.op === 'create' || result.op === 'set') && result.stat !== null) writeStat(to, result.stat)

@@ -1,7 +1,7 @@
 import type { CreateMode, ZNodeStat } from '../zookeeper.ts'
 import { type JuteReader, type JuteWriter, malformed } from './jute.ts'
 
-/** org.apache.zookeeper.data.Stat, whole. */
+/** All fields of org.apache.zookeeper.data.Stat. */
 export interface Stat extends ZNodeStat {
   readonly aversion: number
   readonly dataLength: number
@@ -16,7 +16,7 @@ export interface Acl {
 
 export const permissions = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const
 
-/** ZooDefs.Ids: whoever made the node may do everything. */
+/** ZooDefs.Ids.CREATOR_ALL_ACL: the znode's creator has all permissions. */
 export const creatorAll: Acl = { permissions: permissions.all, scheme: 'auth', id: '' }
 export const worldRead: Acl = { permissions: permissions.read, scheme: 'world', id: 'anyone' }
 export const worldAll: Acl = { permissions: permissions.all, scheme: 'world', id: 'anyone' }
@@ -56,7 +56,7 @@ export function writeAcl(to: JuteWriter, acl: Acl): void {
 
 export function readMode(from: JuteReader): CreateMode {
   const mode = modes[from.int()]
-  // Containers and nodes with a time to live are not spoken here.
+  // Container and TTL znodes are not supported.
   if (mode === undefined) throw malformed()
   return mode
 }

@@ -1,12 +1,12 @@
 import { JuteReader, JuteWriter, malformed } from './jute.ts'
 import { type Operation, readOperation, readOperations, typeOf, writeOperation, writeOperations } from './operations.ts'
 
-/** What a server is asked to tell of again after the connection was made anew: what changed after `relativeZxid` it tells at once. */
+/** The watches to restore after a reconnect. The server immediately sends events for changes after `relativeZxid`. */
 export interface WatchesToSet {
   readonly relativeZxid: bigint
-  /** Nodes that were there: `deleted`, or `changed`. */
+  /** Znodes that existed. They fire `deleted` or `changed`. */
   readonly data: readonly string[]
-  /** Nodes that were not there: `created`. */
+  /** Znodes that did not exist. They fire `created`. */
   readonly exist: readonly string[]
   readonly child: readonly string[]
   readonly persistent: readonly string[]
@@ -24,10 +24,10 @@ export type Request =
   | { readonly op: 'closeSession' }
   | { readonly op: 'ping' }
 
-/** Of requests that are not numbered, and of events (org.apache.zookeeper.ClientCnxn). */
+/** The fixed xids of unnumbered requests and of watch events (org.apache.zookeeper.ClientCnxn). */
 export const xids = { event: -1, ping: -2, auth: -4, setWatches: -8 } as const
 
-/** org.apache.zookeeper.ZooDefs.OpCode; `children` is getChildren2, whose answer has a stat, `setWatches` is setWatches2. */
+/** org.apache.zookeeper.ZooDefs.OpCode. `children` is getChildren2, whose response has a stat, and `setWatches` is setWatches2. */
 const types = {
   exists: 3,
   get: 4,
@@ -46,7 +46,7 @@ const opOf: ReadonlyMap<number, keyof typeof types> = new Map(Object.entries(typ
 /** AddWatchMode */
 const persistentRecursive = 1
 
-/** A frame, its size included. */
+/** Encodes a request, including the size prefix. */
 export function writeRequest(xid: number, request: Request): Buffer {
   const to = new JuteWriter().int(xid)
   switch (request.op) {
@@ -103,7 +103,7 @@ function readWatches(from: JuteReader): WatchesToSet {
   }
 }
 
-/** What a server reads; the frame is without its size. @throws ZooKeeperError (`marshallingError`) */
+/** Decodes a request on the server side. The frame has no size prefix. @throws ZooKeeperError (`marshallingError`) */
 export function readRequest(frame: Buffer): { readonly xid: number; readonly request: Request } {
   const from = new JuteReader(frame)
   const xid = from.int()

@@ -85,7 +85,7 @@ const answers: readonly (readonly [Request, Answer])[] = [
   ],
 ]
 
-test('what is written is read again', () => {
+test('requests, responses and events round-trip', () => {
   for (const [at, request] of requests.entries()) {
     const frame = writeRequest(at, request)
     assert.equal(frame.readInt32BE(0), frame.length - 4)
@@ -104,7 +104,7 @@ test('what is written is read again', () => {
   }
 })
 
-test('the handshake is as ZooKeeper has it, with and without the last byte', () => {
+test("the handshake matches ZooKeeper's encoding, with and without the readOnly byte", () => {
   const request = { lastZxidSeen: 3n, timeoutMs: 2_000, sessionId: 0x0100_0000_0000_0001n, password: Buffer.alloc(16, 1), readOnly: false }
   const frame = writeConnectRequest(request)
   assert.equal(frame.toString('hex'), `0000002d00000000${'0000000000000003'}000007d0${'0100000000000001'}00000010${'01'.repeat(16)}00`)
@@ -131,7 +131,7 @@ test('a create is byte for byte what ZooKeeper writes', () => {
   assert.equal(body(writeRequest(1, request)).toString('hex'), expected.join(''))
 })
 
-test('bytes that are not what they claim to be are a ZooKeeperError', () => {
+test('malformed bytes throw a ZooKeeperError', () => {
   const isMalformed = (error: unknown): boolean => error instanceof ZooKeeperError && error.code === 'marshallingError'
   const prng = new Prng(5)
   const attempt = (run: () => unknown): void => {
@@ -162,7 +162,7 @@ test('bytes that are not what they claim to be are a ZooKeeperError', () => {
   assert.throws(() => new JuteReader(Buffer.from([255, 255, 255, 254])).buffer(), isMalformed)
 })
 
-test('numbers of errors are those of KeeperException, and what is not known is an error of the system', () => {
+test('error numbers match KeeperException, and unknown ones map to systemError', () => {
   for (const [number, code] of [
     [-4, 'connectionLoss'],
     [-101, 'noNode'],
