@@ -8,7 +8,7 @@ import { numberIn, objectOf, parseObject, recordAt, recordIn, recordText } from 
 import { paths } from './paths.ts'
 import type { ZnodePlan, ZnodeTree } from './znode-tree.ts'
 
-/** Brokers and controllers as the metadata log has them (who is alive says `/brokers/ids`, which is no part of it), features, producer ids. */
+/** The znodes for broker and controller registrations, features and producer ids. Liveness is separate, in `/brokers/ids`. */
 
 /** ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const producerIdBlockSize = 1000
@@ -26,7 +26,7 @@ export function planControllers(plan: ZnodePlan, image: ClusterImage): void {
   }
 }
 
-/** FeatureZNode version 1 (Kafka's decoder does not read what its encoder writes as version 2), status 1: enabled. */
+/** FeatureZNode version 1, because Kafka cannot decode its own version 2. Status 1 means enabled. */
 export function planFeatures(plan: ZnodePlan, image: ClusterImage): void {
   const { finalized } = image.features
   if (finalized.size === 0) plan.remove(paths.feature)
@@ -36,7 +36,7 @@ export function planFeatures(plan: ZnodePlan, image: ClusterImage): void {
   }
 }
 
-/** ProducerIdBlockZNode version 1, whose start is worked out: the log says only where the block ends. */
+/** ProducerIdBlockZNode version 1. The block's start is computed, because the log records only its end. */
 export function planProducerIds(plan: ZnodePlan, { producerIds }: ClusterImage): void {
   if (producerIds === null) return
   const { brokerId, nextProducerId } = producerIds

@@ -4,7 +4,10 @@ import { configOf, configText, recordAt } from './json.ts'
 import { DEFAULT_ENTITY, entityOf, nameOf, partOf, paths } from './paths.ts'
 import type { ZnodePlan, ZnodeTree } from './znode-tree.ts'
 
-/** Topics and brokers where Kafka has them, `/config/brokers/<default>` for all brokers; what 4.x has besides (groups, client metrics) below `/odradek/config/<type>`. */
+/**
+ * Topic and broker configurations use Kafka's paths, with `/config/brokers/<default>` for cluster-wide defaults. The resource types of
+ * Kafka 4 (groups, client metrics) go under `/odradek/config/<type>`.
+ */
 export function configPath({ type, name }: ConfigResource): string {
   if (type === ResourceType.TOPIC) return `${paths.topicConfigs}/${partOf(name)}`
   if (type === ResourceType.BROKER) return `${paths.brokerConfigs}/${name === '' ? DEFAULT_ENTITY : partOf(name)}`

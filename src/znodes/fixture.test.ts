@@ -9,7 +9,7 @@ import { ImageInZnodes } from './image-in-znodes.ts'
 import { persistentPaths } from './paths.ts'
 import { parentOf, type ZnodeChange, ZnodeTree } from './znode-tree.ts'
 
-/** What ZooKeeper would say to these changes: throws where it refuses one. */
+/** Applies changes under ZooKeeper's rules, and throws on a change that ZooKeeper would reject. */
 export class StrictZnodes {
   readonly texts = new Map<string, string>(persistentPaths.map((path) => [path, '']))
 
@@ -33,7 +33,7 @@ export class StrictZnodes {
   }
 }
 
-/** What a state is, without the order in which it came to be. */
+/** A form of the records that can be compared regardless of their order. */
 export function canonical(records: Iterable<MetadataRecord>): readonly string[] {
   return [...records]
     .map((record) => (record.type === 'clientQuota' ? sortedEntity(record) : record))
@@ -50,7 +50,7 @@ function sortedEntity(record: Extract<MetadataRecord, { type: 'clientQuota' }>):
   return { ...record, message: { ...record.message, entity } }
 }
 
-/** Folds a log in the batches given both ways, and holds the ways against each other after each batch. */
+/** Applies each batch both to a metadata image and to znodes, so that `check` can compare the two. */
 export class BothWays {
   readonly image = new ClusterImage()
   readonly znodes = new StrictZnodes()
@@ -69,7 +69,7 @@ export class BothWays {
     this.znodes.carryOut(changes)
   }
 
-  /** A new controller reads the znodes, and goes on from there. */
+  /** Reloads the znodes as a new controller would, compares them with the image, and continues from the reloaded state. */
   check(): void {
     const again = this.znodes.read()
     assert.deepEqual(new Map(again.znodes), this.znodes.texts)

@@ -13,7 +13,7 @@ import { ZnodeTree } from './znode-tree.ts'
 const seeds = 60
 const batches = 60
 
-test(`${seeds} random logs: what is read from the znodes after each batch is what was folded from the log`, () => {
+test(`${seeds} random logs: the image read from the znodes equals the replayed log`, () => {
   const types = new Set<string>()
   for (let seed = 1; seed <= seeds; seed += 1) {
     const prng = new Prng(seed)
@@ -26,7 +26,7 @@ test(`${seeds} random logs: what is read from the znodes after each batch is wha
     for (let at = 0; at < batches; at += 1) {
       const batch: MetadataRecord[] = []
       for (let left = prng.between(1, 12); left > 0; left -= 1) {
-        // What stands in a transaction takes effect at its end: only there the next record can be chosen freely
+        // Records in a transaction take effect only at its end, so only those that do not depend on the image can be generated here.
         const made = ahead.inTransaction ? inTransaction(log, prng) : log.next()
         if (made === null) continue
         ahead.apply(made)
@@ -38,7 +38,7 @@ test(`${seeds} random logs: what is read from the znodes after each batch is wha
     both.check()
     for (const type of log.types) types.add(type)
   }
-  assert.deepEqual([...types].sort(), Object.keys(recordTypes).sort(), 'a record of each type was in it')
+  assert.deepEqual([...types].sort(), Object.keys(recordTypes).sort(), 'every record type was generated')
 })
 
 function inTransaction(log: RandomLog, prng: Prng): MetadataRecord | null {
@@ -64,7 +64,7 @@ const partition = (partitionId: number) =>
     directories: [directory, directory, directory],
   })
 
-test('topics stand where Kafka has them, and in its JSON', () => {
+test("topics use Kafka's paths and JSON", () => {
   const both = new BothWays()
   both.apply([record('topic', { name: 't', topicId }), partition(0)], 6)
   const { texts } = both.znodes
@@ -77,7 +77,7 @@ test('topics stand where Kafka has them, and in its JSON', () => {
   assert.match(texts.get('/odradek/topics/t/0') ?? '', /"partition_epoch":7/)
 })
 
-test('a change of the ISR writes two znodes, whatever the size of the topic', () => {
+test("an ISR change writes two znodes, regardless of the topic's size", () => {
   const both = new BothWays()
   both.apply([record('topic', { name: 't', topicId }), ...Array.from({ length: 50 }, (_, at) => partition(at))])
   both.changes = 0
@@ -85,7 +85,7 @@ test('a change of the ISR writes two znodes, whatever the size of the topic', ()
   assert.equal(both.changes, 2)
 })
 
-test('configurations, quotas, users and entries of access control stand where Kafka has them', () => {
+test("configurations, quotas, users and ACLs use Kafka's paths and JSON", () => {
   const both = new BothWays()
   const credential = { salt: Buffer.from('s'), storedKey: Buffer.from('k'), serverKey: Buffer.from('v'), iterations: 4096 }
   const acl = {
@@ -138,7 +138,7 @@ test('configurations, quotas, users and entries of access control stand where Ka
   both.check()
 })
 
-test('changes carried out again from anywhere end in the same znodes', () => {
+test('reapplying partly applied changes produces the same znodes', () => {
   const both = new BothWays()
   const before = new Map(both.znodes.texts)
   const changes = new StrictZnodes().read().apply([record('topic', { name: 't', topicId }), partition(0), partition(1)], 1)
@@ -151,12 +151,12 @@ test('changes carried out again from anywhere end in the same znodes', () => {
   assert.deepEqual(new Map(half.entries()), new Map(whole.entries()))
 })
 
-test('a cluster that was written by hand is refused with the place', () => {
+test('a malformed znode is rejected with its path', () => {
   const znodes = new StrictZnodes()
   znodes.texts.set('/brokers/topics/t', '{"version":3')
-  assert.throws(() => znodes.read(), { name: 'ZnodeError', message: 'znode /brokers/topics/t: no JSON' })
+  assert.throws(() => znodes.read(), { name: 'ZnodeError', message: 'znode /brokers/topics/t: invalid JSON' })
   znodes.texts.set('/brokers/topics/t', `{"topic_id":"${topicId}","partitions":{"0":[1]}}`)
-  assert.throws(() => znodes.read(), { name: 'ZnodeError', message: 'znode /brokers/topics/t/partitions/0/state: is not there' })
+  assert.throws(() => znodes.read(), { name: 'ZnodeError', message: 'znode /brokers/topics/t/partitions/0/state: is missing' })
   znodes.texts.delete('/brokers/topics/t')
   for (const path of ['/config/clients/50%', '/config/topics/50%', '/config/users/50%', '/brokers/topics/50%']) {
     znodes.texts.set(path, '{}')
@@ -165,7 +165,7 @@ test('a cluster that was written by hand is refused with the place', () => {
   }
 })
 
-test('whatever somebody writes into a znode is read or refused with its path', () => {
+test('arbitrary znode content is either read or rejected with a ZnodeError', () => {
   const both = new BothWays()
   const log = new RandomLog(new Prng(3), both.image)
   both.apply([record('featureLevel', { name: 'metadata.version', featureLevel: 30 })])
@@ -196,10 +196,10 @@ test('whatever somebody writes into a znode is read or refused with its path', (
     }
     both.znodes.texts.set(path, text)
   }
-  assert.ok(refused > 100, `${refused} were refused`)
+  assert.ok(refused > 100, `${refused} were rejected`)
 })
 
-test('how far the znodes are is read as it was written', () => {
+test('the content of /odradek/log round-trips', () => {
   const stored = { endOffset: 2 ** 40, epoch: 3, timestamp: 1_700_000_000_000, journal: 2 }
   assert.deepEqual(storedLogIn(storedLogText(stored)), stored)
   assert.deepEqual(canonical([]), [])

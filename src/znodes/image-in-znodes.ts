@@ -13,22 +13,21 @@ import { planUsers, userRecords } from './users.ts'
 import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } from './znode-tree.ts'
 
 /**
- * The cluster's metadata in ZooKeeper.
+ * Maps the cluster's metadata image to znodes and back.
  *
- *  1. The znodes are the fold of the metadata log: an image made from them (`recordsIn`) equals the image that `apply` was given the records of, whatever
- *     the types of the records. The order in which things came to be is no part of it.
- *  2. `apply` gives, for the records of one batch, the znodes that have to be different after it, and no others; carried out in their order they are
- *     accepted by a ZooKeeper that holds the znodes so far.
- *  3. A change says what a znode is to be, not how it differs: carried out twice, or from the middle of it again, a list of changes ends in the same znodes.
- *  4. Records of a metadata transaction that is open at the end of a batch are kept as they are in `/odradek/transaction`.
+ * 1. The znodes hold the replayed metadata log: for all record types, the image read from them (`recordsIn`) equals the image of the
+ *    records passed to `apply`. The order of creation is not preserved.
+ * 2. `apply` returns exactly the znode changes for one batch, in an order that ZooKeeper accepts.
+ * 3. A change holds a znode's new content, not a delta, so a list of changes can safely be reapplied, in whole or from the middle.
+ * 4. The records of a metadata transaction that is open at the end of a batch are stored unchanged in `/odradek/transaction`.
  */
 export class ImageInZnodes {
   private readonly tree: ZnodeTree
   private readonly image = new ClusterImage()
-  /** Of the open transaction, its beginning included. */
+  /** The records of the open transaction, including its BeginTransactionRecord. */
   private pending: MetadataRecord[] = []
 
-  /** @throws ZnodeError when the znodes are no cluster */
+  /** @throws ZnodeError if a znode is malformed */
   constructor(tree: ZnodeTree) {
     this.tree = tree
     for (const record of recordsIn(tree)) this.replay(record)
@@ -52,7 +51,7 @@ export class ImageInZnodes {
     return [...image.toRecords(), ...this.pending]
   }
 
-  /** The changes that make the znodes the fold of the log with these records. */
+  /** Replays the records, and returns the resulting znode changes. */
   apply(records: readonly MetadataRecord[], controllerEpoch: Epoch): readonly ZnodeChange[] {
     const hadPending = this.pending.length > 0
     for (const record of records) this.replay(record)
@@ -104,7 +103,7 @@ export class ImageInZnodes {
   }
 }
 
-/** Records that make the image which the znodes hold. @throws ZnodeError */
+/** The records that rebuild the image stored in the znodes. @throws ZnodeError */
 export function* recordsIn(tree: ZnodeTree): Iterable<MetadataRecord> {
   yield* settledRecords(tree)
   for (const part of tree.namesBelow(paths.transaction)) {

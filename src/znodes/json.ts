@@ -3,7 +3,7 @@ import { newRecord } from '../metadata/new-record.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord, RecordDraft, RecordType } from '../metadata/record-types.ts'
 
-/** The text of a znode is not what it should be: somebody has written to it by hand, or a newer release has. */
+/** A znode's content is malformed. It may have been edited manually, or written by a newer release. */
 export class ZnodeError extends Error {
   override readonly name = 'ZnodeError'
   readonly path: string
@@ -21,48 +21,50 @@ export function parseObject(path: string, text: string): JsonObject {
   try {
     value = JSON.parse(text)
   } catch {
-    throw new ZnodeError(path, 'no JSON')
+    throw new ZnodeError(path, 'invalid JSON')
   }
   return objectOf(path, value)
 }
 
 export function objectOf(path: string, value: unknown): JsonObject {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new ZnodeError(path, 'no JSON object')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new ZnodeError(path, 'expected a JSON object')
   return value as JsonObject
 }
 
 export function numberIn(path: string, object: JsonObject, key: string): number {
   const value = object[key]
-  if (!Number.isSafeInteger(value)) throw new ZnodeError(path, `no whole number '${key}'`)
+  if (!Number.isSafeInteger(value)) throw new ZnodeError(path, `'${key}' must be an integer`)
   return value as number
 }
 
 export function stringIn(path: string, object: JsonObject, key: string): string {
   const value = object[key]
-  if (typeof value !== 'string') throw new ZnodeError(path, `no string '${key}'`)
+  if (typeof value !== 'string') throw new ZnodeError(path, `'${key}' must be a string`)
   return value
 }
 
 export function numbersIn(path: string, object: JsonObject, key: string): readonly number[] {
   const value = object[key]
-  if (!Array.isArray(value) || !value.every((it) => Number.isSafeInteger(it))) throw new ZnodeError(path, `no list of numbers '${key}'`)
+  if (!Array.isArray(value) || !value.every((it) => Number.isSafeInteger(it)))
+    throw new ZnodeError(path, `'${key}' must be a list of integers`)
   return value as readonly number[]
 }
 
 export function stringsIn(path: string, object: JsonObject, key: string): readonly string[] {
   const value = object[key]
-  if (!Array.isArray(value) || !value.every((it) => typeof it === 'string')) throw new ZnodeError(path, `no list of strings '${key}'`)
+  if (!Array.isArray(value) || !value.every((it) => typeof it === 'string'))
+    throw new ZnodeError(path, `'${key}' must be a list of strings`)
   return value
 }
 
-/** Strings by name, in the order of the names. */
+/** The entries of an object whose values are strings. */
 export function textsIn(path: string, object: JsonObject, key: string): readonly (readonly [string, string])[] {
   const found = Object.entries(objectOf(path, object[key] ?? {}))
-  if (!found.every(([, value]) => typeof value === 'string')) throw new ZnodeError(path, `'${key}' has what is no string`)
+  if (!found.every(([, value]) => typeof value === 'string')) throw new ZnodeError(path, `the values of '${key}' must be strings`)
   return found as [string, string][]
 }
 
-/** What Kafka writes for the configuration of an entity (ConfigEntityZNode). */
+/** Kafka's format for an entity's configuration (ConfigEntityZNode). */
 export function configText(values: Iterable<readonly [string, string]>): string {
   return JSON.stringify({ version: 1, config: Object.fromEntries(values) })
 }
@@ -71,7 +73,7 @@ export function configOf(path: string, text: string): readonly (readonly [string
   return text === '' ? [] : textsIn(path, parseObject(path, text), 'config')
 }
 
-/** A record of the metadata log that Kafka's layout has no place for: its fields by Kafka's names, bytes in base64. */
+/** Encodes a metadata record that has no place in Kafka's layout. Fields keep Kafka's names, and bytes are base64. */
 export function recordText(record: MetadataRecord): string {
   const fields = Object.entries(record.message)
     .filter(([name]) => name !== 'unknownTags')
@@ -88,8 +90,8 @@ export function recordIn(type: RecordType, path: string, text: string): Metadata
 }
 
 /**
- * What a znode says, in the newest version, which can say all that the image holds. A record that could not be written would end the controller that has
- * taken it up, and then the next. @throws ZnodeError
+ * Builds a record from a znode's content, in the latest version, which can express the whole image. Verifies that it can be encoded,
+ * because otherwise it would crash every controller that loads it. @throws ZnodeError
  */
 export function recordAt<K extends RecordType>(path: string, type: K, draft: RecordDraft<K>): MetadataRecord {
   const record = newRecord(type, METADATA_VERSION_LATEST, draft)

@@ -1,7 +1,7 @@
 import { ZnodeError } from './json.ts'
 import { lastPartOf } from './znode-tree.ts'
 
-/** Where things are in ZooKeeper: Kafka's own paths (kafka.zk.ZkData of 3.9), and what Kafka never had below `/odradek`. */
+/** The znode layout: Kafka's paths (kafka.zk.ZkData in 3.9), and Odradek's additions under `/odradek`. */
 export const paths = {
   controller: '/controller',
   controllerEpoch: '/controller_epoch',
@@ -17,9 +17,9 @@ export const paths = {
   clusterId: '/cluster/id',
   feature: '/feature',
   producerIdBlock: '/latest_producer_id_block',
-  /** Who leads, in which epoch, and where its controller listener is: what an observer needs in one read. */
+  /** The active controller's id, epoch and endpoint, so that an observer needs only one read. */
   activeController: '/odradek/controller',
-  /** Up to which offset of the metadata log the znodes are the fold. Every append raises its version by one. */
+  /** The offset of the metadata log that the znodes reflect. Every multi increments this znode's version. */
   log: '/odradek/log',
   journal: '/odradek/journal',
   brokers: '/odradek/brokers',
@@ -33,11 +33,11 @@ export const paths = {
   producerIds: '/odradek/producer_ids',
   migration: '/odradek/zk_migration',
   transaction: '/odradek/transaction',
-  /** Where the metadata came from, if not from here; no part of them. */
+  /** Marks metadata that was migrated from KRaft. Not part of the image. */
   handedOver: '/odradek/handed_over',
 } as const
 
-/** Made once when a cluster comes to an ensemble (kafka.zk.ZkData.PersistentZkPaths), parents first. */
+/** Created once when a cluster initializes an ensemble (kafka.zk.ZkData.PersistentZkPaths), parents first. */
 export const persistentPaths: readonly string[] = [
   '/cluster',
   '/brokers',
@@ -73,7 +73,7 @@ export const persistentPaths: readonly string[] = [
   paths.transaction,
 ]
 
-/** All below these (and these) say what the metadata log says; nothing else is read to rebuild it. */
+/** These znodes and their descendants hold the metadata image. No others are read to rebuild it. */
 export const imageRoots: readonly string[] = [
   paths.topics,
   paths.topicConfigs,
@@ -98,7 +98,7 @@ export const imageRoots: readonly string[] = [
   paths.transaction,
 ]
 
-/** Others may not even read these where the ensemble knows whose they are (ZkData.SensitiveRootPaths, and our own of that kind). */
+/** With ACLs enabled, only the owner may read these znodes (ZkData.SensitiveRootPaths, plus Odradek's equivalents). */
 export const sensitivePaths: readonly string[] = [
   paths.users,
   paths.brokerConfigs,
@@ -111,8 +111,8 @@ export const sensitivePaths: readonly string[] = [
 export const DEFAULT_ENTITY = '<default>'
 
 /**
- * A name as one part of a path: org.apache.kafka.common.utils.Sanitizer (percent encoding), and what no path can have: an empty part is `+` (which the
- * sanitizer never gives), `.` and `..` are encoded too.
+ * Encodes a name as a path component, with the percent encoding of org.apache.kafka.common.utils.Sanitizer. It also handles names that are
+ * illegal in a path: `.` and `..` are encoded, and the empty name becomes `+`, which the sanitizer never produces.
  */
 export function partOf(name: string): string {
   if (name === '') return '+'
@@ -120,17 +120,17 @@ export function partOf(name: string): string {
   return encodeURIComponent(name).replace(/[!~*'()]/g, (it) => `%${it.charCodeAt(0).toString(16).toUpperCase()}`)
 }
 
-/** The name that the last part of a path stands for. @throws ZnodeError */
+/** Decodes the last component of a path. @throws ZnodeError */
 export function nameOf(path: string): string {
   const part = lastPartOf(path)
   try {
     return part === '+' ? '' : decodeURIComponent(part)
   } catch {
-    throw new ZnodeError(path, 'its name has a % that encodes nothing')
+    throw new ZnodeError(path, 'its name has an invalid percent encoding')
   }
 }
 
-/** A name, or the default entity for null. */
+/** Encodes an entity name; null is the default entity. */
 export function entityPart(name: string | null): string {
   return name === null ? DEFAULT_ENTITY : partOf(name)
 }

@@ -23,7 +23,7 @@ const oddNames = [
 const quotaKeys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage', 'SCRAM-SHA-256', '__proto__']
 const numbers = [0, 1024, 1.5, -3, 1e21, 1e-9, -0, Infinity]
 
-/** Random records, each of which the image takes: of every type, with names that no path likes, batch by batch. */
+/** Generates random records of every type that are valid for the image, with names that are awkward in paths. */
 export class RandomLog {
   private readonly prng: Prng
   private readonly image: ClusterImage
@@ -39,7 +39,7 @@ export class RandomLog {
     return this.given
   }
 
-  /** The next record; null when nothing came to mind. It has to be applied before the next is asked for. */
+  /** Returns the next record, or null if the chosen type is not possible now. Apply it to the image before the next call. */
   next(): MetadataRecord | null {
     const made = this.prng.pick(this.makers).call(this)
     if (made !== null) this.given.add(made.type)

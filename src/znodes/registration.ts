@@ -2,7 +2,7 @@ import type { Epoch, NodeId, Timestamp } from '../base/units.ts'
 import { numberIn, parseObject, stringIn } from './json.ts'
 import { paths } from './paths.ts'
 
-/** What nodes say of themselves while they are alive, and of the cluster once: no part of the metadata log. */
+/** The content of the ephemeral broker and controller znodes, and of the cluster id. None of it is part of the metadata log. */
 
 export interface AliveBroker {
   readonly listeners: readonly { readonly name: string; readonly host: string; readonly port: number; readonly securityProtocol: string }[]
@@ -56,7 +56,7 @@ export function activeControllerIn(text: string): ActiveController {
   return { id: number('id'), epoch: number('epoch'), host: stringIn(paths.activeController, found, 'host'), port: number('port') }
 }
 
-/** ControllerEpochZNode: digits. -1 for what is no epoch. */
+/** ControllerEpochZNode, a decimal number. Returns -1 for invalid content. */
 export function controllerEpochIn(text: string): Epoch {
   return /^\d{1,9}$/.test(text) ? Number(text) : -1
 }

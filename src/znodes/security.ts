@@ -8,9 +8,9 @@ import { partOf, paths } from './paths.ts'
 import type { Znode, ZnodePlan, ZnodeTree } from './znode-tree.ts'
 
 /**
- * Access control entries have ids since KRaft, so `/odradek/acls/<id>` is what is read back. `/kafka-acl/<type>/<name>` and
- * `/kafka-acl-extended/prefixed/<type>/<name>` say the same as Kafka does (ResourceZNode, AclEntry), written in the same multi, for whoever looks.
- * Delegation tokens, which Kafka keeps without saying who asked for them, are below `/odradek` alone.
+ * ACLs have ids in KRaft, so they are stored in and read from `/odradek/acls/<id>`. The same multi mirrors them for other tools in Kafka's
+ * format (ResourceZNode, AclEntry), under `/kafka-acl/<type>/<name>` and `/kafka-acl-extended/prefixed/<type>/<name>`. Delegation tokens
+ * are only under `/odradek`, because Kafka's format omits the requester.
  */
 export const resourceNames: ReadonlyMap<number, string> = new Map([
   [2, 'Topic'],
@@ -20,7 +20,7 @@ export const resourceNames: ReadonlyMap<number, string> = new Map([
   [6, 'DelegationToken'],
   [7, 'User'],
 ])
-/** org.apache.kafka.common.acl.AclOperation, as SecurityUtils.operationName spells it; what 3.9 does not know is not in it. */
+/** org.apache.kafka.common.acl.AclOperation, spelled as by SecurityUtils.operationName. Omits operations that Kafka 3.9 does not have. */
 export const operationNames: ReadonlyMap<number, string> = new Map([
   [2, 'All'],
   [3, 'Read'],
@@ -43,7 +43,7 @@ export const permissionNames: ReadonlyMap<number, string> = new Map([
 export const LITERAL = 3
 export const PREFIXED = 4
 
-/** Names that one part of a path can be as they are; Kafka does not encode the names of resources. */
+/** Whether the name is a valid path component without encoding. Kafka does not encode resource names. */
 function isPlainPart(name: string): boolean {
   // oxlint-disable-next-line no-control-regex -- what ZooKeeper refuses in a path
   return name !== '' && name !== '.' && name !== '..' && !/[/\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/.test(name)
@@ -85,7 +85,7 @@ function planView(plan: ZnodePlan, root: string, entries: readonly AccessControl
   for (const [path, acls] of byPath) plan.put(path, JSON.stringify({ version: 1, acls: [...acls.values()] }))
 }
 
-/** Null: Kafka 3.9 has no word for it. */
+/** Returns null if Kafka 3.9 cannot express the entry. */
 function aclOf(entry: AccessControlEntryRecord): object | null {
   const permissionType = permissionNames.get(entry.permissionType)
   const operation = operationNames.get(entry.operation)

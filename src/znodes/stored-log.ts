@@ -4,19 +4,19 @@ import { paths } from './paths.ts'
 import type { Znode, ZnodeChange } from './znode-tree.ts'
 
 /**
- * `/odradek/log`: how far in the metadata log the znodes are. It is written in every multi, under the version that the one before left, so that
- * multis are carried out in the order in which they were made, each at most once, and none after one that was not.
+ * The content of `/odradek/log`: the position in the metadata log that the znodes reflect. Every multi writes it, on condition of the
+ * version that the previous multi produced. Multis are therefore executed in order, at most once, and never after a failed predecessor.
  */
 export interface StoredLog {
-  /** Exclusive: the znodes are the fold of all records below it. */
+  /** The znodes reflect all records below this offset. */
   readonly endOffset: Offset
-  /** Of the last record; 0 when there is none. */
+  /** The epoch of the last record; 0 if there is none. */
   readonly epoch: Epoch
   /** Append time of the last record; -1 when there is none. */
   readonly timestamp: Timestamp
   /**
-   * Znodes of `/odradek/journal`, from 0 on, that hold changes which are part of the fold and of which it is not known how many have been carried out:
-   * a batch that is too large for one multi.
+   * The number of znodes in `/odradek/journal` that are in effect. They hold a batch that was too large for one multi. Its changes are part
+   * of the state, but may be only partly applied.
    */
   readonly journal: number
 }
@@ -46,18 +46,18 @@ export function journalZnode(at: number, changes: readonly ZnodeChange[]): Znode
   return [journalPath(at), JSON.stringify({ version: 1, changes: changes.map(({ path, text }) => [path, text]) })]
 }
 
-/** What the znodes of a journal are to be, in order. @throws ZnodeError */
+/** The changes in a journal znode, in order. @throws ZnodeError */
 export function journalledIn(path: string, text: string): readonly { readonly path: string; readonly text: string | null }[] {
   const { changes } = parseObject(path, text)
-  if (!Array.isArray(changes)) throw new ZnodeError(path, 'no changes')
+  if (!Array.isArray(changes)) throw new ZnodeError(path, "'changes' must be a list")
   return changes.map((change: unknown) => {
     const [at, value] = Array.isArray(change) ? (change as readonly unknown[]) : []
-    if (typeof at !== 'string' || (value !== null && typeof value !== 'string')) throw new ZnodeError(path, 'a change of nothing')
+    if (typeof at !== 'string' || (value !== null && typeof value !== 'string')) throw new ZnodeError(path, 'a journal entry is malformed')
     return { path: at, text: value }
   })
 }
 
-/** What ZooKeeper keeps of an operation besides path and text, at most. */
+/** An upper bound on an operation's size in a request, without its path and text. */
 const operationOverheadBytes = 96
 
 export function bytesOf({ path, text }: { readonly path: string; readonly text: string | null }): number {

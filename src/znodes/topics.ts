@@ -7,15 +7,16 @@ import { nameOf, partOf, paths } from './paths.ts'
 import type { Znode, ZnodeTree } from './znode-tree.ts'
 
 /**
- * A topic is in three places: who its replicas are in `/brokers/topics/<t>`, who leads and who is in sync in `…/partitions/<p>/state` (both as Kafka
- * writes them), and what Kafka's ZooKeeper mode never had (partition epoch, directories, eligible leaders) in `/odradek/topics/<t>/<p>`.
+ * A topic is stored in three places. As in Kafka, `/brokers/topics/<t>` has the assignment, and `…/partitions/<p>/state` the leader and
+ * ISR. `/odradek/topics/<t>/<p>` has the fields that Kafka's ZooKeeper mode lacks: partition epoch, directories and eligible leader
+ * replicas.
  */
 
 export function topicPath(name: string): string {
   return `${paths.topics}/${partOf(name)}`
 }
 
-/** What Kafka's layout has no place for. */
+/** The parent znode of the fields that Kafka's layout lacks. */
 export function extrasPath(name: string): string {
   return `${paths.partitions}/${partOf(name)}`
 }
@@ -40,7 +41,7 @@ export function* partitionZnodes(name: string, partition: PartitionImage, contro
   yield [`${extrasPath(name)}/${partition.partition}`, extrasText(partition)]
 }
 
-/** TopicPartitionStateZNode version 1. `controller_epoch`: of the controller that wrote it. */
+/** TopicPartitionStateZNode version 1. `controller_epoch` is the epoch of the controller that writes it. */
 function stateText(partition: PartitionImage, controllerEpoch: Epoch): string {
   return JSON.stringify({
     controller_epoch: controllerEpoch,
@@ -112,6 +113,6 @@ function partitionRecord(tree: ZnodeTree, name: string, topicId: Uuid, index: st
 
 function textAt(tree: ZnodeTree, path: string): string {
   const text = tree.get(path)
-  if (text === undefined) throw new ZnodeError(path, 'is not there')
+  if (text === undefined) throw new ZnodeError(path, 'is missing')
   return text
 }

@@ -9,8 +9,8 @@ import { entityOf, entityPart, partOf, paths } from './paths.ts'
 import type { ZnodePlan, ZnodeTree } from './znode-tree.ts'
 
 /**
- * Quotas and SCRAM credentials, which Kafka keeps together: `/config/users/<u>`, `/config/users/<u>/clients/<c>`, `/config/clients/<c>`,
- * `/config/ips/<ip>`. What has no place there (another combination of entities, a mechanism that Kafka has not) is below `/odradek`.
+ * Quotas and SCRAM credentials, which Kafka stores together in `/config/users/<u>`, `/config/users/<u>/clients/<c>`, `/config/clients/<c>`
+ * and `/config/ips/<ip>`. Other entity combinations and unknown mechanisms go under `/odradek`.
  */
 const roots = [paths.users, paths.clients, paths.ips, paths.otherQuotas, paths.otherScram] as const
 
@@ -51,7 +51,7 @@ function znodesOf(image: ClusterImage): ReadonlyMap<string, string> {
   return withParents(configs, others)
 }
 
-/** A user that only has something with a client has a configuration of its own, an empty one, as with Kafka. */
+/** As in Kafka, a user that has only per-client quotas gets an empty configuration of its own. */
 function withParents(configs: ReadonlyMap<string, ReadonlyMap<string, string>>, others: Map<string, string>): ReadonlyMap<string, string> {
   for (const [path, values] of configs) {
     others.set(path, configText(values))
@@ -63,7 +63,7 @@ function withParents(configs: ReadonlyMap<string, ReadonlyMap<string, string>>, 
   return others
 }
 
-/** Null: Kafka's layout has no place for it. */
+/** Returns null if Kafka's layout has no path for the entity. */
 function entityPath(entity: QuotaEntity): string | null {
   const names = new Map(entity.map((it) => [it.entityType, it.entityName]))
   if (names.size !== entity.length) return null
@@ -77,7 +77,7 @@ function entityPath(entity: QuotaEntity): string | null {
   return ip === undefined ? null : `${paths.ips}/${entityPart(ip)}`
 }
 
-/** As Java reads a double: NaN and Infinity are words. */
+/** Formats a double so that Java can parse it, including NaN, Infinity and -0.0. */
 function numberText(value: number): string {
   return Object.is(value, -0) ? '-0.0' : String(value)
 }
@@ -142,7 +142,7 @@ function credentialRecord(path: string, name: string, mechanism: number, text: s
   const parts = new Map(text.split(',').map((it) => [it.slice(0, it.indexOf('=')), it.slice(it.indexOf('=') + 1)]))
   const part = (key: string): string => {
     const value = parts.get(key)
-    if (value === undefined) throw new ZnodeError(path, `a SCRAM credential without ${key}`)
+    if (value === undefined) throw new ZnodeError(path, `the SCRAM credential has no ${key}`)
     return value
   }
   return recordAt(path, 'userScramCredential', {
@@ -157,7 +157,7 @@ function credentialRecord(path: string, name: string, mechanism: number, text: s
 
 function* otherQuotaRecords(tree: ZnodeTree, path: string): Iterable<MetadataRecord> {
   const found = parseObject(path, tree.get(path) ?? '')
-  if (!Array.isArray(found['entity'])) throw new ZnodeError(path, 'no entity')
+  if (!Array.isArray(found['entity'])) throw new ZnodeError(path, "'entity' must be a list")
   const entity = found['entity'].map((it: unknown) => objectOf(path, it)) as unknown as QuotaEntity
   for (const [key, value] of textsIn(path, found, 'quotas')) {
     yield recordAt(path, 'clientQuota', { entity, key, value: Number(value), remove: false })

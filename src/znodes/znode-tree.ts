@@ -1,7 +1,7 @@
-/** A path and what stands there; '' for a znode that is only a parent. */
+/** A znode's path and content. The content is '' for a znode that is only a parent. */
 export type Znode = readonly [path: string, text: string]
 
-/** What a znode is to be: there with this text, or (null) not there. */
+/** A znode's new content, or null to delete it. */
 export interface ZnodeChange {
   readonly path: string
   readonly text: string | null
@@ -24,7 +24,7 @@ export function lastPartOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-/** Znodes in memory. A child may be there before its parent, so that they can be put in any order. */
+/** An in-memory tree of znodes. A child may exist before its parent, so znodes can be added in any order. */
 export class ZnodeTree {
   private readonly texts = new Map<string, string>()
   private readonly children = new Map<string, Set<string>>()
@@ -49,12 +49,12 @@ export class ZnodeTree {
     return this.texts.entries()
   }
 
-  /** Last parts of the paths right below, sorted. */
+  /** The sorted names of the direct children. */
   namesBelow(path: string): readonly string[] {
     return [...(this.children.get(path) ?? [])].sort()
   }
 
-  /** Every path below, without `path`. */
+  /** The paths of all descendants. */
   *below(path: string): Iterable<string> {
     for (const name of this.children.get(path) ?? []) {
       const child = `${path}/${name}`
@@ -87,7 +87,7 @@ export class ZnodeTree {
   }
 }
 
-/** Gathers what is to be different, then says it in an order that ZooKeeper takes: what goes from the leaves up, what comes from the root down. */
+/** Collects changes, then orders them as ZooKeeper requires: deletes from the leaves up, creates from the root down. */
 export class ZnodePlan {
   private readonly tree: ZnodeTree
   private readonly wanted = new Map<string, string | null>()
@@ -104,19 +104,19 @@ export class ZnodePlan {
     this.wanted.set(path, null)
   }
 
-  /** `path` and all below go, but for what is put later. */
+  /** Removes `path` and its descendants. A later `put` overrides the removal. */
   removeAll(path: string): void {
     for (const each of this.tree.below(path)) this.remove(each)
     this.remove(path)
   }
 
-  /** Below `root` these are to be there, and nothing else. */
+  /** Replaces all descendants of `root` with these znodes. */
   replaceBelow(root: string, znodes: Iterable<Znode>): void {
     for (const each of this.tree.below(root)) this.remove(each)
     for (const [path, text] of znodes) this.put(path, text)
   }
 
-  /** Carried out in the tree. */
+  /** Applies the changes to the tree, and returns them in order. */
   finish(): readonly ZnodeChange[] {
     for (const [path, text] of [...this.wanted]) if (text !== null) this.makeParents(path)
     const changes = [...this.wanted]

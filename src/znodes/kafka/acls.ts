@@ -8,14 +8,14 @@ import { LITERAL, operationNames, permissionNames, PREFIXED, resourceNames } fro
 import type { ZnodeTree } from '../znode-tree.ts'
 
 /**
- * Entries of access control (ResourceZNode, AclEntry). Each gets an id, as they have since KRaft: the same on every node that reads them. One that cannot
- * be read throws: what it forbids must not become allowed by being passed over. @throws ZnodeError
+ * Reads the ACLs (ResourceZNode, AclEntry). Each gets the id that KRaft requires, and the ids are the same on every node. An unreadable
+ * entry throws, because skipping it could allow what it denies. @throws ZnodeError
  */
 export function* aclRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   let count = 0
   for (const { path, resourceType, resourceName, patternType } of resourcesIn(tree)) {
     const acls = parseObject(path, tree.get(path) ?? '')['acls']
-    if (!Array.isArray(acls)) throw new ZnodeError(path, 'no list of entries')
+    if (!Array.isArray(acls)) throw new ZnodeError(path, "'acls' must be a list")
     for (const it of acls) {
       const acl = objectOf(path, it)
       const named = (names: ReadonlyMap<number, string>, key: string): number => idOf(path, names, stringIn(path, acl, key))
@@ -47,7 +47,7 @@ function* resourcesIn(tree: ZnodeTree) {
   }
 }
 
-/** Kafka takes the names in any case. */
+/** Kafka treats these names as case-insensitive. */
 function idOf(path: string, names: ReadonlyMap<number, string>, text: string): number {
   const found = [...names].find(([, name]) => name.toLowerCase() === text.toLowerCase())
   if (found === undefined) throw new ZnodeError(path, `'${text}' is not known`)

@@ -8,7 +8,7 @@ import { kafkaCluster } from './cluster.ts'
 
 const topicId = 'K_VSYPKOQAympi1XaN4tKQ'
 
-/** As Kafka 3.9 wrote it. */
+/** Znodes as written by Kafka 3.9. */
 const znodes: readonly (readonly [string, string])[] = [
   [
     '/brokers/topics/orders',
@@ -40,7 +40,7 @@ function messages(records: readonly MetadataRecord[], type: RecordType): readonl
   return records.filter((it) => it.type === type).map((it) => it.message)
 }
 
-test('partitions keep who has everything, have no leader, and go on above their leader epochs', () => {
+test('partitions keep their ISR, have no leader, and get a higher leader epoch', () => {
   const partitions = read().records.flatMap((it) => (it.type === 'partition' ? [it.message] : []))
   assert.deepEqual(
     partitions.map((it) => [it.topicId, it.partitionId, it.replicas, it.isr, it.addingReplicas, it.leader, it.leaderEpoch]),
@@ -51,7 +51,7 @@ test('partitions keep who has everything, have no leader, and go on above their 
   )
 })
 
-test('who has replicas is registered and stopped, and no producer id is given out twice', () => {
+test('brokers with replicas are registered as fenced, and no producer id is reused', () => {
   const { records } = read()
   const brokers = records.flatMap((it) => (it.type === 'registerBroker' ? [it.message] : []))
   assert.deepEqual(
@@ -65,7 +65,7 @@ test('who has replicas is registered and stopped, and no producer id is given ou
   )
 })
 
-test('what KRaft cannot hold is named, all else is carried over', () => {
+test('metadata that KRaft cannot hold is reported, and the rest is migrated', () => {
   const { records, leftOut, obstacles } = read()
   assert.deepEqual(obstacles, [])
   assert.deepEqual(
@@ -74,9 +74,9 @@ test('what KRaft cannot hold is named, all else is carried over', () => {
   )
   assert.deepEqual(leftOut, [
     'retention.ms of topic gone: there is no such topic',
-    'message.format.version of topic orders: is gone since Kafka 4.0',
+    'message.format.version of topic orders: was removed in Kafka 4.0',
     'listener.name.internal.ssl.key.password of all brokers: is encrypted with password.encoder.secret; set it again',
-    '1 delegation tokens: ask for new ones',
+    '1 delegation tokens: create new ones',
   ])
   assert.equal(messages(records, 'clientQuota').length, 1)
   assert.deepEqual(
@@ -90,7 +90,7 @@ test('what KRaft cannot hold is named, all else is carried over', () => {
   )
 })
 
-test('an entry of access control that cannot be read is no reason to go on without it', () => {
+test('an unreadable ACL fails the migration', () => {
   const entry = '{"principal":"User:c","permissionType":"Deny","operation":"Fly","host":"*"}'
   assert.throws(() => read([['/kafka-acl/Topic/t', `{"version":1,"acls":[${entry}]}`]]), {
     name: 'ZnodeError',
@@ -98,7 +98,7 @@ test('an entry of access control that cannot be read is no reason to go on witho
   })
 })
 
-test('what has to be ended first is an obstacle, with what to do', () => {
+test('unfinished operations block the migration, and each names its remedy', () => {
   const { obstacles } = read([
     ['/admin/delete_topics/orders', ''],
     ['/brokers/topics/old', '{"version":1,"partitions":{"0":[1]}}'],
@@ -110,13 +110,13 @@ test('what has to be ended first is an obstacle, with what to do', () => {
   assert.match(obstacles.join('\n'), /own migration to KRaft has begun/)
 })
 
-test('every node makes the same records, in the same order, whatever the order in which it has read', () => {
+test('the records and their order do not depend on the order in which the znodes were read', () => {
   const bytes = (records: readonly MetadataRecord[]) => Buffer.concat(records.map(encodeRecord))
   const otherWay = kafkaCluster(new ZnodeTree([...znodes].reverse()))
   assert.deepEqual(bytes(otherWay.records), bytes(read().records))
 })
 
-test('the records can be carried back into znodes', () => {
+test('the records can be written back to znodes', () => {
   const image = new ImageInZnodes(new ZnodeTree())
   image.apply(read().records, 1)
   const texts = new Map(image.znodes)

@@ -16,7 +16,7 @@ import { topicRecords } from './topics.ts'
 const tokensPath = '/delegation_token/tokens'
 const kraftMigrationPath = '/migration'
 
-/** All of a Kafka cluster that is looked at. */
+/** The znodes of a Kafka cluster that the migration reads. */
 export const kafkaRoots: readonly string[] = [
   paths.topics,
   paths.topicConfigs,
@@ -33,12 +33,12 @@ export const kafkaRoots: readonly string[] = [
   kraftMigrationPath,
 ]
 
-/** The epoch under which brokers are registered that have not been started yet: no controller gives it out, as its own first record comes before. */
+/** The broker epoch of a migrated broker that has not started yet. No controller assigns it, because offset 0 is never a registration. */
 export const MIGRATED_BROKER_EPOCH = 0
 
 /**
- * What a stopped cluster of Kafka becomes. Equal znodes give equal records in equal order, on every node: nothing else may have a part in it.
- * @throws ZnodeError for what cannot be read
+ * Converts a stopped Kafka cluster to metadata records. The records and their order depend only on the znodes, so every node computes the
+ * same. @throws ZnodeError if a znode is unreadable
  */
 export function kafkaCluster(tree: ZnodeTree): Findings & { readonly records: readonly MetadataRecord[] } {
   const found: Findings = { obstacles: [], leftOut: [] }
@@ -55,14 +55,19 @@ export function kafkaCluster(tree: ZnodeTree): Findings & { readonly records: re
   return { ...found, records: [...image.toRecords()] }
 }
 
-/** As a new cluster begins, but without eligible leader replicas: they need a `min.insync.replicas` in the metadata, which here each broker's file has. */
+/**
+ * The feature levels of a new cluster, without eligible leader replicas. That feature needs `min.insync.replicas` in the metadata, but here
+ * it is in each broker's properties file.
+ */
 function featureRecords(): readonly MetadataRecord[] {
   return initialLevels(METADATA_VERSION_LATEST)
     .filter((it) => it.name !== ELR_VERSION)
     .map((it) => newRecord('featureLevel', METADATA_VERSION_LATEST, it))
 }
 
-/** Everyone who has a replica is known, and stopped: who comes back and names this epoch is one who has lost nothing since. */
+/**
+ * Registers every broker that has a replica as fenced. A broker that later reports this epoch as its previous one has lost no data since.
+ */
 function brokerRecords(topics: readonly MetadataRecord[]): readonly MetadataRecord[] {
   const ids = new Set(topics.flatMap((it) => (it.type === 'partition' ? it.message.replicas : [])))
   return [...ids]
@@ -82,14 +87,14 @@ function brokerRecords(topics: readonly MetadataRecord[]): readonly MetadataReco
     )
 }
 
-/** Of no process, and of no lineage (`incarnationAfter`) that could go on from it. */
+/** An incarnation id that belongs to no process, and that no later incarnation (`incarnationAfter`) can derive from. */
 function incarnationOf(broker: NodeId): Uuid {
   const bytes = Buffer.alloc(16, 'migrated', 'latin1')
   bytes.writeUInt32BE(broker, bytes.length - 4)
   return bytes.toString('base64url')
 }
 
-/** ProducerIdBlockZNode: what is in the block was given out, or may have been. */
+/** ProducerIdBlockZNode. Every id in the block may have been assigned. */
 function* producerIdRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   const text = tree.get(paths.producerIdBlock)
   if (text === undefined || text === '') return
@@ -103,13 +108,13 @@ function* producerIdRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
 
 function lookAtTheRest(tree: ZnodeTree, found: Findings): void {
   const tokens = tree.namesBelow(tokensPath).length
-  if (tokens > 0) found.leftOut.push(`${tokens} delegation tokens: ask for new ones`)
+  if (tokens > 0) found.leftOut.push(`${tokens} delegation tokens: create new ones`)
   const features = tree.get(paths.feature) ?? ''
   if (features !== '') {
     for (const name of Object.keys(objectOf(paths.feature, parseObject(paths.feature, features)['features'] ?? {})))
-      found.leftOut.push(`feature ${name}: the levels of a new cluster are taken`)
+      found.leftOut.push(`feature ${name}: the default level of a new cluster is used`)
   }
   const migration = tree.get(kraftMigrationPath) ?? ''
   if (migration !== '' && numberIn(kraftMigrationPath, parseObject(kraftMigrationPath, migration), 'kraft_controller_id') >= 0)
-    found.obstacles.push("Kafka's own migration to KRaft has begun. End it, or call it off, with Kafka.")
+    found.obstacles.push("Kafka's own migration to KRaft has begun. Finish it or roll it back with Kafka.")
 }

@@ -7,7 +7,10 @@ import { paths } from '../paths.ts'
 import type { ZnodeTree } from '../znode-tree.ts'
 import type { Findings } from './findings.ts'
 
-/** What was set for topics and brokers, but for what Kafka 4 has not, and passwords, which nobody can read without their key. @throws ZnodeError */
+/**
+ * Reads topic and broker configurations. Skips keys that Kafka 4 removed, and passwords, which are unreadable without their secret. @throws
+ * ZnodeError
+ */
 export function* knownConfigRecords(tree: ZnodeTree, found: Findings): Iterable<MetadataRecord> {
   for (const record of configRecords(tree)) {
     if (record.type !== 'config') continue
@@ -25,11 +28,11 @@ function ownerOf(type: number, name: string): string {
 
 function topicProblem(tree: ZnodeTree, topic: string, name: string): string | null {
   if (!tree.has(`${paths.topics}/${topic}`)) return 'there is no such topic'
-  return topicConfigs.has(name) ? null : 'is gone since Kafka 4.0'
+  return topicConfigs.has(name) ? null : 'was removed in Kafka 4.0'
 }
 
 function brokerProblem(name: string): string | null {
   const key = brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name) ?? brokerConfigs.get(listenerOverride(name)?.name ?? '')
-  if (key === undefined) return 'is gone since Kafka 4.0'
+  if (key === undefined) return 'was removed in Kafka 4.0'
   return key.type === 'password' ? 'is encrypted with password.encoder.secret; set it again' : null
 }

@@ -1,7 +1,7 @@
-/** What a reader of znodes has to say besides records, one sentence each. */
+/** Problems found while reading a Kafka cluster, one sentence each. */
 export interface Findings {
-  /** Nothing may be carried over before this is put right; says how. */
+  /** Problems that block the migration, each with its remedy. */
   readonly obstacles: string[]
-  /** Kafka has it, the metadata log has no place for it: it is not carried over. */
+  /** Metadata that is not migrated, because the metadata log cannot hold it. */
   readonly leftOut: string[]
 }

@@ -8,17 +8,18 @@ import { paths } from '../paths.ts'
 import type { ZnodeTree } from '../znode-tree.ts'
 import type { Findings } from './findings.ts'
 
-/** The cluster is stopped, so no partition has a leader: who has everything says the ISR. The epochs go on above those that were. @throws ZnodeError */
+/**
+ * Reads the topics. The cluster is stopped, so partitions get no leader; they keep their ISR, and their leader epoch is incremented.
+ * @throws ZnodeError
+ */
 export function* topicRecords(tree: ZnodeTree, found: Findings): Iterable<MetadataRecord> {
   for (const name of tree.namesBelow(paths.topics)) {
     const path = `${paths.topics}/${name}`
     const topic = parseObject(path, tree.get(path) ?? '')
     if (tree.has(`/admin/delete_topics/${name}`)) {
-      found.obstacles.push(`Topic ${name} is being deleted. Start the brokers again until it is gone.`)
+      found.obstacles.push(`Topic ${name} is being deleted. Run the brokers until the deletion finishes.`)
     } else if (topic['topic_id'] === undefined) {
-      found.obstacles.push(
-        `Topic ${name} has no id. Start the brokers with inter.broker.protocol.version=2.8 or later, which gives it one.`,
-      )
+      found.obstacles.push(`Topic ${name} has no id. Start the brokers with inter.broker.protocol.version=2.8 or later, which assigns one.`)
     } else yield* recordsOfTopic(tree, name, path, topic)
   }
 }
@@ -49,7 +50,7 @@ function partitionRecord(tree: ZnodeTree, path: string, topic: JsonObject, topic
   })
 }
 
-/** A partition that no controller has come to yet has no state, and nothing in it. */
+/** A partition that no controller has initialized has no state znode and no records. */
 function stateOf(tree: ZnodeTree, path: string, replicas: readonly NodeId[]) {
   const text = tree.get(path)
   if (text === undefined) return { isr: replicas, leaderEpoch: 0, leaderRecoveryState: 0 }
