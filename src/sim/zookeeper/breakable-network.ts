@@ -2,11 +2,11 @@ import { copyBytes } from '../../base/borrowed.ts'
 import { type Connection, type ConnectionEvents, type Listener, type Network, NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
-/** A network whose dialled connections can be broken from here: for one client, over any network, simulated or real. */
+/** Wraps one client's network, simulated or real, so that a test can break its outgoing connections. */
 export class BreakableNetwork implements Network {
   private readonly network: Network
   private readonly open = new Set<BreakableConnection>()
-  /** Where connections are refused, by port. */
+  /** The ports that refuse connections. */
   readonly refused = new Set<number>()
   private isSilent = false
   dials = 0
@@ -26,32 +26,32 @@ export class BreakableNetwork implements Network {
   }
 
   listen(): Promise<Listener> {
-    return Promise.reject(new NetworkError('EACCES', 'nobody listens here'))
+    return Promise.reject(new NetworkError('EACCES', 'this network does not support listening'))
   }
 
-  /** The port at the other end of what is connected now; 0 for nothing. */
+  /** The remote port of the current connection; 0 if there is none. */
   get connectedTo(): number {
     return [...this.open].find((it) => !it.isDeaf)?.remotePort ?? 0
   }
 
-  /** All connections end, as if reset. */
+  /** Resets all connections. */
   drop(): void {
     for (const it of this.open) it.breakNow()
   }
 
-  /** Nothing comes through in either direction, and nobody is told; new connections come about and are as silent. */
+  /** Silently blocks traffic in both directions. New connections succeed but are blocked too. */
   silence(): void {
     this.isSilent = true
     for (const it of this.open) it.isSilent = true
   }
 
-  /** What was written on connections that still are there goes out; new ones are as they should be. */
+  /** Unblocks all connections, and delivers the bytes that were held back. */
   mend(): void {
     this.isSilent = false
     for (const it of this.open) it.release()
   }
 
-  /** What is connected now says nothing more until `mend`, even when it was given up meanwhile; new connections live. */
+  /** Blocks the current connections until `heal`, and keeps them open even if the client destroys them. New connections work. */
   hold(): void {
     for (const it of this.open) {
       it.isSilent = true
@@ -63,7 +63,7 @@ export class BreakableNetwork implements Network {
 class BreakableConnection implements Connection {
   isSilent = false
   outlivesItsUser = false
-  /** Its user has given it up. */
+  /** The client has destroyed this connection. */
   isDeaf = false
   private readonly connection: Connection
   private readonly onGone: () => void

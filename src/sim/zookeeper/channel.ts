@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
-/** How soon TCP tries again. */
+/** The simulated TCP retransmission interval. */
 const retryMs: Millis = 20
 
-/** One way between two servers of the ensemble: in order, and what cannot come through now waits, until the channel is closed. */
+/** A one-way, ordered channel between two servers. Messages wait while the network is blocked, until the channel is closed. */
 export class Channel {
   private readonly clock: Clock
   private readonly isOpen: () => boolean
@@ -13,7 +13,7 @@ export class Channel {
   private isWaiting = false
   private isClosed = false
 
-  /** `isOpen`: whether something comes through now. */
+  /** `isOpen` returns whether the network currently lets messages through. */
   constructor(clock: Clock, isOpen: () => boolean) {
     this.clock = clock
     this.isOpen = isOpen

@@ -7,7 +7,7 @@ import type { ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
 import { type Identity, may, settledAcl } from './rights.ts'
 import { type Effect, type Leaf, parentOf, type Tree } from './tree.ts'
 
-/** Of whom, and when. */
+/** The session, credentials and time of a request. */
 export interface Asker {
   readonly session: bigint
   readonly identities: readonly Identity[]
@@ -18,12 +18,12 @@ export interface Asker {
 
 export interface Decision {
   readonly effects: readonly Effect[]
-  /** 0, or the number of the error; then nothing is done, and there is an answer for a multi only. */
+  /** 0 or an error number. On an error nothing changes, and only a multi has a response. */
   readonly error: number
   readonly answer: Answer | null
 }
 
-/** Thrown and caught in here. */
+/** Never leaves this module. */
 class Refusal extends Error {
   readonly code: ZooKeeperErrorCode
   constructor(code: ZooKeeperErrorCode) {
@@ -32,7 +32,7 @@ class Refusal extends Error {
   }
 }
 
-/** What the leader makes of one operation, carried out on its tree (org.apache.zookeeper.server.PrepRequestProcessor). */
+/** Validates one operation and applies it to the leader's tree (org.apache.zookeeper.server.PrepRequestProcessor). */
 export function decideOne(tree: Tree, operation: Operation, asker: Asker): Decision {
   const effects: Effect[] = []
   try {
@@ -43,7 +43,7 @@ export function decideOne(tree: Tree, operation: Operation, asker: Asker): Decis
   }
 }
 
-/** All or nothing. */
+/** Applies a multi atomically. */
 export function decideAll(tree: Tree, operations: readonly Operation[], asker: Asker): Decision {
   const results: MultiResult[] = []
   const effects: Effect[] = []
@@ -69,7 +69,7 @@ export function decideAll(tree: Tree, operations: readonly Operation[], asker: A
   return { effects: [], error: 0, answer: { op: 'multi', results: failed } }
 }
 
-/** In a multi a create tells no stat, also when it was asked for. */
+/** A create in a multi returns no stat, even if one was requested. */
 function resultOf(answer: Answer): OperationResult {
   if (answer.op === 'create') return { ...answer, stat: null }
   if (answer.op === 'set' || answer.op === 'delete' || answer.op === 'check') return answer

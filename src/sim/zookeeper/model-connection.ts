@@ -12,22 +12,22 @@ import type { Origin, Transaction } from './transaction.ts'
 import type { Told, Tree } from './tree.ts'
 import { ConnectionWatches } from './watches.ts'
 
-/** What a connection asks of the server that it is at. */
+/** The server, as its client connections see it. */
 export interface ServerSide {
   readonly settings: ServerSettings
   readonly tree: Tree
   readonly lastZxid: bigint
-  /** Through the leader into the order of all. */
+  /** Forwards a write to the leader, which orders it. */
   propose(origin: Origin, session: bigint, identities: readonly Identity[], request: Request): void
   createSession(origin: Origin, timeoutMs: number): void
-  /** Asks the leader whether it has this session, which is here from now on. Its timeout; 0 when it has not. */
+  /** Asks the leader to move the session to this server. `done` receives its timeout, or 0 if the session does not exist. */
   revalidate(session: bigint, password: Buffer, done: (timeoutMs: number) => void): void
-  /** `done` when all is carried out here that the leader had committed when it heard of this. */
+  /** Calls `done` once this server has applied everything that the leader had committed when it received the sync. */
   sync(done: () => void): void
   onHeard(session: bigint): void
   passwordOf(session: bigint): Buffer
   grant(timeoutMs: number): number
-  /** Ends the connections on which this session has been here until now (ZooKeeperServer.processConnectRequest). */
+  /** Closes this session's previous connections to this server (ZooKeeperServer.processConnectRequest). */
   displace(session: bigint): void
   forget(connection: ModelConnection): void
 }
@@ -41,7 +41,7 @@ interface Pending {
 /** Above any `jute.maxbuffer`, which is checked for each frame. */
 const frameBytesMax = 64 * 1024 * 1024
 
-/** A client's connection at a server of the model: requests are answered in their order, those that only read when all before them are answered. */
+/** A client's connection to a model server. Responses are sent in request order, and a read waits for all earlier requests. */
 export class ModelConnection implements Origin {
   readonly server: ServerSide
   private readonly connection: Connection
@@ -59,7 +59,7 @@ export class ModelConnection implements Origin {
     connection.start({ onData: (bytes) => this.onData(bytes), onDrain: () => {}, onClose: () => this.onClose() })
   }
 
-  /** The server ends it. */
+  /** Closes the connection from the server's side. */
   drop(): void {
     this.connection.destroy()
     this.onClose()
@@ -73,7 +73,7 @@ export class ModelConnection implements Origin {
     this.answer()
   }
 
-  /** The session is closed: this ends once it is said. */
+  /** Sends the remaining responses, then closes the connection. */
   onSessionClosed(): void {
     this.answer()
     if (this.state === 'closed') return
@@ -185,7 +185,7 @@ export class ModelConnection implements Origin {
     this.identities = [...this.identities, identity]
   }
 
-  /** All that can be answered now. */
+  /** Sends all responses that are ready. */
   private answer(): void {
     for (let next = this.pending[0]; next !== undefined && this.state === 'open'; next = this.pending[0]) {
       if (next.done === null && (isOrdered(next.request) || next.request.op === 'sync')) return
@@ -236,7 +236,7 @@ function isPersistentWatch({ op }: Request): boolean {
   return op === 'addWatch' || op === 'setWatches'
 }
 
-/** Has a place in the order of all. */
+/** Whether the request becomes a transaction, which the leader orders. */
 function isOrdered({ op }: Request): boolean {
   return op === 'create' || op === 'set' || op === 'delete' || op === 'check' || op === 'multi' || op === 'closeSession'
 }

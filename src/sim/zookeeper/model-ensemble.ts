@@ -16,20 +16,20 @@ import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
 
 export interface ModelOptions {
-  /** The ensemble's servers are at `name-1`, `name-2`, … of the network, and listen on hosts of these names; `zk` when left out. */
+  /** The servers' places on the network and their host names are `name-1`, `name-2`, and so on. Defaults to `zk`. */
   readonly name?: string
   readonly size?: number
-  /** `tickTime`: sessions have from 2 to 20 of it, and are expired at a whole one. 500 when left out. */
+  /** `tickTime`. Session timeouts range from 2 to 20 ticks, and sessions expire at tick boundaries. Defaults to 500. */
   readonly tickMs?: Millis
-  /** A server that does not hear of its leader for so long drops its clients, and so does a leader without a majority; two ticks when left out. */
+  /** A follower without its leader, or a leader without a majority, drops its clients after this time. Defaults to two ticks. */
   readonly syncLimitMs?: Millis
-  /** At least so long nobody leads when a leader was lost; 100 when left out. */
+  /** The minimum duration of an election. Defaults to 100. */
   readonly electionMs?: Millis
-  /** A follower is up to so much behind, by chance for each transaction; 5 when left out. */
+  /** The maximum random delay with which a follower applies a transaction. Defaults to 5. */
   readonly lagMsMax?: Millis
   readonly seed?: number
   readonly settings?: Partial<ServerSettings>
-  /** Told of each transaction when it is committed, in their order. */
+  /** Called for each transaction, in commit order. */
   readonly onCommitted?: (transaction: Transaction) => void
 }
 
@@ -41,7 +41,7 @@ interface Proposal {
   readonly identities: readonly Identity[]
   readonly request: Request | null
   readonly origin: Origin | null
-  /** The servers that have it on their disks although it is not committed: it may outlive its leader. */
+  /** The servers that have logged this uncommitted proposal. It survives a leader change if the next leader is one of them. */
   readonly heldBy: ReadonlySet<number>
 }
 
@@ -49,16 +49,18 @@ const firstPort = 2181
 const wayMs: Millis = 0.5
 
 /**
- * A model of a ZooKeeper ensemble that speaks its bytes on a simulated network. One order of transactions, which a majority of servers that the leader
- * reaches has on disk; each server carries it out on its own nodes, in order and late. The leader decides, expires sessions by its clock and is
- * replaced when it has died, is cut off or paused; what it had proposed and not committed lives on if the next one has it. Messages between servers
- * are not bytes, but pass only where the network lets them. Same seed, same course.
+ * A model of a ZooKeeper ensemble that serves the real client protocol on a simulated network.
+ *
+ * There is one transaction log. A transaction commits when the leader reaches a majority, and each server applies it to its own tree, in
+ * order and with a delay. The leader validates writes and expires sessions. It is replaced when it is killed, partitioned or paused, and
+ * its uncommitted proposals survive if the next leader has them. Messages between servers are function calls that respect network
+ * partitions. A run is deterministic for a given seed.
  */
 export class ModelEnsemble implements Leading {
   readonly members: readonly ModelMember[]
   readonly order: Transaction[] = []
   readonly settings: ServerSettings
-  /** `ModelOptions.lagMsMax`, which may change. */
+  /** Starts as `ModelOptions.lagMsMax`; a test may change it. */
   lagMsMax: Millis
   private readonly clock: Clock
   private readonly network: MemoryNetwork
@@ -66,7 +68,7 @@ export class ModelEnsemble implements Leading {
   private readonly prng: Prng
   private readonly tickMs: Millis
   private readonly sessions: ModelSessions
-  /** With all that is committed. */
+  /** The tree with all committed transactions applied. */
   private readonly decided = new Tree([worldAll])
   private leadingAt = -1
   private epoch = 0
@@ -95,17 +97,17 @@ export class ModelEnsemble implements Leading {
     return this.members.map(({ where }) => `${where.host}:${where.port}`).join(',')
   }
 
-  /** Where its servers stand on the network. */
+  /** The servers' places on the simulated network. */
   get places(): readonly string[] {
     return this.members.map(({ where }) => where.place)
   }
 
-  /** The place of the server that leads and serves; -1 when none does. */
+  /** The index of the serving leader; -1 if there is none. */
   get leader(): number {
     return this.leadingAt
   }
 
-  /** What is committed. */
+  /** The committed znodes. */
   get nodes(): Tree {
     return this.decided
   }
@@ -126,7 +128,7 @@ export class ModelEnsemble implements Leading {
     this.beatSoon(member, member.life)
   }
 
-  /** As `kill -9`; its disk stays. */
+  /** Simulates `kill -9`. The server's disk survives. */
   kill(at: number): void {
     const member = this.member(at)
     if (at === this.leadingAt) this.loseLeader()
@@ -134,7 +136,7 @@ export class ModelEnsemble implements Leading {
     this.network.kill(member.where.host, member.where.port)
   }
 
-  /** As SIGSTOP, and SIGCONT. */
+  /** Simulates SIGSTOP; `resume` simulates SIGCONT. */
   pause(at: number): void {
     const { where } = this.member(at)
     this.member(at).isPaused = true
@@ -147,14 +149,14 @@ export class ModelEnsemble implements Leading {
     this.network.thaw(where.host, where.port)
   }
 
-  /** The server that leads ends a session before its time. Returns whether it did. */
+  /** Makes the leader expire a session early. Returns whether it did. */
   expire(session: bigint): boolean {
     if (this.leadingAt === -1 || !this.sessions.takeOne(session)) return false
     this.hold(this.proposal({ from: -1, kind: 'closeSession', session }))
     return true
   }
 
-  /** Somebody who may do anything deletes a node. Returns whether it was asked for. */
+  /** Deletes a znode as an administrator. Returns false if there is no leader to take the request. */
   remove(path: string): boolean {
     if (this.leadingAt === -1) return false
     this.hold(this.proposal({ from: -1, kind: 'operations', request: { op: 'delete', path, version: -1 } }))
@@ -167,7 +169,7 @@ export class ModelEnsemble implements Leading {
     this.hold(this.proposal({ from: -1, kind: 'operations', request }))
   }
 
-  /** Whether all that are up serve. */
+  /** Whether there is a leader and every running server is serving. */
   get isWhole(): boolean {
     return this.leadingAt !== -1 && this.members.every((it) => it.role === 'down' || (it.isServing && it.epoch === this.epoch))
   }
@@ -237,7 +239,7 @@ export class ModelEnsemble implements Leading {
   private beatOfFollower(member: ModelMember): void {
     const leader = this.members.find((it) => it.role === 'leading' && it.epoch === member.epoch)
     const now = this.clock.mono()
-    // The end of a connection is noticed at once, silence is not.
+    // A closed connection is noticed immediately; silence only after a timeout.
     if (leader === undefined) return member.look(this.clock)
     if (this.reaches(member, leader)) member.heardAt = now
     if (now - member.heardAt > this.syncLimitMs) return member.look(this.clock)
@@ -254,9 +256,9 @@ export class ModelEnsemble implements Leading {
     if (best === member || best.logged === member.logged) this.elect(member, voters)
   }
 
-  /** Whoever has most is elected: a majority has all that was committed, so it has. */
+  /** The server with the longest log wins. A majority has every committed transaction, so the winner has them all. */
   private elect(leader: ModelMember, voters: readonly ModelMember[]): void {
-    assert(leader.logged === this.order.length, 'the elected has all that was committed')
+    assert(leader.logged === this.order.length, 'the new leader has all committed transactions')
     this.loseLeader()
     this.epoch += 1
     this.counter = 0

@@ -9,7 +9,7 @@ import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
 
-/** What a server asks of the one it follows, which may be itself. */
+/** The leader, as a server sees it. The leader uses this interface for its own clients too. */
 export interface Leading {
   readonly settings: ServerSettings
   propose(from: ModelMember, origin: Origin, session: bigint, identities: readonly Identity[], request: Request): void
@@ -27,21 +27,21 @@ export interface MemberPlace {
   readonly port: number
 }
 
-/** One server of the model: its own copy of the nodes, which may lag, and the clients that are connected to it. */
+/** One server of the model, with its own copy of the znodes, which may lag, and its client connections. */
 export class ModelMember implements ServerSide {
   readonly where: MemberPlace
   role: 'down' | 'looking' | 'following' | 'leading' = 'down'
   isPaused = false
-  /** Of the leader that it follows, or is. */
+  /** The epoch in which this server leads or follows. */
   epoch = 0
-  /** Transactions that are on its disk, and that it has carried out. */
+  /** The numbers of transactions that this server has logged and applied. */
   logged = 0
   applied = 0
   lastZxid = 0n
-  /** When its leader was last there; a leader keeps it for its followers. */
+  /** The time of the last contact between this follower and its leader. Both update it. */
   heardAt: Millis = 0
   lookingSince: Millis = 0
-  /** Grows with each death: timers of an earlier life end. */
+  /** Incremented when the server is killed, which cancels its earlier timers. */
   life = 0
   /** Includes connections that it closed at once. */
   connectionsAccepted = 0
@@ -54,7 +54,7 @@ export class ModelMember implements ServerSide {
   private listener: Listener | null = null
   private readonly delay: () => Millis
 
-  /** `delay`: of a message to or from the leader. */
+  /** `delay` returns the latency of a message to or from the leader. */
   constructor(where: MemberPlace, leading: Leading, delay: () => Millis) {
     this.where = where
     this.leading = leading
@@ -90,7 +90,7 @@ export class ModelMember implements ServerSide {
     this.listener = null
   }
 
-  /** Its leader is lost, or its followers: nobody is served until there is one again. */
+  /** Enters ZooKeeper's LOOKING state after losing the leader or the majority. The server serves no clients until an election completes. */
   look(clock: Clock): void {
     this.stopServing()
     this.role = 'looking'
@@ -106,7 +106,7 @@ export class ModelMember implements ServerSide {
     for (const connection of [...this.connections]) connection.drop()
   }
 
-  /** Carries out what is in the order up to `end`. */
+  /** Applies the transactions up to index `end`. */
   carryOut(order: readonly Transaction[], end: number): void {
     this.logged = Math.max(this.logged, end)
     for (let next = order[this.applied]; next !== undefined && this.applied < end; next = order[this.applied]) {
@@ -127,7 +127,7 @@ export class ModelMember implements ServerSide {
     }
   }
 
-  /** What its clients were heard of since the last time goes to the leader. */
+  /** Reports to the leader the sessions that were active since the last call. */
   relayTouches(): void {
     const sessions = [...this.touched]
     this.touched.clear()

@@ -5,13 +5,13 @@ import { passwordBytes } from '../../zookeeper/wire/handshake.ts'
 interface SessionRecord {
   readonly password: Buffer
   readonly timeoutMs: Millis
-  /** The server where it is; -1 when a new leader has not heard of it yet. */
+  /** The index of the server that the session is connected to; -1 until a new leader learns it. */
   owner: number
   expiresAt: Millis
   isClosing: boolean
 }
 
-/** The sessions, as the leader keeps them (org.apache.zookeeper.server.SessionTrackerImpl). */
+/** The leader's session table (org.apache.zookeeper.server.SessionTrackerImpl). */
 export class ModelSessions {
   private readonly records = new Map<bigint, SessionRecord>()
   private readonly tickMs: Millis
@@ -49,7 +49,7 @@ export class ModelSessions {
     if (record !== undefined && !record.isClosing) record.expiresAt = Math.max(record.expiresAt, this.roundUp(now + record.timeoutMs))
   }
 
-  /** The session is at that server from now on. Its timeout; 0 when there is no such session. */
+  /** Moves the session to server `at`. Returns its timeout, or 0 if there is no such session. */
   move(id: bigint, password: Buffer, at: number, now: Millis): Millis {
     const record = this.records.get(id)
     if (record === undefined || record.isClosing || !record.password.equals(password)) return 0
@@ -58,7 +58,7 @@ export class ModelSessions {
     return record.timeoutMs
   }
 
-  /** Whether a request of this session may come from there. */
+  /** Checks whether a request of this session may come from server `at`. */
   check(id: bigint, at: number): 'ok' | 'sessionExpired' | 'sessionMoved' {
     const record = this.records.get(id)
     if (record === undefined) return 'sessionExpired'
@@ -66,7 +66,7 @@ export class ModelSessions {
     return record.owner === at ? 'ok' : 'sessionMoved'
   }
 
-  /** A new leader gives all of them their time anew, as it does not know when they were last heard of. */
+  /** A new leader restarts every session's timeout, because it does not know when the session was last active. */
   startAnew(now: Millis): void {
     for (const record of this.records.values()) {
       record.owner = -1
@@ -75,14 +75,14 @@ export class ModelSessions {
     }
   }
 
-  /** Those that have to be closed now; each is given once. */
+  /** Returns the sessions that must be closed now, each only once. */
   takeExpired(now: Millis): readonly bigint[] {
     const expired = [...this.records].filter(([, it]) => it.expiresAt <= now && !it.isClosing)
     for (const [, record] of expired) record.isClosing = true
     return expired.map(([id]) => id)
   }
 
-  /** As `takeExpired`, of one whose time is not over. Returns whether there is one to close. */
+  /** Like `takeExpired`, for one session that has not timed out. Returns whether the session must be closed. */
   takeOne(id: bigint): boolean {
     const record = this.records.get(id)
     if (record === undefined || record.isClosing) return false
@@ -90,7 +90,7 @@ export class ModelSessions {
     return true
   }
 
-  /** Expiry is looked at in ticks. */
+  /** Sessions expire only at tick boundaries. */
   private roundUp(time: Millis): Millis {
     return (Math.floor(time / this.tickMs) + 1) * this.tickMs
   }

@@ -22,7 +22,7 @@ export function may(who: readonly Identity[], permission: keyof typeof permissio
   )
 }
 
-/** `auth` stands for whoever asks. Null: the rights cannot be given. */
+/** Replaces the `auth` scheme with the caller's identities. Returns null if the ACL is invalid. */
 export function settledAcl(acl: readonly Acl[], who: readonly Identity[]): readonly Acl[] | null {
   const settled = acl.flatMap((it) => (it.scheme === 'auth' ? who.map((identity) => ({ ...it, ...identity })) : [it]))
   const isGiven = acl.length > 0 && acl.every((it) => it.scheme !== 'auth' || who.length > 0)

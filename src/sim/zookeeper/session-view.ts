@@ -2,13 +2,13 @@ import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
 
 interface Shown<T> {
   value: T
-  /** Nothing was told of it since. */
+  /** No watch event has arrived since this value was read. */
   isClean: boolean
 }
 
 /**
- * What one session was shown of nodes, and told of them by its watch on all of them. An answer that shows something new must have been told of before,
- * and no answer shows something older.
+ * Checks one session's reads against its recursive watch. A read that shows a change must be preceded by a watch event, and no read may
+ * show an older state.
  */
 export class SessionView {
   readonly problems: string[] = []
@@ -31,7 +31,7 @@ export class SessionView {
     const shown = this.nodes.get(path)
     if (shown !== undefined && mzxid < shown.value) this.problems.push(`${this.name}: ${path} went back from ${shown.value} to ${mzxid}`)
     if (shown?.isClean === true && mzxid !== shown.value)
-      this.problems.push(`${this.name}: ${path} changed to ${mzxid}, and nothing was told of it`)
+      this.problems.push(`${this.name}: ${path} changed to ${mzxid} without a watch event`)
     this.nodes.set(path, { value: mzxid, isClean: true })
   }
 
@@ -39,7 +39,7 @@ export class SessionView {
     const value = [...names].sort().join(' ')
     const shown = this.lists.get(path)
     if (shown?.isClean === true && value !== shown.value)
-      this.problems.push(`${this.name}: the children of ${path} went from [${shown.value}] to [${value}], and nothing was told of it`)
+      this.problems.push(`${this.name}: the children of ${path} changed from [${shown.value}] to [${value}] without a watch event`)
     this.lists.set(path, { value, isClean: true })
   }
 }

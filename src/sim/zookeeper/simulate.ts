@@ -14,7 +14,7 @@ export interface Simulated {
   readonly ensemble: Ensemble
 }
 
-/** A model ensemble for trials and for work, with its servers launched. */
+/** Creates a model ensemble for scenarios and workloads, and launches its servers. */
 export function simulatedEnsemble(seed: number, onCommitted: (transaction: Transaction) => void = () => {}): Simulated {
   const prng = new Prng(seed)
   const clock = new ManualClock()
@@ -38,7 +38,7 @@ export function simulatedEnsemble(seed: number, onCommitted: (transaction: Trans
   return { clock, network, model, ensemble }
 }
 
-/** Runs it to its end; time moves on as long as it takes. */
+/** Advances the clock until the promise settles. */
 export async function drive<T>(clock: ManualClock, promise: Promise<T>): Promise<T> {
   const running = { isDone: false }
   const done = (): void => void (running.isDone = true)
@@ -49,11 +49,11 @@ export async function drive<T>(clock: ManualClock, promise: Promise<T>): Promise
 
 export interface SimulatedResult extends WorkResult {
   readonly committed: number
-  /** By how much a session was expired before the client's own clock said that it may be. */
+  /** The largest amount by which a session expired before its client's `expiresAt`. */
   readonly earlyMs: Millis
 }
 
-/** Work under faults of clients' links and of the ensemble, from a seed. */
+/** Runs a seeded workload while client connections and servers fail. */
 export async function simulateZooKeeper(seed: number): Promise<SimulatedResult> {
   let stand: Stand | null = null
   let earlyMs = 0

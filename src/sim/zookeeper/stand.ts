@@ -5,34 +5,34 @@ import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
 import type { SessionState } from '../../zookeeper/zookeeper.ts'
 import { BreakableNetwork } from './breakable-network.ts'
 
-/** An ensemble for trials, the model or a real one. */
+/** An ensemble under test: the model or a real one. */
 export interface Ensemble {
   /** For `zookeeper.connect`. */
   readonly connect: string
   readonly ports: { readonly clock: Clock; readonly entropy: Entropy; readonly network: Network }
-  /** Of sessions of trials; the ensemble grants it. */
+  /** The session timeout that clients request, and that the ensemble grants. */
   readonly sessionTimeoutMs: Millis
   wait(ms: Millis): Promise<void>
-  /** The place of the server that leads; -1 when none does. */
+  /** The index of the leader; -1 if there is none. */
   leader(): Promise<number>
   /** `kill -9`. */
   kill(at: number): Promise<void>
   launch(at: number): void
-  /** Until all that were started serve. */
+  /** Resolves when all launched servers are serving. */
   serve(): Promise<void>
   clientPort(at: number): number
 }
 
-/** A client with all it was told. */
+/** A client with the session states and watch events that it has received. */
 export interface Witness {
   readonly zk: ZooKeeperClient
   readonly network: BreakableNetwork
   readonly states: SessionState[]
-  /** `type path`, in the order in which they came. */
+  /** `type path`, in arrival order. */
   readonly events: string[]
 }
 
-/** What one trial works with: clients below a chroot of its own, all closed at its end. */
+/** The clients of one scenario. They share a separate chroot, and are all closed at the end. */
 export class Stand {
   readonly ensemble: Ensemble
   private readonly chroot: string
@@ -51,7 +51,7 @@ export class Stand {
     return this.ensemble.ports.clock.mono()
   }
 
-  /** A client that has been started. `onEvent` is called as the client tells it. */
+  /** Starts a client. `onEvent` is called for each of its watch events. */
   client(options: Partial<ZooKeeperOptions> = {}, onEvent: (event: WatchEvent) => void = () => {}): Witness {
     const network = new BreakableNetwork(this.ensemble.ports.network)
     const connect = `${this.ensemble.connect}${this.chroot}`
@@ -68,7 +68,7 @@ export class Stand {
     return witness
   }
 
-  /** Every client there was. */
+  /** All clients created so far. */
   get all(): readonly Witness[] {
     return this.witnesses
   }
@@ -77,10 +77,10 @@ export class Stand {
     return this.ensemble.wait(ms)
   }
 
-  /** Until it is so; rejects when it is not in time. */
+  /** Polls until the condition holds. Rejects on timeout. */
   async until(what: string, isSo: () => boolean | Promise<boolean>, timeoutMs: Millis = 30_000): Promise<void> {
     for (const deadline = this.now() + timeoutMs; !(await isSo()); await this.wait(10)) {
-      if (this.now() > deadline) throw new Error(`not within ${timeoutMs} ms: ${what}`)
+      if (this.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`)
     }
   }
 

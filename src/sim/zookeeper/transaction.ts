@@ -2,7 +2,7 @@ import type { Timestamp } from '../../base/units.ts'
 import type { Answer } from '../../zookeeper/wire/answers.ts'
 import type { Effect } from './tree.ts'
 
-/** One place in the order that all servers follow. What was refused has a place too, so that its answer comes in order. */
+/** One entry of the transaction log. A rejected request gets an entry too, so that its response stays in order. */
 export interface Transaction {
   readonly zxid: bigint
   readonly time: Timestamp
@@ -11,7 +11,7 @@ export interface Transaction {
   readonly effects: readonly Effect[]
   readonly error: number
   readonly answer: Answer | null
-  /** Who asked, and waits for it to be carried out where it asked; null for nobody. */
+  /** The connection that waits for its server to apply the transaction; null if there is none. */
   readonly origin: Origin | null
 }
 

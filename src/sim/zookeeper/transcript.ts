@@ -12,7 +12,10 @@ import { type Ensemble, Stand, type Witness } from './stand.ts'
 const names = ['/a', '/b', '/a/c', '/a/d', '/a/c/e', '/b/f', '/', '/a/', 'x'] as const
 const modes: readonly CreateMode[] = ['persistent', 'ephemeral', 'persistentSequential', 'ephemeralSequential']
 
-/** What two clients, of which one has a digest, are answered and told when they do this and that; the same for the same seed where an ensemble is true. */
+/**
+ * Records the responses and watch events of two clients, one with digest credentials, for a random sequence of requests. For a given seed,
+ * the model must produce the same transcript as a real ensemble.
+ */
 export async function transcript(ensemble: Ensemble, seed: number, steps: number): Promise<readonly string[]> {
   const prng = new Prng(seed)
   const stand = new Stand(ensemble, `/transcript-${seed}`)
@@ -23,7 +26,7 @@ export async function transcript(ensemble: Ensemble, seed: number, steps: number
     for (const options of clientOptions) {
       const client = stand.client(options)
       clients.push(client)
-      // One after the other: the first makes the chroot.
+      // Connect sequentially, so that the first client creates the chroot.
       await client.zk.watch('/')
     }
     for (let step = 0; step < steps; step += 1) {
@@ -40,11 +43,11 @@ export async function transcript(ensemble: Ensemble, seed: number, steps: number
   return lines
 }
 
-/** Both have everything that happened. */
+/** Syncs both clients, and appends their watch events to the transcript. */
 async function tellAll(clients: readonly Witness[], lines: string[]): Promise<void> {
   for (const [at, { zk, events }] of clients.entries()) {
     await zk.sync('/')
-    for (const event of events.splice(0)) lines.push(`  ${at} is told: ${event}`)
+    for (const event of events.splice(0)) lines.push(`  ${at} receives: ${event}`)
   }
 }
 
@@ -118,7 +121,7 @@ function errorOf(error: unknown): string {
   return `${error.code} at ${error.path}, ${error.at}`
 }
 
-/** Without what differs from one ensemble to the next: times, ids, the numbers of transactions. */
+/** Omits the values that differ between ensembles: times, session ids and zxids. */
 function statText({ version, cversion, childCount, czxid, mzxid, ephemeralOwner }: ZNodeStat): string {
   return `v${version} c${cversion} n${childCount}${czxid === mzxid ? '' : ' changed'}${ephemeralOwner === 0n ? '' : ' ephemeral'}`
 }

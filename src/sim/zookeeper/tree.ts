@@ -3,7 +3,7 @@ import type { Timestamp } from '../../base/units.ts'
 import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
 import type { Acl, Stat } from '../../zookeeper/wire/records.ts'
 
-/** A node without its children; never changed, only replaced. */
+/** An immutable znode, without its children. */
 export interface Leaf {
   readonly data: Buffer
   readonly acl: readonly Acl[]
@@ -14,17 +14,17 @@ export interface Leaf {
   readonly ctime: Timestamp
   readonly mtime: Timestamp
   readonly version: number
-  /** Children that were ever made; the next sequential one has this number (org.apache.zookeeper.server.DataNode keeps it as its cversion). */
+  /** The number of children ever created, which is also the next sequence number (the cversion in org.apache.zookeeper.server.DataNode). */
   readonly made: number
 }
 
-/** What a transaction does to a tree. */
+/** One change that a transaction applies to a tree. */
 export type Effect =
   | { readonly type: 'create'; readonly path: string; readonly data: Buffer; readonly acl: readonly Acl[]; readonly owner: bigint }
   | { readonly type: 'set'; readonly path: string; readonly data: Buffer }
   | { readonly type: 'delete'; readonly path: string }
 
-/** What a server tells, to whoever may read the node with these rights (since CVE-2024-23944). */
+/** A watch event. Only clients that may read the znode under this ACL receive it (since CVE-2024-23944). */
 export interface Told {
   readonly event: WatchEvent
   readonly acl: readonly Acl[]
@@ -41,7 +41,7 @@ export function parentOf(path: string): string {
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
 
-/** The nodes of one server (org.apache.zookeeper.server.DataTree). */
+/** The znodes of one server (org.apache.zookeeper.server.DataTree). */
 export class Tree {
   private readonly leaves = new Map<string, Leaf>()
   private readonly names = new Map<string, Set<string>>()
@@ -72,14 +72,14 @@ export class Tree {
 
   statOf(path: string): Stat {
     const leaf = this.leaves.get(path)
-    assert(leaf !== undefined, `no node ${path}`)
+    assert(leaf !== undefined, `znode ${path} does not exist`)
     const childCount = this.names.get(path)?.size ?? 0
     const { czxid, mzxid, pzxid, ctime, mtime, version, owner, made } = leaf
     const counts = { cversion: made * 2 - childCount, aversion: 0, dataLength: leaf.data.length, childCount }
     return { czxid, mzxid, pzxid, ctime, mtime, version, ephemeralOwner: owner, ...counts }
   }
 
-  /** Carries out what was decided; gives the events in the order in which watches are told of them. */
+  /** Applies a validated change. Returns its watch events in delivery order. */
   apply(effect: Effect, zxid: bigint, time: Timestamp): readonly Told[] {
     const { path } = effect
     if (effect.type === 'set') {
@@ -101,7 +101,7 @@ export class Tree {
     ]
   }
 
-  /** What `run` does is kept if it says so, and is as if it never was if not. */
+  /** Keeps the changes of `run` if it returns true, and rolls them back otherwise. */
   attempt(run: () => boolean): void {
     const journal: Change[] = []
     this.journal = journal
@@ -112,7 +112,7 @@ export class Tree {
 
   private leafAt(path: string): Leaf {
     const leaf = this.leaves.get(path)
-    assert(leaf !== undefined, `a transaction for ${path}, which is not there`)
+    assert(leaf !== undefined, `a transaction refers to the missing znode ${path}`)
     return leaf
   }
 

@@ -10,7 +10,7 @@ async function servers(stand: Stand): Promise<number[]> {
   return [leader, (leader + 1) % 3]
 }
 
-/** A server dies and comes back, while clients write. */
+/** Kills and restarts servers while a client writes. */
 async function deaths(stand: Stand): Promise<void> {
   const { zk, states } = stand.client()
   await zk.create('/e', none, 'ephemeral')
@@ -43,7 +43,7 @@ async function atLeastOnce(promise: Promise<unknown>): Promise<boolean> {
   )
 }
 
-/** Two of three are gone: nothing is committed, requests wait, and all goes on when they are back. */
+/** With two of three servers down, nothing commits. Requests wait, and complete when the servers return. */
 async function majority(stand: Stand): Promise<void> {
   const { zk, states } = stand.client()
   await zk.create('/n', text('0'), 'persistent')
@@ -85,8 +85,8 @@ async function refusedDials(stand: Stand): Promise<void> {
 }
 
 export const failureTrials: readonly Trial[] = [
-  { name: 'a read after a sync shows all that was written before it', run: syncs },
-  { name: 'servers that refuse are passed over', run: refusedDials },
-  { name: 'the leader and a follower die, one after the other: sessions and data live on', run: deaths },
-  { name: 'without a majority requests wait, and are carried out when it is back', run: majority },
+  { name: 'a read after a sync sees all earlier writes', run: syncs },
+  { name: 'the client skips servers that refuse connections', run: refusedDials },
+  { name: 'sessions and data survive the crash of the leader and then of a follower', run: deaths },
+  { name: 'requests wait while there is no majority, and are executed when it returns', run: majority },
 ]

@@ -159,12 +159,12 @@ async function rights(stand: Stand): Promise<void> {
 }
 
 export const requestTrials: readonly Trial[] = [
-  { name: 'nodes are made, read, changed and deleted', run: nodes },
-  { name: 'what cannot be done is refused with the code that says why', run: refusals },
-  { name: 'sequential nodes are numbered', run: sequences },
-  { name: 'a multi is carried out as one', run: multis },
-  { name: 'a multi that is refused changes nothing, and says which operation it was', run: refusedMultis },
-  { name: 'requests are carried out and settled in the order of asking', run: order },
-  { name: 'large data and long lists pass, what the server would drop is refused', run: sizes },
-  { name: 'with a digest, nodes belong to their user', run: rights },
+  { name: 'znodes are created, read, updated and deleted', run: nodes },
+  { name: 'an invalid request is rejected with the matching error code', run: refusals },
+  { name: 'sequential znodes are numbered', run: sequences },
+  { name: 'a multi is executed atomically', run: multis },
+  { name: 'a rejected multi changes nothing, and identifies the failed operation', run: refusedMultis },
+  { name: 'requests are executed and completed in submission order', run: order },
+  { name: 'large data and long child lists work, and an oversized request is rejected locally', run: sizes },
+  { name: 'with digest credentials, znodes belong to their creator', run: rights },
 ]

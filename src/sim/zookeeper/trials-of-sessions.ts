@@ -65,10 +65,10 @@ async function silence(stand: Stand): Promise<void> {
   network.silence()
   const waiting = zk.get('/e')
   waiting.catch(() => {})
-  await stand.until('the silent link was noticed', () => states.includes('disconnected'))
+  await stand.until('the client notices the silent connection', () => states.includes('disconnected'))
   const took = stand.now() - began
   assert.ok(took <= (zk.sessionTimeoutMs * 2) / 3 + 100, `noticed after ${took} ms of ${zk.sessionTimeoutMs}`)
-  assert.ok(stand.now() < zk.expiresAt, 'the session is still good')
+  assert.ok(stand.now() < zk.expiresAt, 'the session is still valid')
   await rejectsWith('connectionLoss', waiting)
   network.mend()
   assert.equal((await zk.get('/e')).stat.ephemeralOwner, zk.sessionId)
@@ -81,8 +81,8 @@ async function expiry(stand: Stand): Promise<void> {
   await gone.zk.create('/e', none, 'ephemeral')
   gone.network.silence()
   await stand.until('the ephemeral node is gone', () => other.events.includes('deleted /e'))
-  // An ensemble may be early by half a tick, a quarter of the shortest session.
-  assert.ok(stand.now() >= gone.zk.expiresAt - stand.sessionTimeoutMs / 4, 'not before its own clock says so')
+  // An ensemble may expire a session half a tick early, which is a quarter of the shortest session timeout.
+  assert.ok(stand.now() >= gone.zk.expiresAt - stand.sessionTimeoutMs / 4, 'the session does not expire before the client expects it')
   const waiting = gone.zk.get('/e')
   gone.network.mend()
   await rejectsWith('sessionExpired', waiting)
@@ -90,7 +90,7 @@ async function expiry(stand: Stand): Promise<void> {
   assert.equal(gone.states.at(-1), 'expired')
   const dials = gone.network.dials
   await stand.wait(stand.sessionTimeoutMs)
-  assert.equal(gone.network.dials, dials, 'an expired session is left alone')
+  assert.equal(gone.network.dials, dials, 'the client does not reconnect an expired session')
 }
 
 async function moved(stand: Stand, isElsewhere: boolean): Promise<void> {
@@ -110,7 +110,7 @@ async function moved(stand: Stand, isElsewhere: boolean): Promise<void> {
   await stand.wait(stand.sessionTimeoutMs / 4)
   await zk.sync('/')
   const { data, stat } = await zk.get('/a')
-  assert.equal(data.toString(), 'after', 'the write of the lost connection came too late')
+  assert.equal(data.toString(), 'after', 'the write on the lost connection was not executed')
   assert.equal(stat.version, 1)
 }
 
@@ -128,12 +128,18 @@ async function clock(stand: Stand): Promise<void> {
 }
 
 export const sessionTrials: readonly Trial[] = [
-  { name: 'a session lives on over connections that are lost, and over silence of its user', run: keeps },
-  { name: 'what was sent and not answered is a connectionLoss, what waits is carried out', run: waits },
-  { name: 'a session that says goodbye takes its ephemeral nodes with it at once', run: goodbye },
-  { name: 'a link that is silent is given up within two thirds of the timeout', run: silence },
-  { name: 'a session that has expired is told so, and is not used again', run: expiry },
-  { name: 'a write of a lost connection is not carried out after one of the next', run: (stand) => moved(stand, true) },
-  { name: 'nor when the next one is to the same server', run: (stand) => moved(stand, false) },
-  { name: 'the own clock tells how long the session is good for', run: clock },
+  { name: 'a session survives lost connections and idle periods', run: keeps },
+  { name: 'a request in flight fails with connectionLoss, and queued requests are executed after the reconnect', run: waits },
+  { name: 'closing a session deletes its ephemeral znodes immediately', run: goodbye },
+  { name: 'a silent connection is dropped within two thirds of the session timeout', run: silence },
+  { name: 'an expired session is reported and never used again', run: expiry },
+  {
+    name: 'a write on a lost connection is not executed after a write on the next connection to another server',
+    run: (stand) => moved(stand, true),
+  },
+  {
+    name: 'a write on a lost connection is not executed after a write on the next connection to the same server',
+    run: (stand) => moved(stand, false),
+  },
+  { name: 'expiresAt tracks the remaining session time on the local clock', run: clock },
 ]

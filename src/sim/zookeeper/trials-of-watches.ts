@@ -101,9 +101,9 @@ async function afterwards(stand: Stand): Promise<void> {
 }
 
 export const watchTrials: readonly Trial[] = [
-  { name: 'a watch tells of all that happens at a node and below it, and of nothing else', run: below },
-  { name: 'an event comes before the answer that shows it', run: beforeItIsRead },
-  { name: 'a node that is not there yet can be watched', run: ofNothing },
-  { name: 'what was missed without a connection is told on the next one', run: whatWasMissed },
-  { name: 'watches go on after the connection was lost', run: afterwards },
+  { name: 'a watch reports all changes to a znode and its descendants, and no others', run: below },
+  { name: 'a watch event precedes the read that shows its change', run: beforeItIsRead },
+  { name: 'a znode can be watched before it exists', run: ofNothing },
+  { name: 'changes missed while disconnected are reported after the reconnect', run: whatWasMissed },
+  { name: 'watches survive a lost connection', run: afterwards },
 ]

@@ -5,9 +5,9 @@ import { requestTrials } from './trials-of-requests.ts'
 import { sessionTrials } from './trials-of-sessions.ts'
 import { watchTrials } from './trials-of-watches.ts'
 
-/** What the client and an ensemble must do together; the same for the model and for a real ensemble. */
+/** A test of the client against an ensemble. It runs unchanged against the model and a real ensemble. */
 export interface Trial {
-  /** A sentence. */
+  /** The test name. */
   readonly name: string
   run(stand: Stand): Promise<void>
 }

@@ -2,7 +2,7 @@ import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
 import type { WatchesToSet } from '../../zookeeper/wire/requests.ts'
 import type { Tree } from './tree.ts'
 
-/** What one connection watches at its server (org.apache.zookeeper.server.watch.WatchManager). */
+/** The watches of one connection (org.apache.zookeeper.server.watch.WatchManager). */
 export class ConnectionWatches {
   private readonly data = new Set<string>()
   private readonly child = new Set<string>()
@@ -22,7 +22,7 @@ export class ConnectionWatches {
     else this.persistent.add(path)
   }
 
-  /** Whether this connection is told of it, once. */
+  /** Whether this connection receives the event. Consumes the matching one-time watches. */
   take({ type, path }: WatchEvent): boolean {
     if (type === 'childrenChanged') return this.child.delete(path) || this.persistent.has(path)
     const isData = this.data.delete(path)
@@ -36,7 +36,9 @@ export class ConnectionWatches {
     return false
   }
 
-  /** Tells of what happened after `relativeZxid` to what was watched once, and watches the rest (DataTree.setWatches). */
+  /**
+   * Returns events for the one-time watches whose znodes changed after `relativeZxid`, and sets the other watches (DataTree.setWatches).
+   */
   set(watches: WatchesToSet, tree: Tree): readonly WatchEvent[] {
     const events: WatchEvent[] = []
     for (const path of watches.data) {

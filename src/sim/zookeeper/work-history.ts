@@ -1,16 +1,16 @@
-/** One write, or read, of one register by one session. A multi that writes two registers is two deeds with the same value. */
+/** One read or write of one register by one session. A multi that writes two registers yields two entries with the same value. */
 export interface Deed {
   readonly session: number
   readonly kind: 'write' | 'read'
   readonly path: string
-  /** Each write has its own. */
+  /** Every write has a unique value. */
   readonly value: string
-  /** Of one count for all. */
+  /** Logical times, from a counter that all sessions share. */
   readonly askedAt: number
   readonly settledAt: number
-  /** Nobody knows of what is lost. */
+  /** `lost` means that the outcome is unknown. */
   readonly outcome: 'ok' | 'lost' | 'refused'
-  /** Of what was read or written; 0 and -1 where it was not said. */
+  /** The stat that was read or written; 0 and -1 if there was no response. */
   readonly mzxid: bigint
   readonly version: number
 }
@@ -21,7 +21,7 @@ interface Seen {
   readonly mzxid: bigint
 }
 
-/** What was seen of registers, and whether an ensemble that keeps its promises can have let it be seen. */
+/** Records the operations on the registers, and checks them against ZooKeeper's consistency guarantees. */
 export class WorkHistory {
   readonly deeds: Deed[] = []
   readonly problems: string[] = []
@@ -32,7 +32,7 @@ export class WorkHistory {
     return this.count
   }
 
-  /** All that is wrong; nothing for a good history. */
+  /** Returns all violations; empty for a valid history. */
   judge(): readonly string[] {
     const paths = new Set(this.deeds.map((it) => it.path))
     for (const path of paths) this.judgeRegister(this.deeds.filter((it) => it.path === path))
@@ -44,14 +44,14 @@ export class WorkHistory {
     const seen = this.seenBy(deeds)
     const zxidOf = new Map(seen.map((it) => [it.value, it.mzxid]))
     for (const { value, outcome } of deeds)
-      if (outcome === 'refused' && zxidOf.has(value)) this.problems.push(`${value} was refused and is there`)
+      if (outcome === 'refused' && zxidOf.has(value)) this.problems.push(`${value} was rejected but is visible`)
     const writes = deeds.filter((it) => it.kind === 'write').map((it) => ({ ...it, zxid: zxidOf.get(it.value) }))
     const known = writes.flatMap((it) => (it.zxid === undefined ? [] : [{ ...it, zxid: it.zxid }]))
     this.judgeOrder(known)
     this.judgeReads(deeds, known)
   }
 
-  /** Each transaction has one value and one version, and versions go up with transactions. */
+  /** Checks that each zxid has one value and one version, and that versions increase with zxids. */
   private seenBy(deeds: readonly Deed[]): readonly Seen[] {
     const byZxid = new Map<bigint, Seen>()
     for (const { value, version, mzxid, outcome } of deeds) {
@@ -69,7 +69,7 @@ export class WorkHistory {
     return seen
   }
 
-  /** What was settled before something was asked comes before it, also when that was lost and turned up later. */
+  /** A write that completed before another was submitted must precede it, even if the second was lost and only observed later. */
   private judgeOrder(writes: readonly (Deed & { readonly zxid: bigint })[]): void {
     const settled = writes.filter((it) => it.outcome === 'ok').sort((a, b) => a.settledAt - b.settledAt)
     const asked = [...writes].sort((a, b) => a.askedAt - b.askedAt)
@@ -79,15 +79,15 @@ export class WorkHistory {
       for (let next = settled[at]; next !== undefined && next.settledAt < write.askedAt; next = settled[(at += 1)])
         if (latest === null || next.zxid > latest.zxid) latest = next
       if (latest !== null && write.zxid <= latest.zxid && write.value !== latest.value)
-        this.problems.push(`${write.value} was asked after ${latest.value} was done, and is before it`)
+        this.problems.push(`${write.value} was submitted after ${latest.value} completed, but is ordered before it`)
     }
     for (const lost of writes.filter((it) => it.outcome === 'lost')) {
       const later = settled.find((it) => it.session === lost.session && it.askedAt > lost.settledAt && it.zxid < lost.zxid)
-      if (later !== undefined) this.problems.push(`${lost.value} was lost, and done after ${later.value} of the same session`)
+      if (later !== undefined) this.problems.push(`${lost.value} was lost, and was executed after ${later.value} of the same session`)
     }
   }
 
-  /** Nobody reads what has not been asked yet. That a session does not go back is watched while it reads. */
+  /** No read returns a value before its write was submitted. `SessionView` checks that a session's reads never go back. */
   private judgeReads(deeds: readonly Deed[], writes: readonly Deed[]): void {
     const askedAt = new Map(writes.map((it) => [it.value, it.askedAt]))
     for (const { kind, value, settledAt } of deeds)

@@ -7,12 +7,12 @@ import { crowd, registers, Worker } from './worker.ts'
 export interface WorkOptions {
   readonly seed: number
   readonly workers: number
-  /** Of each worker. */
+  /** The number of steps per worker. */
   readonly steps: number
-  /** What is done to the ensemble besides what is done to clients' links; called again and again until the work is done. */
+  /** Injects a server fault, in addition to the connection faults. Called repeatedly until the workload ends. */
   readonly disturb?: (prng: Prng) => Promise<void>
   readonly onStand?: (stand: Stand) => void
-  /** All is well again. */
+  /** Ends all server faults. */
   readonly heal?: () => Promise<void>
 }
 
@@ -24,7 +24,7 @@ export interface WorkResult {
   readonly expired: number
 }
 
-/** Clients work on the same nodes while their links break; what they saw is judged. */
+/** Runs clients against shared znodes while their connections break, then checks the history. */
 export async function runWork(ensemble: Ensemble, options: WorkOptions): Promise<WorkResult> {
   const prng = new Prng(options.seed)
   const history = new WorkHistory()
@@ -49,7 +49,7 @@ export async function runWork(ensemble: Ensemble, options: WorkOptions): Promise
 
 async function agree(workers: readonly Worker[], history: WorkHistory): Promise<void> {
   const ends = await Promise.all(workers.map(async (it) => (await it.finish()).join(' ')))
-  if (new Set(ends).size > 1) history.problems.push(`the workers do not agree in the end: ${ends.join(' | ')}`)
+  if (new Set(ends).size > 1) history.problems.push(`the workers read different final values: ${ends.join(' | ')}`)
 }
 
 function resultOf(history: WorkHistory, workers: readonly Worker[]): WorkResult {

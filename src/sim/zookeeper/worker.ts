@@ -9,7 +9,7 @@ export const crowd = '/d'
 
 type Outcome = Pick<Deed, 'outcome'> & { readonly stats: readonly ZNodeStat[]; readonly value: string }
 
-/** A client that does this and that to a few nodes, with some of its requests under way at once, and takes a new session when one has expired. */
+/** A client that sends random requests to a few znodes, several at a time, and opens a new session when one expires. */
 export class Worker {
   witness: Witness
   sessions = 0
@@ -31,13 +31,13 @@ export class Worker {
     this.witness = this.connect()
   }
 
-  /** A new session: with a view of its own, which what is told to earlier ones does not touch. */
+  /** Opens a session with its own view, which the events of earlier sessions do not affect. */
   private connect(): Witness {
     this.sessions += 1
     this.session = this.history.now()
     const view = new SessionView(`${this.name} session ${this.sessions}`)
     this.view = view
-    // Answers come to whoever waits for them a microtask after they were taken; so do events here, in the same order.
+    // A response reaches its caller one microtask after it is parsed. Delay events equally, to preserve their relative order.
     return this.stand.client({}, (event) => void Promise.resolve().then(() => view.onEvent(event)))
   }
 
@@ -45,7 +45,7 @@ export class Worker {
     return this.witness.states.at(-1) === 'expired'
   }
 
-  /** Has a session that watches everything. */
+  /** Ensures a live session that watches all znodes. */
   async begin(): Promise<void> {
     for (;;) {
       if (this.isExpired) {
@@ -71,7 +71,7 @@ export class Worker {
     }
   }
 
-  /** After all is well: what the session was shown of everything, and was not told of since, is still so. */
+  /** Reads everything once more after the faults have ended, which reveals missed watch events. Returns the registers' values. */
   async finish(): Promise<readonly string[]> {
     await this.begin()
     await this.witness.zk.sync('/').catch(() => {})
@@ -182,7 +182,7 @@ export class Worker {
     return value
   }
 
-  /** Somebody comes to the crowd, or goes. */
+  /** Creates or deletes a child of the shared directory znode. */
   private come(): Promise<unknown> {
     const path = `${crowd}/${this.prng.below(4)}`
     const { zk } = this.witness

@@ -13,7 +13,7 @@ import {
 } from '../../../zookeeper/zookeeper.ts'
 import type { EnsembleClient, MemoryEnsemble, WatchEvent } from './ensemble.ts'
 
-/** Bytes of one request; a server cuts the connection of who sends more. */
+/** The maximum request size. The server closes the connection of a client that exceeds it. */
 const requestBytesMax = 1024 * 1024
 const jitterMs = 5
 
@@ -25,8 +25,8 @@ interface Request {
 }
 
 /**
- * One client of the ensemble in memory. Its connection is cut (`cut`), or falls silent without a word (`stall`), when whoever tests says so; requests that
- * were under way then may have been carried out, the first of them sooner than the later ones.
+ * A client of the in-memory ensemble. A test can break its connection (`disconnect`) or silently block it (`stall`). Any prefix of the
+ * requests in flight may then have been executed.
  */
 export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   sessionId = 0n
@@ -37,14 +37,14 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   private listener: ZooKeeperListener | null = null
   private state: 'connecting' | 'connected' | 'disconnected' | 'closed' = 'connecting'
   private stalled = false
-  /** Of the last word that was answered. */
+  /** The send time of the last acknowledged ping. */
   private provenAt: Millis = -Infinity
-  /** When the ensemble heard last. */
+  /** When the ensemble last received anything from this client. */
   private heardAt: Millis = -Infinity
   private connectedAt: Millis = 0
   private readonly waiting: Request[] = []
   private underWay: Request[] = []
-  /** Carried out, not told. */
+  /** Responses and watch events that are on their way to the client. */
   private untold: { readonly tell: () => void; readonly request: Request | null }[] = []
   private readonly watched: string[] = []
   private timer: Timer | null = null
@@ -84,7 +84,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     return Promise.resolve()
   }
 
-  /** As kill -9: nobody says goodbye. */
+  /** Simulates kill -9: the session stays open until it expires. */
   die(): void {
     if (this.state === 'closed') return
     this.beat()
@@ -93,7 +93,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     this.end()
   }
 
-  /** The connection breaks; another one is made after `pauseMs`. */
+  /** Breaks the connection. The client reconnects after `pauseMs`. */
   cut(pauseMs: Millis): void {
     if (this.state !== 'connected') return
     this.beat()
@@ -108,7 +108,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     this.connectLater(pauseMs)
   }
 
-  /** An ensemble that was not there has not counted the time. */
+  /** Schedules the session's expiry, which is postponed while the ensemble is down. */
   private expireLater(session: bigint, heardAt: Millis): void {
     const { ensemble } = this
     ensemble.clock.after(Math.max(1, heardAt + this.sessionTimeoutMs - ensemble.clock.mono()), () => {
@@ -118,7 +118,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     })
   }
 
-  /** Nothing comes through any more, and nobody is told. The client notices after two thirds of its timeout. */
+  /** Silently blocks the connection. The client notices after two thirds of its session timeout. */
   stall(pauseMs: Millis = this.ensemble.prng.below(100)): void {
     if (this.state !== 'connected' || this.stalled) return
     this.beat()
@@ -174,14 +174,14 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     return this.watch(path)
   }
 
-  /** A persistent watch tells nothing of what happened while there was no connection. */
+  /** A persistent watch does not report changes that happened while the client was disconnected. */
   onChanged(event: WatchEvent): void {
     if (this.state !== 'connected' || this.stalled) return
     if (!this.watched.some((path) => event.path === path || event.path.startsWith(`${path}/`))) return
     this.tellLater(() => this.listener?.onWatch(event), null)
   }
 
-  /** Pings, as far as they would have been answered. */
+  /** Accounts for the pings that would have been acknowledged by now. */
   private beat(): void {
     if (this.state !== 'connected' || this.stalled || !this.ensemble.up) return
     const now = this.ensemble.clock.mono()
@@ -213,7 +213,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     })
   }
 
-  /** In order, whichever arrives first. */
+  /** Executes all requests up to this one, which preserves their order despite the random delays. */
   private carryOutUpTo(request: Request): void {
     const upTo = this.underWay.indexOf(request)
     for (const each of this.underWay.splice(0, upTo + 1)) this.carryOut(each)
@@ -277,7 +277,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   }
 }
 
-/** Carried out now, told later. */
+/** Executes the request now, and returns a function that delivers its result. */
 function outcomeOf(request: Request): () => void {
   try {
     const value = request.run()

@@ -25,14 +25,14 @@ interface Kept {
 export type WatchEvent = Parameters<ZooKeeperListener['onWatch']>[0]
 
 export interface EnsembleClient {
-  /** Nothing of what it says is heard for so long. */
+  /** Silently blocks the client's connection. After noticing, the client waits `pauseMs` before it reconnects. */
   stall(pauseMs?: Millis): void
   onChanged(event: WatchEvent): void
 }
 
 export interface MemoryEnsembleOptions {
   readonly sessionTimeoutMs: Millis
-  /** One way, at most. */
+  /** The maximum one-way latency. */
   readonly latencyMs: Millis
 }
 
@@ -41,19 +41,19 @@ function parentOf(path: string): string {
   return at <= 0 ? '/' : path.slice(0, at)
 }
 
-/** The znodes of an ensemble and its sessions, as one thing in memory that never fails: what fails is the way to it. */
+/** The znodes and sessions of an ensemble as a single in-memory store. The store never loses data; only the connections to it fail. */
 export class MemoryEnsemble {
   readonly options: MemoryEnsembleOptions
   readonly clock: Clock
   readonly prng: Prng
   readonly clients = new Set<EnsembleClient>()
-  /** Called after each change that was carried out, with the operations of one request. */
+  /** Called after each committed request, with its operations. */
   onCommit: (session: bigint, operations: readonly ZooKeeperOperation[]) => void = () => {}
   private readonly nodes = new Map<string, Kept>([['/', newNode(0n, 0n, Buffer.alloc(0))]])
   private readonly sessions = new Set<bigint>()
   private zxid = 0n
   private lastSession = 0n
-  /** False: nobody gets an answer. */
+  /** While false, no client gets a response. */
   up = true
 
   constructor(clock: Clock, prng: Prng, options: MemoryEnsembleOptions) {
@@ -98,7 +98,7 @@ export class MemoryEnsemble {
     return [...this.node(path).children]
   }
 
-  /** All or nothing. @throws ZooKeeperError */
+  /** Executes the operations atomically. @throws ZooKeeperError */
   carryOut(session: bigint, operations: readonly ZooKeeperOperation[]): readonly ZooKeeperResult[] {
     const undo: (() => void)[] = []
     const events: WatchEvent[] = []
