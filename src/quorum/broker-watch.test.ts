@@ -34,7 +34,7 @@ function setUp() {
   return { clock, network, broker, told, watch, listen }
 }
 
-test('a broker whose connection closes and whose listener refuses twice is gone, within 100 ms', async () => {
+test('a broker is declared dead within 100 ms when its connection closes and its listeners refuse twice', async () => {
   const { clock, told, watch } = setUp()
   const beat = connection(1)
   watch.onHeartbeat(1, beat.context)
@@ -48,7 +48,7 @@ test('a broker whose connection closes and whose listener refuses twice is gone,
   assert.equal(told.length, 2)
 })
 
-test('a broker that still listens anywhere is not gone: that its connection is lost is told, nothing more', async () => {
+test('a broker with one open listener is reported as disconnected, not as dead', async () => {
   const { clock, told, watch, listen } = setUp()
   await listen()
   const beat = connection(1)
@@ -58,7 +58,7 @@ test('a broker that still listens anywhere is not gone: that its connection is l
   assert.deepEqual(told, ['lost 1'])
 })
 
-test('a broker and its deputy take turns: each connection is watched once, and the end of the last that spoke counts', () => {
+test('with heartbeats from the broker and its backup thread, only the close of the most recently used connection counts', () => {
   const { told, watch } = setUp()
   const [own, deputy] = [connection(1), connection(2)]
   for (const it of [own, deputy, own]) watch.onHeartbeat(1, it.context)
@@ -68,7 +68,7 @@ test('a broker and its deputy take turns: each connection is watched once, and t
   assert.deepEqual(told, ['lost 1'])
 })
 
-test('a host that says nothing proves nothing', async () => {
+test('a broker on an unresponsive host is not declared dead', async () => {
   const { clock, network, told, watch, listen } = setUp()
   await listen()
   network.freeze(host, port)
@@ -79,7 +79,7 @@ test('a host that says nothing proves nothing', async () => {
   assert.deepEqual(told, ['lost 1'])
 })
 
-test('a broker that refuses once and then listens again has been restarted, and is not gone', async () => {
+test('a broker that refuses one probe and then listens again is not declared dead', async () => {
   const { clock, told, watch, listen } = setUp()
   const beat = connection(1)
   watch.onHeartbeat(1, beat.context)
@@ -90,7 +90,7 @@ test('a broker that refuses once and then listens again has been restarted, and 
   assert.deepEqual(told, ['lost 1'])
 })
 
-test('a broker that has registered anew meanwhile is not taken for the one that died', async () => {
+test('a broker that registers again during the probes is not declared dead', async () => {
   const { clock, broker, told, watch } = setUp()
   const beat = connection(1)
   watch.onHeartbeat(1, beat.context)
@@ -101,7 +101,7 @@ test('a broker that has registered anew meanwhile is not taken for the one that 
   assert.deepEqual(told, ['lost 1'])
 })
 
-test('only the connection of the newest heartbeat counts, and each is watched once', async () => {
+test('only the connection of the latest heartbeat counts, and each connection is watched once', async () => {
   const { clock, told, watch } = setUp()
   const [old, fresh] = [connection(1), connection(2)]
   watch.onHeartbeat(1, old.context)
@@ -113,7 +113,7 @@ test('only the connection of the newest heartbeat counts, and each is watched on
   assert.deepEqual(told, [])
 })
 
-test('a fenced broker, one that is not registered, and a controller that is not active any more look at nobody', async () => {
+test('fenced and unregistered brokers are not probed, and an inactive controller does not probe', async () => {
   for (const change of ['fenced', 'unknown', 'inactive'] as const) {
     const { clock, broker, told, watch } = setUp()
     const beat = connection(1)
@@ -127,14 +127,14 @@ test('a fenced broker, one that is not registered, and a controller that is not 
   }
 })
 
-test('a new active controller dials all who are believed alive, and learns who has died with the one before', async () => {
+test('a new active controller probes all unfenced brokers, and detects one that died with the previous controller', async () => {
   const { clock, told, watch } = setUp()
   watch.activate([1])
   await clock.advance(100)
   assert.deepEqual(told, ['gone 1 epoch 10 after less than 100 ms'])
 })
 
-test('a controller that is deactivated while it looks fences nobody', async () => {
+test('a controller that is deactivated during the probes fences no broker', async () => {
   const { clock, told, watch } = setUp()
   watch.activate([1])
   await clock.advance(5)
@@ -143,7 +143,7 @@ test('a controller that is deactivated while it looks fences nobody', async () =
   assert.deepEqual(told, [])
 })
 
-test('a broker that is heard again while it is looked for lives, whatever refuses', async () => {
+test('a broker that sends a heartbeat during the probes is not declared dead, even if its listeners refuse', async () => {
   const { clock, told, watch } = setUp()
   watch.activate([1])
   await clock.advance(8)

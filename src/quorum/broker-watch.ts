@@ -3,44 +3,44 @@ import type { Millis, NodeId } from '../base/units.ts'
 import { probe } from '../client/probe.ts'
 import type { ConnectionContext } from '../server/handlers.ts'
 
-/** A broker's listeners are dialled at these times after its heartbeat connection has closed; the last pause repeats. */
+/** Times of the probes of a broker's listeners, counted from the close of its heartbeat connection. One more follows at twice the last. */
 const probeTimesMs: readonly Millis[] = [0, 15, 40]
 const probeTimeoutMs: Millis = 200
-/** So many refusals in a row, from the peer's own kernel, are proof that its process is gone. */
+/** This many consecutive refused connections prove that the broker's process has exited. */
 const refusalsNeeded = 2
 
 export interface WatchedBroker {
   readonly id: NodeId
   readonly epoch: number
-  /** As advertised, each for its own clients: some may lead nowhere from here. */
+  /** The advertised listeners. Some may be unreachable from the controller. */
   readonly endpoints: readonly { readonly host: string; readonly port: number }[]
   readonly fenced: boolean
 }
 
 export interface WatchOutcome {
-  /** The broker's process is gone: all its listeners refused twice in a row. `silentForMs`: since its connection closed. */
+  /** The broker's process has exited: all its listeners refused twice in a row. `silentForMs` counts from the close of its connection. */
   onGone(broker: WatchedBroker, silentForMs: Millis): void
-  /** Its heartbeat connection is closed; that alone proves nothing. */
+  /** The heartbeat connection closed. The broker may still be running. */
   onConnectionLost(broker: WatchedBroker): void
 }
 
 /**
- * Sees a broker's death within milliseconds: its heartbeat connection closes, and all its listeners refuse. Both are positive proof from the
- * kernel of its host; a broker that is paused, cut off or slow gives no such proof and is left to its session timeout. Fencing a broker that
- * lives would be safe all the same (its acks need the in-sync replicas, which follow the new epoch); it would only cost a failover.
+ * Detects a broker crash within milliseconds: the heartbeat connection closes, and all listeners refuse connections. Both signals come from
+ * the kernel of the broker's host. A paused, partitioned or slow broker produces neither, and is fenced by the session timeout instead.
+ * A false positive only costs a failover: the broker's acknowledgements need the ISR, which follows the new leader epoch.
  */
 export class BrokerWatch {
   private readonly clock: Clock
   private readonly network: Network
   private readonly outcome: WatchOutcome
   private readonly describe: (id: NodeId) => WatchedBroker | undefined
-  /** The connection that a broker's newest heartbeat came over. */
+  /** The connection of each broker's latest heartbeat. */
   private readonly connections = new Map<NodeId, number>()
-  /** Open connections whose end is listened for. A broker and its deputy take turns, each over its own. */
+  /** Open connections that have a close listener. A broker and its backup heartbeat thread alternate, each on its own connection. */
   private readonly watched = new Set<number>()
   private active = false
 
-  /** `describe`: a broker that is registered, fenced or not. */
+  /** `describe` looks up a registered broker, fenced or not. */
   constructor(
     ports: { readonly clock: Clock; readonly network: Network },
     describe: (id: NodeId) => WatchedBroker | undefined,
@@ -53,8 +53,8 @@ export class BrokerWatch {
   }
 
   /**
-   * This node is the active controller now. A broker may have died with the one before: whoever is believed alive is dialled once, so
-   * that the dead are known without waiting for a session that starts only now.
+   * Called when this node becomes the active controller. A broker may have died together with the previous controller, so every unfenced
+   * broker is probed now instead of waiting for its new session to expire.
    */
   activate(believedAlive: readonly NodeId[]): void {
     this.active = true
@@ -95,14 +95,16 @@ export class BrokerWatch {
       at = time
       const refused = await this.isRefused(broker)
       if (!this.active || this.describe(id)?.epoch !== broker.epoch) return
-      // Heard again meanwhile: it lives, and this connection's end will be seen too
+      // A heartbeat arrived during the probe: the broker is alive, and its connection is watched.
       if (this.connections.has(id)) return
       refusals = refused ? refusals + 1 : 0
       if (refusals >= refusalsNeeded) return this.outcome.onGone(broker, this.clock.mono() - since)
     }
   }
 
-  /** By every address. One alone may be meant for others, as `localhost` or the mapped port of a container, and be refused here while the broker lives. */
+  /**
+   * True if every listener refuses. A single one proves nothing: `localhost` or a container's mapped port may refuse while the broker runs.
+   */
   private async isRefused({ endpoints }: WatchedBroker): Promise<boolean> {
     const found = await Promise.all(endpoints.map(({ host, port }) => probe(this.network, host, port, probeTimeoutMs)))
     return found.length > 0 && found.every((it) => it === 'refused')

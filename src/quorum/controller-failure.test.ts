@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 
-test('a controller whose log fails while it answers a request ends its process, and another one takes over', async () => {
+test('a controller exits when its log fails during a request, and another controller takes over', async () => {
   const world = new ClusterWorld(3, 1, { 'metadata.log.dir': '/metadata/%id' }, { survivesCrashes: true })
   await world.startAll()
   const active = world.activeController()
@@ -20,7 +20,7 @@ test('a controller whose log fails while it answers a request ends its process, 
   client.close()
 })
 
-test('a controller whose snapshot cannot be synced ends its process: what else it wrote there may be lost too', async () => {
+test('a controller exits when the fsync of a snapshot fails, because other writes may be lost too', async () => {
   const properties = { 'metadata.log.dir': '/metadata/%id', 'metadata.log.max.record.bytes.between.snapshots': '1000' }
   const world = new ClusterWorld(3, 2, properties, { survivesCrashes: true })
   await world.startAll()

@@ -17,7 +17,7 @@ async function cluster(seed: number) {
   return { world, active, other: active === 1 ? 2 : 1 }
 }
 
-/** Whole requests as a broker passes them on, over a connection to a controller. */
+/** Returns a function that sends a request to a controller in an Envelope, as a broker does. */
 function envelopes(world: ClusterWorld, node: NodeId) {
   const peer = world.controllerPeer(node)
   return async <Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>) => {
@@ -35,7 +35,7 @@ function envelopes(world: ClusterWorld, node: NodeId) {
 
 const topic = (name: string) => ({ topics: [{ name, numPartitions: 1, replicationFactor: 3, assignments: [], configs: [] }], timeoutMs })
 
-test('the active controller answers what is in an envelope, in the version of its client and with its correlation id', async () => {
+test("the active controller responds to a forwarded request with the client's API version and correlation id", async () => {
   const { world, active } = await cluster(1)
   const send = envelopes(world, active)
   for (const version of [7, apis.createTopics.versionMin]) {
@@ -48,14 +48,14 @@ test('the active controller answers what is in an envelope, in the version of it
   }
 })
 
-test('a controller that is not the active one says so of the envelope, and does nothing', async () => {
+test('a standby controller rejects an Envelope with NOT_CONTROLLER and changes nothing', async () => {
   const { world, other } = await cluster(2)
   const answer = await envelopes(world, other)(apis.createTopics, 7, topic('t'))
   assert.deepEqual([answer.errorCode, answer.responseData], [ErrorCode.NOT_CONTROLLER, null])
   assert.equal(world.image().topics.byName('t'), undefined)
 })
 
-test('only what clients may ask of a controller is taken out of an envelope', async () => {
+test('an Envelope with a request that is not forwardable is rejected with INVALID_REQUEST', async () => {
   const { world, active } = await cluster(3)
   const send = envelopes(world, active)
   const heartbeat = { brokerId: 1, currentMetadataOffset: 0, wantFence: true, wantShutDown: true }
@@ -66,7 +66,7 @@ test('only what clients may ask of a controller is taken out of an envelope', as
   assert.equal((await send(apis.envelope, 0, nested)).errorCode, ErrorCode.INVALID_REQUEST)
 })
 
-test('a version that the controller does not know is refused by the envelope', async () => {
+test('an Envelope with an unknown API version is rejected with UNSUPPORTED_VERSION', async () => {
   const { world, active } = await cluster(4)
   const send = envelopes(world, active)
   const request = Buffer.concat(writeRequest(apis.createTopics, 7, 77, 'a client', topic('t'))).subarray(frameSizeBytes)
@@ -78,7 +78,7 @@ test('a version that the controller does not know is refused by the envelope', a
   assert.equal((await send(apis.createTopics, 7, topic('t'))).errorCode, ErrorCode.NONE)
 })
 
-test('an envelope whose content is not a request closes its connection, and the controller goes on', async () => {
+test('a malformed request in an Envelope closes the connection, and the controller keeps running', async () => {
   const { world, active } = await cluster(5)
   const peer = world.controllerPeer(active)
   for (const requestData of [Buffer.alloc(3), Buffer.concat([Buffer.from([0, 19, 0, 7, 0, 0, 0, 1]), Buffer.alloc(2, 0xff)])]) {
@@ -88,7 +88,7 @@ test('an envelope whose content is not a request closes its connection, and the 
   assert.equal((await envelopes(world, active)(apis.createTopics, 7, topic('t'))).errorCode, ErrorCode.NONE)
 })
 
-test('every controller is registered with its endpoint soon after the start, and again after a restart as another incarnation', async () => {
+test('every controller registers soon after it starts, and registers a new incarnation after a restart', async () => {
   const { world, other } = await cluster(6)
   const registered = () => [1, 2, 3].every((id) => world.image().controllers.byId(id) !== undefined)
   await world.until(registered, 2_000)
@@ -100,5 +100,5 @@ test('every controller is registered with its endpoint soon after the start, and
   assert.ok(leaderKilled !== null)
   world.kill(leaderKilled)
   await world.until(() => world.activeController() !== null, 3_000)
-  assert.ok(registered(), 'the next controller has it from the log')
+  assert.ok(registered(), 'the next controller reads the registrations from the log')
 })

@@ -24,7 +24,7 @@ export interface ControllerSurroundings {
   onHeartbeat(broker: NodeId, connection: ConnectionContext): void
 }
 
-/** APIs that the ledger answers as they are; a client may send them here itself (`bootstrap.controllers`), or through a broker's Envelope. */
+/** APIs that go unchanged to the state machine. Clients send them directly (`bootstrap.controllers`) or through a broker's Envelope. */
 const ledgerApis: readonly ControllerApi[] = [
   'createTopics',
   'deleteTopics',
@@ -44,7 +44,7 @@ const ledgerApis: readonly ControllerApi[] = [
   'assignReplicasToDirs',
 ]
 
-/** ApiKeys.forwardable: what a broker may pass on in an Envelope. */
+/** APIs that a broker may forward in an Envelope (ApiKeys.forwardable). */
 const forwardable: ReadonlySet<number> = new Set(
   [
     apis.createTopics,
@@ -61,7 +61,7 @@ const forwardable: ReadonlySet<number> = new Set(
   ].map((api) => api.key),
 )
 
-/** All that a controller's listener serves. */
+/** The handlers of a controller listener. */
 export function controllerHandlers(around: ControllerSurroundings): HandlerTable {
   const ledger = Object.fromEntries(ledgerApis.map((api) => [api, ledgerHandler(around, api)])) as Handlers
   const handlers: Handlers = {
@@ -98,7 +98,7 @@ function ledgerHandler<K extends ControllerApi>(around: ControllerSurroundings, 
 function heartbeatHandler(around: ControllerSurroundings): Handler<'brokerHeartbeat'> {
   return (request, context) => {
     if (around.activeEpoch() !== null) around.onHeartbeat(request.brokerId, context.connection)
-    // Who has no session is kept fenced, however well it is heard here
+    // A broker without a ZooKeeper session stays fenced, even if its heartbeats arrive.
     const lost = around.quorum.brokerSessions?.isLost(request.brokerId) === true
     const command = {
       api: 'brokerHeartbeat',
@@ -110,8 +110,8 @@ function heartbeatHandler(around: ControllerSurroundings): Handler<'brokerHeartb
 }
 
 /**
- * A client's request, passed on by a broker (KIP-590). The answer is the answer's bytes; that this node is not (or no longer) the active controller
- * is said by the envelope itself, so that the broker looks for the one that is.
+ * Handles a client request that a broker forwarded (KIP-590), and returns the encoded response. NOT_CONTROLLER is set on the Envelope
+ * itself, so that the broker retries with the active controller.
  */
 function envelopeHandler(around: ControllerSurroundings, table: () => HandlerTable): Handler<'envelope'> {
   return async (request, context) => {

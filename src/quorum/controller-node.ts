@@ -30,29 +30,29 @@ import { voterOptions } from './raft-node-options.ts'
 
 export interface ControllerNodeOptions {
   readonly config: ServerConfig
-  /** Of the metadata log directory's meta.properties. */
+  /** From meta.properties in the metadata log directory. */
   readonly identity: DirectoryIdentity
   readonly rules: ConfigRules
-  /** What the controllers agree through; without it the KRaft quorum of the configuration. */
+  /** The metadata quorum. Defaults to the KRaft quorum in the configuration. */
   readonly quorum?: ControllerQuorum
-  /** Decisions of more records are carried out in several turns, and batches of more replayed so; 1,000 and 100 when left out. */
+  /** The most records to process per event-loop iteration. Defaults to 1,000 on the active controller and 100 on a standby. */
   readonly recordsPerTurn?: number
 }
 
 const stopGraceMs = 1_000
 /**
- * 10,000 new partitions, the most that a request may ask for, take half a second of a processor: other voters must hear from this one meanwhile. What the death of a broker
- * changes in a cluster of middling size is to be decided at once.
+ * The largest request, 10,000 new partitions, takes half a second of CPU, and this voter must respond to the others meanwhile. The limit is
+ * still high enough to handle a broker failure in a medium-sized cluster in one slice.
  */
 const recordsPerTurnDefault = 1_000
-/** So many take some 6 ms the first time. */
+/** This many records take about 6 ms the first time. */
 const standbyRecordsPerTurn = 100
-/** By then brokers have taken in a thousand. */
+/** A standby pauses this long, so that brokers can apply a thousand records first. */
 const standbyRestMs = 300
 
 /**
- * One controller: a voter of the quorum, the controller ledger over its log, and a listener. Every controller folds the committed log; the one
- * that leads the quorum decides.
+ * A controller: a quorum voter, the controller state machine over the quorum's log, and a listener. Every controller replays the committed
+ * log. The quorum leader is the active controller, and only it appends records.
  */
 export class ControllerNode {
   readonly containedErrors: ContainedErrors
@@ -69,7 +69,7 @@ export class ControllerNode {
   private timer: Timer | null = null
   private timerAt = NEVER
   private epoch: Epoch = -1
-  /** The other node that was last seen to lead. */
+  /** The most recent leader other than this node. */
   private ledBefore: NodeId = -1
   /** During `onRejected`: resubmits the commands that were dropped together with the rejected batch. */
   private resubmissions: (() => void)[] | null = null
@@ -131,12 +131,12 @@ export class ControllerNode {
     return this.host.isWhole
   }
 
-  /** Exclusive: what `image` is the fold of. */
+  /** The exclusive end offset of the records that `image` contains. */
   get appliedOffset(): Offset {
     return this.host.appliedOffset
   }
 
-  /** Exclusive: what is committed of that. */
+  /** The exclusive end offset of the applied records that are committed. */
   get committedOffset(): Offset {
     return this.host.committedOffset
   }
@@ -145,7 +145,7 @@ export class ControllerNode {
     return this.host.isActive
   }
 
-  /** Where this voter stands, for whoever looks on from outside. Throws before the log is open. */
+  /** This voter's epoch and offsets, for monitoring. Throws before the log is open. */
   get standing(): { readonly epoch: Epoch; readonly highWatermark: Offset; readonly logEndOffset: Offset } {
     const { epoch, highWatermark, logEndOffset } = this.quorum
     return { epoch, highWatermark, logEndOffset }
@@ -183,16 +183,16 @@ export class ControllerNode {
     this.ballast.start()
   }
 
-  /** Writes a snapshot, hands leadership over, then closes. Idempotent. */
+  /** Writes a snapshot, transfers leadership, then closes. Idempotent. */
   stop(): Promise<void> {
     this.stopping ??= this.stopInOrder()
     return this.stopping
   }
 
   private async stopInOrder(): Promise<void> {
-    // The last batch is often a long one: that in which this node's broker has handed its partitions over
+    // Finish the last batch first. It is often large, because it moves the leaderships away from this node's broker.
     this.host.workThrough()
-    // While all goes on: a disk may take its time
+    // The snapshot may be slow, so the controller keeps running while it is written.
     await this.snapshots.stop()
     this.stopped = true
     this.registration.stop()
@@ -204,8 +204,8 @@ export class ControllerNode {
   }
 
   /**
-   * A controller without its log is of no use, and in the way: the process must end. Thrown in a turn of its own, where no connection whose request led
-   * to the write can take it for its own fault.
+   * Ends the process, because a controller without its log is useless and obstructs the others. The error is thrown from a timer, so that
+   * the connection whose request caused the write does not contain it as a request error.
    */
   private failAlone(error: DiskError): void {
     this.ports.clock.after(0, () => {
@@ -225,7 +225,10 @@ export class ControllerNode {
     this.armTimer()
   }
 
-  /** A request that fails before its records reach the log fails alone. A controller that cannot activate or fence must make way for another. */
+  /**
+   * Contains an error in a request whose records have not reached the log. A failure to activate or to fence is fatal, so that another
+   * controller takes over.
+   */
   private onCommandError(command: ControllerCommand, error: unknown): ControllerReply {
     if (!('request' in command)) throw asFatal('the controller', error)
     this.containedErrors.report('request', `The controller rejected a ${command.api} request after an unexpected error`, error)
@@ -246,7 +249,7 @@ export class ControllerNode {
   private onLeader(epoch: Epoch): void {
     this.epoch = epoch
     this.lead(epoch)
-    this.ports.log.write('info', 'controller-elected', `node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
+    this.ports.log.write('info', 'controller-elected', `Node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
       nodeId: this.options.config.nodeId,
       epoch,
     })
@@ -278,13 +281,13 @@ export class ControllerNode {
     this.submit({ api: 'activate', bootstrap: records, silent }, () => {})
   }
 
-  /** Who led before and did not hand over has not been heard for the quorum's fetch timeout. */
+  /** A previous leader that did not resign has been silent for at least the quorum's fetch timeout. */
   private silentNode(): SilentNode | null {
     const { nodeId, controllerQuorumFetchTimeoutMs } = this.options.config
     return this.ledBefore === nodeId || this.ledBefore < 0 ? null : { id: this.ledBefore, forMs: controllerQuorumFetchTimeoutMs }
   }
 
-  /** Encoding throws before anything is appended; `ahead` is what the first of the facts are encoded as. */
+  /** `ahead` holds the first records, already encoded. An encoding error is thrown before anything is appended. */
   private append(epoch: Epoch, facts: readonly MetadataRecord[], ahead: readonly Buffer[]): Offset | null {
     const values = [...ahead, ...facts.slice(ahead.length).map(encodeRecord)]
     try {
@@ -337,7 +340,7 @@ export class ControllerNode {
       const wasWhole = this.host.isWhole
       this.host.wake(this.ports.clock.mono())
       this.armTimer()
-      // No snapshot could be made when these records were committed
+      // A snapshot was not possible when these records were committed, because their replay was incomplete.
       if (!wasWhole && this.host.isWhole) this.snapshots.onCommitted()
     })
   }
@@ -347,7 +350,7 @@ export class ControllerNode {
     return broker === undefined ? undefined : { id, epoch: broker.epoch, endpoints: this.provingEndpoints(broker), fenced: broker.fenced }
   }
 
-  /** Where nobody listens when the broker is gone: the address by which nodes reach each other, if this one knows which that is. Any other may be that of a proxy. */
+  /** The endpoints to probe: the inter-broker listener if this node knows its name, because any other may be a proxy. */
   private provingEndpoints({ endpoints }: BrokerImage): BrokerImage['endpoints'] {
     const { processRoles, given, interBrokerListenerName } = this.options.config
     const isKnown = processRoles.includes('broker') || given.has('inter.broker.listener.name')
@@ -356,16 +359,16 @@ export class ControllerNode {
   }
 
   private fence(broker: WatchedBroker, silentForMs: number): void {
-    const why = `its connection closed ${silentForMs.toFixed(0)} ms ago and its listeners refuse`
+    const why = `its connection closed ${silentForMs.toFixed(0)} ms ago and its listeners refuse connections`
     this.story.onGone(broker.id, silentForMs)
     this.submit({ api: 'fence', brokerId: broker.id, brokerEpoch: broker.epoch, why }, () => {})
   }
 
-  /** Its session with whoever watches over the brokers is over. */
+  /** Fences a broker whose ZooKeeper session has ended. */
   private fenceLost(id: NodeId): void {
     const broker = this.image.brokers.byId(id)
     if (broker === undefined || broker.fenced) return
-    this.submit({ api: 'fence', brokerId: id, brokerEpoch: broker.epoch, why: 'its session with ZooKeeper is over' }, () => {})
+    this.submit({ api: 'fence', brokerId: id, brokerEpoch: broker.epoch, why: 'its ZooKeeper session ended' }, () => {})
   }
 }
 

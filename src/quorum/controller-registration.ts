@@ -9,11 +9,14 @@ import { ErrorCode, errorName } from '../protocol/errors.ts'
 import type { QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 
 const retryMs: Millis = 200
-/** Until the metadata have a place for it, after an upgrade. */
+/** The retry interval while metadata.version does not support controller registration. */
 const noPlaceRetryMs: Millis = 5_000
 const requestTimeoutMs: Millis = 2_000
 
-/** Tells the active controller of this controller: its endpoints and features (KIP-919). Goes on until the metadata names this incarnation. */
+/**
+ * Registers this controller's endpoints and features with the active controller (KIP-919). Retries until the metadata shows this
+ * incarnation.
+ */
 export class ControllerRegistration {
   private readonly ports: Ports
   private readonly config: ServerConfig
@@ -75,7 +78,11 @@ export class ControllerRegistration {
       const hasNoPlace = errorCode === ErrorCode.UNSUPPORTED_VERSION
       this.pauseMs = hasNoPlace ? noPlaceRetryMs : retryMs
       if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.NOT_CONTROLLER && !hasNoPlace) {
-        this.ports.log.write('warn', 'controller-registration', `controller registration: ${errorMessage ?? errorName(errorCode)}`)
+        this.ports.log.write(
+          'warn',
+          'controller-registration',
+          `Controller registration failed, retrying: ${errorMessage ?? errorName(errorCode)}`,
+        )
       }
     } catch (error) {
       if (!(error instanceof PeerError)) throw error

@@ -23,7 +23,7 @@ function snapshotsOf(world: ClusterWorld, node = 1): readonly string[] {
     .filter((name) => name.endsWith('.checkpoint'))
 }
 
-test('a controller that stops in order leaves a snapshot, which its next start reads instead of what led to it', async () => {
+test('a clean shutdown writes a snapshot, and the next start loads it', async () => {
   const world = await withTopic()
   assert.deepEqual(snapshotsOf(world), [])
   await world.stop(1)
@@ -35,19 +35,19 @@ test('a controller that stops in order leaves a snapshot, which its next start r
   assert.deepEqual(controller.image.topics.byName('t'), world.image().topics.byName('t'))
 })
 
-test('what has been committed is in a snapshot after metadata.log.max.snapshot.interval.ms, once', async () => {
+test('committed records are snapshotted once after metadata.log.max.snapshot.interval.ms', async () => {
   const world = await withTopic({ 'metadata.log.max.snapshot.interval.ms': '60000' })
   await world.until(() => snapshotsOf(world).length > 0, 61_000)
   const found = snapshotsOf(world)
   await assert.rejects(world.until(() => snapshotsOf(world).length !== found.length, 61_000))
 })
 
-test('with a metadata.log.max.snapshot.interval.ms of 0 no time is too long', async () => {
+test('metadata.log.max.snapshot.interval.ms=0 disables time-based snapshots', async () => {
   const world = await withTopic({ 'metadata.log.max.snapshot.interval.ms': '0' })
   await assert.rejects(world.until(() => snapshotsOf(world).length > 0, 61_000))
 })
 
-test('nothing is written of a state that is on its way from one offset to another', async () => {
+test('no snapshot is written while a batch is partly replayed', async () => {
   const clock = new ManualClock()
   const written: number[] = []
   const quorum = {
@@ -68,7 +68,7 @@ test('nothing is written of a state that is on its way from one offset to anothe
   assert.deepEqual(written, [7])
 })
 
-test('records that took a controller several turns are in a snapshot when it is through with them, though no more come', async () => {
+test('a batch that is replayed in several slices is snapshotted afterwards, even if no more records arrive', async () => {
   const properties = { 'metadata.log.dir': '/metadata/%id', 'metadata.log.max.record.bytes.between.snapshots': '10000' }
   const world = new ClusterWorld(3, 1, properties)
   await world.startAll()
@@ -78,7 +78,7 @@ test('records that took a controller several turns are in a snapshot when it is 
   await world.until(() => standbys.every((node) => snapshotsOf(world, node).length > 0), 1_000)
 })
 
-test('a controller that is stopped in the middle of a long batch leaves a snapshot with all of it', async () => {
+test('a controller that is stopped during the replay of a large batch writes a snapshot with the whole batch', async () => {
   const world = new ClusterWorld(3, 1, { 'metadata.log.dir': '/metadata/%id' })
   await world.startAll()
   await world.clock.advance(3_000) // controllers register

@@ -9,23 +9,25 @@ import type { MetadataQuorum } from './metadata-quorum.ts'
 /** Records in one batch of a snapshot. */
 const snapshotBatchRecords = 1024
 
-/** What a snapshot is made of. */
+/** The state that a snapshot is written from. */
 export interface FoldedLog {
   readonly image: ClusterImage
-  /** False while the image is on its way from one offset to another. */
+  /** False while a batch is partly replayed. */
   readonly isWhole: boolean
-  /** Exclusive: what the image is the fold of. */
+  /** The exclusive end offset of the records that the image contains. */
   readonly appliedOffset: Offset
-  /** Exclusive: what has been committed and delivered. */
+  /** The exclusive end offset of the committed and delivered records. */
   readonly committedOffset: Offset
 }
 
 type SnapshotConfig = Pick<ServerConfig, 'metadataLogMaxRecordBytesBetweenSnapshots' | 'metadataLogMaxSnapshotIntervalMs'>
 
 /**
- * Writes the metadata down as it is, so that whoever starts or comes late reads the state and not its history
- * (org.apache.kafka.image.publisher.SnapshotGenerator): when `metadata.log.max.record.bytes.between.snapshots` have come since the last time, when something
- * has waited for `metadata.log.max.snapshot.interval.ms` (KIP-876), and, other than Kafka, when the node stops in order.
+ * Writes metadata snapshots, so that a starting or lagging node need not replay the whole log
+ * (org.apache.kafka.image.publisher.SnapshotGenerator). A snapshot is written:
+ * - after `metadata.log.max.record.bytes.between.snapshots` of new records;
+ * - when a record has waited for `metadata.log.max.snapshot.interval.ms` (KIP-876);
+ * - on a clean shutdown, which Kafka does not do.
  */
 export class ControllerSnapshots {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
@@ -44,14 +46,14 @@ export class ControllerSnapshots {
     this.folded = folded
   }
 
-  /** More is committed, and was replayed. */
+  /** Called after more committed records have been replayed. */
   onCommitted(): void {
     if (this.stopped) return
     if (this.isOverdue || this.quorum.bytesSinceSnapshot >= this.config.metadataLogMaxRecordBytesBetweenSnapshots) void this.write()
     this.armTimer()
   }
 
-  /** Writes what the last snapshot lacks, if nothing is under way that might not come to be, and then no more. */
+  /** Writes a final snapshot if there are new records and all of them are committed. */
   async stop(): Promise<void> {
     if (this.stopped) return
     this.stopped = true
@@ -71,8 +73,8 @@ export class ControllerSnapshots {
   }
 
   /**
-   * The image is that of the log's committed end only while nothing uncommitted has been replayed, and nothing that is committed has yet to be
-   * delivered: a leader has replayed all batches of its log when the first of several that are committed together comes.
+   * Whether the image is exactly the state at the high watermark. It must contain no uncommitted records, and every committed batch must
+   * have been delivered: when several batches commit together, the leader has already replayed all of them when the first is delivered.
    */
   private get isSettled(): boolean {
     const { image, isWhole, appliedOffset, committedOffset } = this.folded
@@ -97,10 +99,10 @@ export class ControllerSnapshots {
     this.timer = null
     try {
       await this.quorum.writeSnapshot(appliedOffset, [...snapshotBatches(image)])
-      log.write('info', 'metadata-snapshot', `metadata snapshot at offset ${appliedOffset}`)
+      log.write('info', 'metadata-snapshot', `Wrote a metadata snapshot at offset ${appliedOffset}`)
     } catch (error) {
       if (error instanceof AssertionError) throw error
-      log.write('error', 'metadata-snapshot-failed', `no snapshot at offset ${appliedOffset}: ${String(error)}`)
+      log.write('error', 'metadata-snapshot-failed', `Failed to write a metadata snapshot at offset ${appliedOffset}: ${String(error)}`)
     }
   }
 }

@@ -25,8 +25,8 @@ interface LeaderMove {
 }
 
 /**
- * What a person wants to hear from the active controller, told when it is committed: brokers that come and go, and leaders that move, with the
- * time their partitions were without one.
+ * Logs the active controller's decisions for operators, once they are committed: brokers that are fenced, unfenced or shutting down, and
+ * leader changes with the time that the partitions had no leader.
  */
 export class ControllerStory {
   private readonly clock: Clock
@@ -62,7 +62,7 @@ export class ControllerStory {
     this.pending = []
   }
 
-  /** Called before the records are replayed: `image` is what was before. */
+  /** Called before the records are replayed, so `image` is the previous state. */
   onAppended(records: readonly MetadataRecord[], image: ClusterImage, lastOffset: Offset): void {
     const lines = [...this.brokerLines(records, image), ...this.leaderLines(records, image)]
     if (lines.length > 0) this.pending.push({ lastOffset, lines })
@@ -80,10 +80,10 @@ export class ControllerStory {
       const { brokerId, fenced, inControlledShutdown } = record.message
       const fields = { brokerId }
       if (fenced > 0)
-        yield { event: 'broker-fenced', message: () => `broker ${brokerId} is fenced: it leads nothing until it is back`, fields }
+        yield { event: 'broker-fenced', message: () => `Broker ${brokerId} is fenced and leads no partitions until it is unfenced`, fields }
       if (fenced < 0 && image.brokers.byId(brokerId)?.fenced !== false)
-        yield { event: 'broker-unfenced', message: () => `broker ${brokerId} is in service`, fields }
-      if (inControlledShutdown > 0) yield { event: 'broker-leaving', message: () => `broker ${brokerId} is stopping in order`, fields }
+        yield { event: 'broker-unfenced', message: () => `Broker ${brokerId} is unfenced`, fields }
+      if (inControlledShutdown > 0) yield { event: 'broker-leaving', message: () => `Broker ${brokerId} is in controlled shutdown`, fields }
     }
   }
 
@@ -122,7 +122,7 @@ export class ControllerStory {
   }
 }
 
-/** Brokers that these records fence, or that come back as another incarnation. */
+/** Brokers that these records fence, or register as a new incarnation. */
 function lostBrokers(records: readonly MetadataRecord[]): ReadonlySet<NodeId> {
   const lost = new Set<NodeId>()
   for (const record of records) {
@@ -132,7 +132,7 @@ function lostBrokers(records: readonly MetadataRecord[]): ReadonlySet<NodeId> {
   return lost
 }
 
-/** Brokers that begin their controlled shutdown with these records: their partitions move in the same batch. */
+/** Brokers that enter controlled shutdown with these records. Their leaderships move in the same batch. */
 function leavingBrokers(records: readonly MetadataRecord[]): ReadonlySet<NodeId> {
   const leaving = new Set<NodeId>()
   for (const record of records) {
@@ -146,6 +146,6 @@ function name(leader: NodeId): string {
 }
 
 function gapText(since: Millis | null, now: Millis, orderly: boolean): string {
-  if (orderly) return ', handed over'
+  if (orderly) return ', controlled shutdown'
   return since === null ? '' : `, ${(now - since).toFixed(0)} ms without a leader`
 }

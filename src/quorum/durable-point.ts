@@ -4,7 +4,7 @@ import { DiskError } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
 import type { LogLoss } from '../raft/messages.ts'
 
-/** A file of our own beside the log; Kafka does not look at it. */
+/** An Odradek file next to the log segments. Kafka ignores it. */
 export const durablePointFileName = 'odradek-durable-point'
 
 const magic = 0x4f_44_50_31
@@ -17,11 +17,11 @@ interface Content {
 }
 
 /**
- * How far the metadata log has been synced, so that a start can tell rot (bad bytes below) from a torn tail (bad bytes above); and whether this voter lacks
- * records that it has acknowledged.
+ * Stores the offset up to which the metadata log is fsynced, so that recovery can distinguish corruption (bad bytes below it) from a torn
+ * tail (bad bytes above it). Also records whether this voter has lost records that it acknowledged.
  *
- * One sector, written in place. That the point has risen is not synced: it is told after the log was, so an older point that a loss of power
- * brings back is true too. That it falls, and a loss, are durable before anything happens to the log.
+ * The file is one sector, overwritten in place. Raising the offset needs no fsync: it happens after the log's fsync, so an older value that
+ * reappears after a power loss is still true. Lowering the offset and recording a loss are fsynced before the log changes.
  */
 export class DurablePoint {
   private readonly file: File
@@ -32,7 +32,7 @@ export class DurablePoint {
     this.content = content
   }
 
-  /** `isReadable`: false for a file that is there and does not check. Throws DiskError. */
+  /** `isReadable` is false if the file exists but is corrupt. Throws DiskError. */
   static open(disk: Disk, directory: string): { readonly point: DurablePoint; readonly isReadable: boolean } {
     const path = `${directory}/${durablePointFileName}`
     const known = read(disk, path)
@@ -49,25 +49,25 @@ export class DurablePoint {
     return this.content.loss
   }
 
-  /** All below has been synced. Throws DiskError. */
+  /** Records that the log is fsynced below `offset`. Throws DiskError. */
   advance(offset: Offset): void {
     if (offset > this.offset) this.put({ ...this.content, offset })
   }
 
-  /** The log is about to be cut here. Durable when it returns. Throws DiskError. */
+  /** Call before truncating the log to `offset`. Durable on return. Throws DiskError. */
   lower(offset: Offset): void {
     if (offset >= this.offset) return
     this.put({ ...this.content, offset })
     this.file.syncNow()
   }
 
-  /** The log is about to be thrown away. Durable when it returns. Throws DiskError. */
+  /** Call before discarding the log. Durable on return. Throws DiskError. */
   lose(loss: LogLoss): void {
     this.put({ offset: 0, loss })
     this.file.syncNow()
   }
 
-  /** Throws DiskError. */
+  /** Clears the recorded loss. Durable on return. Throws DiskError. */
   restored(): void {
     this.put({ ...this.content, loss: null })
     this.file.syncNow()
@@ -93,7 +93,7 @@ function format({ offset, loss }: Content): Buffer {
   return content
 }
 
-/** Null: it does not check. */
+/** Returns null if the file is corrupt. */
 function read(disk: Disk, path: string): Content | null {
   try {
     const content = disk.readSmall(path)

@@ -22,11 +22,14 @@ import {
 import { recordBodyBytes } from '../protocol/records/record-size.ts'
 import { Writer } from '../protocol/writer.ts'
 
-/** Batches of the metadata log and of its snapshots: uncompressed, without producer id, records without key or headers (control records have a key). */
+/**
+ * Record batches of the metadata log and its snapshots. They are uncompressed and have no producer id. Only control records have a key, and
+ * no record has headers.
+ */
 
-/** The largest batch that is made (KafkaRaftClient.MAX_BATCH_SIZE_BYTES). */
+/** The maximum size of a batch (KafkaRaftClient.MAX_BATCH_SIZE_BYTES). */
 export const metadataBatchBytesMax = 8 * 1024 * 1024
-/** What a record costs besides its value, at most: three varints, attributes, key length, header count. */
+/** An upper bound on a record's size without its value: three varints, attributes, key length and header count. */
 const recordOverheadBytes = 24
 
 /** org.apache.kafka.common.record.ControlRecordType */
@@ -53,13 +56,14 @@ export function dataBatch(stamp: Stamp, values: readonly Buffer[]): Buffer {
   )
 }
 
-/** Values in lists that each make one batch. @throws RangeError for a value that fits into none */
+/** Splits the values into lists that each fit into one batch. @throws RangeError if a single value is too large for a batch */
 export function cutIntoBatches(values: readonly Buffer[]): readonly (readonly Buffer[])[] {
   const lists: Buffer[][] = []
   let room = 0
   for (const value of values) {
     const cost = value.length + recordOverheadBytes
-    if (cost > metadataBatchBytesMax - batchHeaderBytes) throw new RangeError(`a metadata record of ${value.length} bytes`)
+    if (cost > metadataBatchBytesMax - batchHeaderBytes)
+      throw new RangeError(`a metadata record of ${value.length} bytes exceeds the maximum batch size`)
     if (cost > room) {
       lists.push([])
       room = metadataBatchBytesMax - batchHeaderBytes
@@ -100,7 +104,7 @@ function controlKey(type: ControlType): Buffer {
 function batch(stamp: Stamp, attributes: number, records: readonly { readonly key: Buffer | null; readonly value: Buffer }[]): Buffer {
   assert(records.length > 0, 'a batch has records')
   const size = records.reduce((sum, { value }) => sum + value.length + recordOverheadBytes, batchHeaderBytes)
-  if (size > metadataBatchBytesMax) throw new RangeError(`a batch of ${size} bytes`)
+  if (size > metadataBatchBytesMax) throw new RangeError(`a metadata batch of ${size} bytes exceeds the maximum batch size`)
   const writer = new Writer(size)
   writer.raw(header(stamp, attributes, records.length))
   for (const [at, record] of records.entries()) writeRecord(writer, at, record)
@@ -139,23 +143,23 @@ function writeRecord(writer: Writer, offsetDelta: number, record: { readonly key
   writer.varint(0)
 }
 
-/** The whole batches at the start of `bytes`, checksums checked; a cut-off last one is left out. @throws MalformedError */
+/** Yields the complete batches in `bytes` and verifies their CRCs. Ignores a partial batch at the end. @throws MalformedError */
 export function* batchesIn(bytes: Buffer): Generator<MetadataBatch> {
   let at = 0
   for (let size = batchSizeAt(bytes, at); size !== null && size <= bytes.length - at; size = batchSizeAt(bytes, at)) {
     const parsed = readBatchHeader(bytes, at)
-    if (!batchCrcIsValid(bytes, at, size)) throw new MalformedError(`CRC-32C of the metadata batch at offset ${parsed.baseOffset}`)
+    if (!batchCrcIsValid(bytes, at, size)) throw new MalformedError(`CRC-32C mismatch in the metadata batch at offset ${parsed.baseOffset}`)
     yield { header: parsed, bytes: bytes.subarray(at, at + size) }
     at += size
   }
 }
 
-/** Record values of a data batch; none of a control batch. @throws MalformedError */
+/** The record values of a data batch; empty for a control batch. @throws MalformedError */
 export function valuesOf(batch: MetadataBatch): readonly Buffer[] {
   return [...eachValueOf(batch)]
 }
 
-/** As `valuesOf`, one after the other as they are asked for. */
+/** A lazy version of `valuesOf`. */
 export function eachValueOf(batch: MetadataBatch): Iterable<Buffer> {
   return { [Symbol.iterator]: () => readValues(batch) }
 }
@@ -164,17 +168,17 @@ function* readValues(batch: MetadataBatch): Generator<Buffer, undefined> {
   if (!batch.header.isControl) for (const { value } of recordsOf(batch)) yield value
 }
 
-/** Types and values of a control batch's records; none of a data batch. @throws MalformedError */
+/** The types and values of the records in a control batch; empty for a data batch. @throws MalformedError */
 export function controlRecordsOf({ header: parsed, bytes }: MetadataBatch): readonly { readonly type: number; readonly value: Buffer }[] {
   if (!parsed.isControl) return []
   return Array.from(recordsOf({ header: parsed, bytes }), ({ key, value }) => {
-    if (key === null || key.length < 4) throw new MalformedError('a control record without its type')
+    if (key === null || key.length < 4) throw new MalformedError('a control record has no type')
     return { type: key.readInt16BE(2), value }
   })
 }
 
 function* recordsOf({ header: parsed, bytes }: MetadataBatch): Generator<{ readonly key: Buffer | null; readonly value: Buffer }> {
-  if (parsed.codec !== 'none') throw new MalformedError(`a metadata batch compressed with ${parsed.codec}`)
+  if (parsed.codec !== 'none') throw new MalformedError(`a metadata batch is compressed with ${parsed.codec}, which is not supported`)
   const reader = new Reader(bytes, batchHeaderBytes)
   for (let left = parsed.recordCount; left > 0; left -= 1) yield readRecord(reader)
   reader.expectEnd('a metadata batch')
@@ -193,6 +197,6 @@ function readRecord(reader: Reader): { readonly key: Buffer | null; readonly val
     reader.slice(reader.varint())
     reader.slice(Math.max(0, reader.varint()))
   }
-  if (reader.position !== end) throw new MalformedError('a metadata record is not as long as it says')
+  if (reader.position !== end) throw new MalformedError('the size of a metadata record differs from its length field')
   return { key, value }
 }

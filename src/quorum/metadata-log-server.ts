@@ -3,36 +3,36 @@ import type { RaftRequest } from '../raft/messages.ts'
 import type { MetadataQuorum, QuorumEndpoint } from './metadata-quorum.ts'
 import type { QuorumDescription, RaftOutcome, RaftVoter } from './raft-node-options.ts'
 
-/** What a controller's listener can say of the metadata log to whoever asks: Fetch, FetchSnapshot, DescribeQuorum. */
+/** The source for the Fetch, FetchSnapshot and DescribeQuorum handlers of a controller listener. */
 export interface MetadataLogServer {
   readonly clusterId: string
   readonly listenerName: string
   /** With their endpoints, for DescribeQuorum. */
   readonly voters: readonly RaftVoter[]
   ask(request: RaftRequest, maxBytes: number): Promise<RaftOutcome>
-  /** Null when this node does not lead. */
+  /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null
   endpointOf(id: NodeId): QuorumEndpoint | null
 }
 
-/** What a controller runs on: who lets it lead, and what it serves to those who follow. */
+/** The quorum as a controller uses it: it elects the leader, and serves the log to followers and observers. */
 export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer {
-  /** The highest that this node has heard of; -1 before the log is open. */
+  /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
-  /** Whether Vote, BeginQuorumEpoch and EndQuorumEpoch are spoken. */
+  /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
   readonly votes: boolean
-  /** What the metadata of one topic have room for. */
+  /** The most partitions per topic that the metadata store can hold. */
   readonly partitionsPerTopicMax: number
-  /** Null: nobody but the heartbeats tells who is alive. */
+  /** Null when heartbeats alone determine which brokers are alive. */
   readonly brokerSessions: BrokerSessions | null
-  /** Whether this node leads in this epoch at this very moment: false as soon as another one may. */
+  /** Whether this node is the leader of `epoch` right now. False as soon as another node could be the leader. */
   leads(epoch: Epoch): boolean
 }
 
-/** Brokers that a third party holds for dead or alive. Known to the leader alone. */
+/** Broker liveness according to an external service (ZooKeeper). Only the leader tracks it. */
 export interface BrokerSessions {
-  /** Its session is over and it has not begun another. */
+  /** Whether the broker's session has ended and it has not started a new one. */
   isLost(broker: NodeId): boolean
-  /** Called for each broker whose session ends, while this node leads. */
+  /** While this node is the leader, calls `listener` for each broker whose session ends. */
   onLost(listener: (broker: NodeId) => void): void
 }

@@ -30,31 +30,31 @@ export interface MetadataLogPorts {
   readonly log: Log
 }
 
-/** The log as found does not hang together: someone has removed files. */
+/** The log on disk is inconsistent, because files are missing. */
 export class MetadataLogError extends Error {
   override readonly name = 'MetadataLogError'
 }
 
-/** A segment and its two indexes, an old one being read. */
+/** Enough for the active segment, its two indexes, and an older segment that is being read. */
 const openFilesMax = 8
 const readBytes = 1024 * 1024
-/** A snapshot that is fetched into memory may not be larger. */
+/** The maximum size of a snapshot that is fetched into memory. */
 const snapshotInMemoryBytesMax = 512 * 1024 * 1024
 
 /**
- * The bytes of the metadata log. All batches since the latest snapshot are in memory, where they are delivered and served from; a voter has the
- * log on disk too, from an older snapshot on. An observer keeps only what is not yet committed.
+ * Stores the metadata log. All batches since the latest snapshot are kept in memory, and are delivered and served from there. A voter also
+ * keeps the log on disk, starting at an older snapshot. An observer keeps only the uncommitted batches.
  */
 export class MetadataLog {
   private readonly ports: MetadataLogPorts
-  /** Null: in memory only. */
+  /** Null for a log that exists only in memory. */
   private readonly disk: PartitionLog | null
   private readonly directory: string
   private readonly point: DurablePoint | null
   private batches: MetadataBatch[] = []
   private end: Offset = 0
   private snapshots: OffsetAndEpoch[] = []
-  /** One was found to have rot, and none has been made since. */
+  /** A snapshot was found corrupt, and no new one has been written since. */
   lacksSnapshot = false
   private memorySnapshot: { readonly id: OffsetAndEpoch; readonly bytes: SnapshotBytes } | null = null
   private receiving: { readonly id: OffsetAndEpoch; chunks: Buffer[]; size: number } | null = null
@@ -71,8 +71,8 @@ export class MetadataLog {
   }
 
   /**
-   * Bad bytes below the durable point, and a log that has lost files, are rot (S-5): nothing is cut. Rejects with DiskError, CorruptLogError,
-   * MetadataLogError.
+   * Opens the log. Bad bytes below the durable point and missing files count as corruption (S-5), and are never truncated away. Rejects
+   * with DiskError, CorruptLogError or MetadataLogError.
    */
   static async onDisk(
     ports: MetadataLogPorts,
@@ -117,7 +117,7 @@ export class MetadataLog {
   private async load(disk: PartitionLog, snapshots: OffsetAndEpoch[]): Promise<LogOutline> {
     this.snapshots = snapshots
     const latest = snapshots.at(-1) ?? null
-    // A fetched snapshot takes the place of the log: here the crash came between the two.
+    // The node crashed after installing a fetched snapshot, but before discarding the log that it replaces.
     if (latest !== null && disk.logEndOffset < latest.offset) disk.truncateFullyAndStartAt(latest.offset)
     const start = this.findStart(disk)
     if (start.offset > disk.logStartOffset) disk.advanceLogStartOffset(start.offset)
@@ -128,12 +128,12 @@ export class MetadataLog {
     return { start, endOffset: this.end, epochs, latestSnapshot: latest }
   }
 
-  /** A log that does not begin at 0 begins with the state of a snapshot. */
+  /** A log that does not start at offset 0 must start at a snapshot. */
   private findStart(disk: PartitionLog): OffsetAndEpoch {
     if (disk.logStartOffset === 0) return { offset: 0, epoch: 0 }
     const start = this.snapshots.find((snapshot) => snapshot.offset >= disk.logStartOffset)
     if (start === undefined)
-      throw new MetadataLogError(`${this.directory} begins at offset ${disk.logStartOffset} and has no snapshot for it`)
+      throw new MetadataLogError(`${this.directory} starts at offset ${disk.logStartOffset} and has no snapshot for that offset`)
     return start
   }
 
@@ -160,7 +160,7 @@ export class MetadataLog {
 
   // --- writing ---
 
-  /** Whole batches that continue the log. In the page cache when it returns. Throws DiskError. */
+  /** Appends complete batches at the log end offset. They are in the page cache on return. Throws DiskError. */
   append(bytes: Buffer, epoch: Epoch): void {
     for (const batch of batchesIn(bytes)) {
       assert(batch.header.baseOffset === this.end, `batch ${batch.header.baseOffset} continues the log at ${this.end}`)
@@ -168,25 +168,28 @@ export class MetadataLog {
       this.end = batch.header.lastOffset + 1
     }
     const outcome = this.disk?.appendAsFollower(bytes, epoch)
-    assert(outcome === undefined || (outcome.kind === 'appended' && outcome.skippedBatches === 0), 'the log takes what was checked')
-    assert(this.disk === null || this.disk.logEndOffset === this.end, 'disk and memory end together')
+    assert(
+      outcome === undefined || (outcome.kind === 'appended' && outcome.skippedBatches === 0),
+      'the log on disk accepts the validated batches',
+    )
+    assert(this.disk === null || this.disk.logEndOffset === this.end, 'the logs on disk and in memory have the same end offset')
   }
 
   truncate(endOffset: Offset): void {
     this.batches = this.batches.filter((batch) => batch.header.lastOffset < endOffset)
     this.end = endOffset
     this.disk?.truncateTo(endOffset)
-    assert(this.disk === null || this.disk.logEndOffset === endOffset, 'a log is cut between batches')
+    assert(this.disk === null || this.disk.logEndOffset === endOffset, 'the log is truncated at a batch boundary')
   }
 
-  /** fdatasync; the log may grow, and be cut, meanwhile. Rejects with DiskError, after which the log must not be trusted. */
+  /** Runs fdatasync. Appends and truncations may happen meanwhile. Rejects with DiskError, after which the log must not be used. */
   async flush(): Promise<void> {
     if (this.disk === null) return
     await this.disk.flush('records')
     this.point?.advance(this.disk.flushedOffset)
   }
 
-  /** The same, blocking. */
+  /** A blocking version of `flush`. */
   flushNow(): void {
     this.disk?.flushNow()
     this.point?.advance(this.end)
@@ -202,7 +205,7 @@ export class MetadataLog {
 
   // --- reading ---
 
-  /** Whole batches from `from`, about `maxBytes`, at least one. Rejects with DiskError. */
+  /** Reads complete batches from `from`, up to about `maxBytes` but at least one. Rejects with DiskError. */
   read(from: Offset, to: Offset, maxBytes: number): readonly Buffer[] | Promise<readonly Buffer[]> {
     const at = this.indexOf(from)
     if (at === null) return this.readCold(from, to, maxBytes)
@@ -221,7 +224,7 @@ export class MetadataLog {
     return found?.kind === 'read' ? found.records : []
   }
 
-  /** Where the batch that holds `offset` is kept; null when it is not. */
+  /** The index in `batches` of the batch that contains `offset`; null if that batch is not in memory. */
   private indexOf(offset: Offset): number | null {
     if (offset < (this.batches[0]?.header.baseOffset ?? this.end)) return null
     let low = 0
@@ -251,7 +254,7 @@ export class MetadataLog {
     }
   }
 
-  /** Forgets batches below `offset` that are delivered: for an observer. */
+  /** Drops the delivered batches below `offset` from memory. For observers only. */
   release(offset: Offset): void {
     this.batches = this.batches.filter((batch) => batch.header.lastOffset >= offset)
     this.memorySnapshot = null
@@ -264,7 +267,7 @@ export class MetadataLog {
     )
   }
 
-  /** Append time of the record before `offset`; that of the latest snapshot when it is the last it contains. */
+  /** The append time of the record before `offset`. Falls back to the last contained timestamp of the latest snapshot. */
   timestampBefore(offset: Offset): Timestamp {
     const batch = this.batches.find(({ header }) => header.lastOffset === offset - 1)
     return batch?.header.maxTimestamp ?? this.withSnapshot((snapshot) => snapshot.lastContainedTimestamp) ?? -1
@@ -276,7 +279,10 @@ export class MetadataLog {
     return this.memorySnapshot?.id ?? this.snapshots.at(-1) ?? null
   }
 
-  /** The latest snapshot, open during `use`; null when there is none. @throws MalformedError, DiskError */
+  /**
+   * Calls `use` with the latest snapshot, which is open only during the call. Returns null if there is none. @throws MalformedError,
+   * DiskError
+   */
   withSnapshot<T>(use: (snapshot: MetadataSnapshot) => T): T | null {
     if (this.memorySnapshot !== null) return use(readSnapshot(this.memorySnapshot.bytes, this.memorySnapshot.id))
     const id = this.snapshots.at(-1)
@@ -290,8 +296,8 @@ export class MetadataLog {
   }
 
   /**
-   * For FetchSnapshot. Null: there is no such snapshot. `bytes` null: the position lies outside of it. Who fetches one puts it in the place of all it has, so
-   * each time it is checked first.
+   * Reads a chunk for FetchSnapshot. Returns null if the snapshot does not exist; `bytes` is null if the position is out of range. The
+   * follower replaces its whole state with the snapshot, so the file is verified at the start of each transfer.
    */
   snapshotPiece(id: OffsetAndEpoch, position: number, maxBytes: number): { readonly size: number; readonly bytes: Buffer | null } | null {
     const known = this.snapshots.find(({ offset, epoch }) => offset === id.offset && epoch === id.epoch)
@@ -315,14 +321,16 @@ export class MetadataLog {
     return `${this.directory}/${snapshotFileName(id)}`
   }
 
-  /** A piece of a snapshot that is being fetched. Throws DiskError. @throws MalformedError for one too large for memory */
+  /**
+   * Stores a chunk of a snapshot that is being fetched. Throws DiskError. @throws MalformedError if the snapshot is too large for memory
+   */
   receive(id: OffsetAndEpoch, position: number, bytes: Buffer): void {
     if (position === 0) this.receiving = { id, chunks: [], size: 0 }
     const receiving = this.receiving
-    assert(receiving !== null && receiving.size === position, 'pieces come in order')
+    assert(receiving !== null && receiving.size === position, 'snapshot chunks arrive in order')
     if (this.disk === null) {
       if (position + bytes.length > snapshotInMemoryBytesMax)
-        throw new MalformedError(`a snapshot of more than ${snapshotInMemoryBytesMax} bytes`)
+        throw new MalformedError(`the fetched snapshot exceeds ${snapshotInMemoryBytesMax} bytes`)
       receiving.chunks.push(Buffer.from(bytes))
     } else this.writePart(id, position, bytes)
     receiving.size += bytes.length
@@ -340,8 +348,8 @@ export class MetadataLog {
   }
 
   /**
-   * The fetched snapshot replaces the log: first the snapshot is durable under its name (`syncNames` syncs the directory), then the log goes.
-   * Throws DiskError.
+   * Replaces the log with the fetched snapshot. The snapshot becomes durable under its final name (`syncNames` fsyncs the directory) before
+   * the log is discarded. Throws DiskError.
    */
   install(id: OffsetAndEpoch, syncNames: () => void): void {
     const receiving = this.receiving
@@ -370,7 +378,7 @@ export class MetadataLog {
       if (snapshot.offset !== id.offset || snapshot.epoch !== id.epoch) this.ports.disk.remove(this.pathOf(snapshot))
   }
 
-  /** A snapshot of committed records was written here: what it contains need not be in memory, and the next segment begins. */
+  /** Called after this node wrote a snapshot. Drops the batches that it covers from memory, and rolls a new segment. */
   onSnapshotMade(id: OffsetAndEpoch): void {
     this.snapshots.push(id)
     this.lacksSnapshot = false
@@ -378,7 +386,7 @@ export class MetadataLog {
     this.disk?.roll(this.ports.clock.wall())
   }
 
-  /** Lets go of the log before this snapshot, and of older snapshots. Throws DiskError. */
+  /** Deletes the log before the snapshot `start`, and all older snapshots. Throws DiskError. */
   deletePrefix(start: OffsetAndEpoch): void {
     this.disk?.advanceLogStartOffset(start.offset)
     const old = this.snapshots.filter((snapshot) => snapshot.offset < start.offset)
@@ -387,7 +395,9 @@ export class MetadataLog {
   }
 }
 
-/** Everything but the vote, and what is known of the log: the log is to be fetched from its beginning. Throws DiskError. */
+/**
+ * Deletes all segments and snapshots, so that the log is fetched from the start. Keeps the vote and the durable point. Throws DiskError.
+ */
 export function discardLog(disk: Disk, directory: string): void {
   const kept = new Set([quorumStateFileName, durablePointFileName, 'partition.metadata'])
   for (const name of disk.list(directory)) if (!kept.has(name)) disk.remove(`${directory}/${name}`)

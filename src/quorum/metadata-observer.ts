@@ -3,21 +3,24 @@ import type { ClusterImage } from '../metadata/image.ts'
 import type { AliveBroker } from '../znodes/registration.ts'
 import type { QuorumLeader, QuorumListener } from './metadata-quorum.ts'
 
-/** What a broker says of its cluster to what follows the metadata for it. */
+/** The broker's view of its cluster, as its metadata observer needs it. */
 export interface ObservedCluster {
   readonly clusterId: string
-  /** As far as it is known; replaced by snapshots. */
+  /** The broker's current image. A snapshot replaces the object. */
   readonly image: () => ClusterImage
 }
 
 /** How a broker follows the metadata and finds the active controller. */
 export interface MetadataObserver {
   readonly leader: QuorumLeader
-  /** Until when nobody can hold this broker for dead but for its silence towards the controller, by the own clock; Infinity where nobody else watches. */
+  /**
+   * The monotonic time until which this broker's ZooKeeper session cannot have expired. Infinity with KRaft, where only missed heartbeats
+   * fence a broker.
+   */
   readonly sessionUntil: Millis
-  /** Rejects when what it needs at a start cannot be reached; its message says what to do. */
+  /** Rejects when a service that is needed at startup is unreachable. The error message names the remedy. */
   start(listener: QuorumListener): Promise<void>
   stop(): Promise<void>
-  /** The controller has let this broker in. */
+  /** Called when the controller has accepted this broker's registration. */
   onRegistered(broker: AliveBroker): void
 }

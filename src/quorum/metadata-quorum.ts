@@ -1,45 +1,52 @@
 import type { Epoch, NodeId, Offset, Timestamp } from '../base/units.ts'
 
 /**
- * What a controller and a broker need from whatever lets the cluster agree on its metadata: an ordered log of committed records, and at most
- * one node at a time that may append to it. Record values are opaque here (Kafka's framing of metadata records is `src/metadata`'s).
+ * The consensus service that controllers and brokers depend on: an ordered log of committed records, with at most one node at a time that
+ * may append. Record values are opaque here; `src/metadata` encodes and decodes them.
  *
- * Rules for whoever listens:
- *  1. Everything delivered is committed; nothing is ever taken back. Offsets only rise, but for `onSnapshot`, which replaces all state.
- *  2. `onLeader` comes when this node leads *and* all that earlier epochs committed has been delivered: the state is complete, it may act.
- *     Between `onLeader(epoch)` and `onResigned(epoch)` `append(epoch, …)` is accepted; own appends come back through `onCommitted`.
- *  3. After `onResigned` whatever was appended and not committed may be lost or may yet commit under another leader: state built on it must
- *     be thrown away. `redeliver()` gives the committed state again from the beginning.
- *  4. The listener is called synchronously and in order, never from within `append`, `redeliver` excepted. A listener that throws has a bug:
- *     the exception is not caught.
+ * Contract for the listener:
+ * 1. Every delivered record is committed and is never retracted. Offsets only increase, except at `onSnapshot`, which replaces all state.
+ * 2. `onLeader` is called once this node is the leader and all records committed in earlier epochs have been delivered, so the listener's
+ *    state is complete. `append(epoch, …)` is accepted between `onLeader(epoch)` and `onResigned(epoch)`. The leader's own records are
+ *    delivered through `onCommitted` too.
+ * 3. After `onResigned`, uncommitted records may be lost, or may commit under another leader. The listener must discard state that depends
+ *    on them. `redeliver()` delivers the committed state again from the beginning.
+ * 4. The listener is called synchronously and in order. It is never called from within `append`, but is called from within `redeliver`. An
+ *    exception from the listener is a bug and is not caught.
  */
 export interface MetadataQuorum {
-  /** Loads what is on disk, delivers nothing yet known to be committed, and takes part. Rejects when the disk cannot be read. */
+  /**
+   * Loads the state on disk and joins the quorum. Records are delivered only once they are known to be committed. Rejects when the disk
+   * cannot be read.
+   */
   start(listener: QuorumListener): Promise<void>
-  /** Hands leadership over if it is held (bounded by the request timeout), then stops. Idempotent. */
+  /** Transfers leadership if this node is the leader, waiting at most the request timeout, then stops. Idempotent. */
   stop(): Promise<void>
 
   /**
-   * Appends records as one batch (several when they exceed `metadataBatchBytesMax`), durable at the end of the turn.
-   * Returns the offset of the last one, or null when this node is not the leader of this epoch any more.
+   * Appends the records as one batch, or as several if they exceed `metadataBatchBytesMax`. Their fsync starts at the end of the event-loop
+   * iteration. Returns the offset of the last record, or null if this node is not the leader of `epoch`.
    */
   append(epoch: Epoch, values: readonly Buffer[]): Offset | null
-  /** Gives leadership up: for a leader that cannot go on. No effect in another epoch. */
+  /** Gives up leadership. Has no effect unless `epoch` is the current epoch. */
   resign(epoch: Epoch): void
   /**
-   * Writes the state after `endOffset` (exclusive; must be committed, at or below what was delivered) as a snapshot and lets the log before an
-   * older one go. Resolves when it is durable. No effect when a snapshot at or after that offset exists.
+   * Writes a snapshot of the state at `endOffset` (exclusive; all records below it must have been delivered), and deletes the log before an
+   * older snapshot. Resolves when the snapshot is durable. Has no effect if a snapshot at or after that offset exists.
    */
   writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void>
   /** Delivers everything again: `onSnapshot` (with an empty one when there is none), then all committed batches. */
   redeliver(): void
 
-  /** The leader as far as known; id NO_NODE when not. */
+  /** The current leader; its id is NO_NODE when unknown. */
   readonly leader: QuorumLeader
-  /** Exclusive: all records below it are committed. 0 when not yet known. */
+  /** All records below this offset are committed. 0 while unknown. */
   readonly highWatermark: Offset
   readonly logEndOffset: Offset
-  /** Bytes of committed records since the latest snapshot: Kafka's `metadata.log.max.record.bytes.between.snapshots` is held against it. Infinity: a new one is needed. */
+  /**
+   * Bytes of committed records since the latest snapshot, for `metadata.log.max.record.bytes.between.snapshots`. Infinity when a new
+   * snapshot is needed.
+   */
   readonly bytesSinceSnapshot: number
 }
 
@@ -52,7 +59,7 @@ export interface QuorumLeader {
   /** NO_NODE when the epoch's leader is not known. */
   readonly id: NodeId
   readonly epoch: Epoch
-  /** Where the leader's controller listener is; null when not known. */
+  /** The leader's controller listener; null when unknown. */
   readonly endpoint: QuorumEndpoint | null
 }
 
@@ -63,14 +70,14 @@ export interface CommittedBatch {
   readonly epoch: Epoch
   readonly appendTime: Timestamp
   /**
-   * Record values in order, from `baseOffset`, read from the batch as they are asked for, each time anew. None for control batches (a leader change), which only
-   * take up an offset. @throws MalformedError
+   * The record values in order, starting at `baseOffset`. Each iteration reads them lazily from the batch. Empty for a control batch (a
+   * leader change), which only occupies an offset. @throws MalformedError
    */
   readonly values: Iterable<Buffer>
 }
 
 export interface MetadataSnapshot {
-  /** Exclusive: the state after all records below it. 0: the empty state. */
+  /** The snapshot contains all records below this offset. 0 for the empty state. */
   readonly endOffset: Offset
   /** Epoch of the last record contained. */
   readonly epoch: Epoch
@@ -91,6 +98,6 @@ export interface QuorumListener {
    * instead if the listener has no such method.
    */
   onRejected?(endOffset: Offset, reason: string): void
-  /** Also when the epoch has moved and its leader is not known yet. */
+  /** Also called when the epoch changes and its leader is still unknown. */
   onLeaderChange(leader: QuorumLeader): void
 }

@@ -7,10 +7,13 @@ import type { MetadataSnapshot, QuorumListener } from './metadata-quorum.ts'
 
 const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedTimestamp: -1, batches: () => [] }
 
-/** What the listener has been told and has yet to be told, in order. It is told while the machine is at rest, so that it may append from within. */
+/**
+ * Queues notifications for the listener and delivers them in order. Delivery happens between steps of the Raft machine, so the listener may
+ * append from a callback.
+ */
 export class QuorumDelivery {
   private readonly log: () => MetadataLog
-  /** An observer keeps nothing that it has delivered. */
+  /** False for an observer, which drops batches after delivering them. */
   private readonly keeps: boolean
   private readonly news: (() => void)[] = []
   private listener: QuorumListener | null = null
@@ -23,7 +26,7 @@ export class QuorumDelivery {
     this.keeps = keeps
   }
 
-  /** All below it was delivered. */
+  /** All records below this offset have been delivered. */
   get deliveredOffset(): Offset {
     return this.deliveredEnd
   }
@@ -48,7 +51,7 @@ export class QuorumDelivery {
     this.news.push(() => this.committed(upTo))
   }
 
-  /** What a listener causes from within comes after what waits. */
+  /** Drains the queue. Notifications that the listener causes from a callback go to the end of the queue. */
   run(): void {
     if (this.telling) return
     this.telling = true
@@ -78,7 +81,7 @@ export class QuorumDelivery {
       this.listener?.onSnapshot(snapshot)
       return snapshot.endOffset
     })
-    if (found !== id.offset) throw new MalformedError(`snapshot ${id.offset} is not there any more`)
+    if (found !== id.offset) throw new MalformedError(`the snapshot at offset ${id.offset} is missing`)
     this.deliveredEnd = id.offset
     this.bytes = 0
     if (!this.keeps) this.log().release(id.offset)

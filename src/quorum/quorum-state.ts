@@ -5,14 +5,14 @@ import type { DurableState } from '../raft/messages.ts'
 /** `quorum-state` in the metadata partition's directory: one line of JSON (QuorumStateData v0, FileQuorumStateStore). */
 export const quorumStateFileName = 'quorum-state'
 
-/** The file is there and says nothing that can be trusted: a vote could be given twice. */
+/** `quorum-state` exists but is corrupt. Ignoring it could make this node vote twice in one epoch. */
 export class QuorumStateError extends Error {
   override readonly name = 'QuorumStateError'
 }
 
 const advice =
-  'The vote in it must not be given twice, so this node does not start. Restore the file; or, if there are other voters, empty the whole metadata log ' +
-  'directory, format it, and start again when the others have a leader'
+  'This node does not start, because it could vote twice in one epoch. Restore the file. If there are other voters, you can instead empty the metadata log ' +
+  'directory, format it, and restart once the other voters have a leader'
 
 /** @throws QuorumStateError, DiskError */
 export function readQuorumState(disk: Disk, directory: string): DurableState {
@@ -30,14 +30,14 @@ function parse(path: string, text: string): DurableState {
   const int = (name: string): number => {
     const value = state[name]
     if (typeof value !== 'number' || !Number.isSafeInteger(value))
-      throw new QuorumStateError(`${path}: ${name} is not a whole number. ${advice}`)
+      throw new QuorumStateError(`${path}: ${name} is not an integer. ${advice}`)
     return value
   }
   const version = int('data_version')
-  if (version !== 0 && version !== 1) throw new QuorumStateError(`${path}: data_version ${version}. ${advice}`)
+  if (version !== 0 && version !== 1) throw new QuorumStateError(`${path}: data_version ${version} is not supported. ${advice}`)
   const votedId = int('votedId')
   const directoryId = typeof state['votedDirectoryId'] === 'string' ? state['votedDirectoryId'] : NO_UUID
-  // Kafka writes -1 for "no epoch yet"; epochs begin with 0.
+  // Kafka writes -1 for "no epoch yet"; our epochs start at 0.
   return { epoch: Math.max(0, int('leaderEpoch')), leaderId: int('leaderId'), voted: votedId < 0 ? null : { id: votedId, directoryId } }
 }
 
@@ -51,7 +51,7 @@ function parseObject(path: string, text: string): Record<string, unknown> {
   throw new QuorumStateError(`${path} is not a JSON object. ${advice}`)
 }
 
-/** As Kafka writes it for static voters (kraft.version 0). */
+/** Uses Kafka's format for static voters (kraft.version 0). */
 export function formatQuorumState(state: DurableState, voters: readonly number[]): string {
   return JSON.stringify({
     clusterId: '',

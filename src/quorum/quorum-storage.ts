@@ -17,9 +17,9 @@ export interface StoragePorts {
 }
 
 export interface StorageEvents {
-  /** This write and all before it are durable. A later one may have been told of already. */
+  /** This write and all earlier ones are durable. A later write may already have been reported. */
   onPersisted(write: WriteId): void
-  /** A sync has failed: nothing may be trusted any more. */
+  /** An fsync failed, so the storage must not be used any more. */
   onError(error: unknown): void
 }
 
@@ -27,8 +27,8 @@ type WriteEffect = Extract<RaftEffect, { readonly write: number }>
 
 function onlyVoter(directory: string): string {
   return (
-    `This is the only voter, so nobody else has what the disk has spoilt, and no record was cut: restore ${directory} from a copy; or, to go on with ` +
-    `what is before it and lose what the cluster was told since, remove ${durablePointFileName} there`
+    `This is the only voter, so no other node has the corrupt records. Nothing was truncated; restore ${directory} from a backup. To keep only ` +
+    `the records before the corruption and lose all later metadata changes, remove ${durablePointFileName} from that directory`
   )
 }
 
@@ -36,14 +36,15 @@ const appends: ReadonlySet<WriteEffect['kind']> = new Set(['append', 'appendLead
 const segmentBytesDefault = 1024 * 1024 * 1024
 
 /**
- * The log and `quorum-state`. What the machine wants written is in the page cache when `write` returns; all that a turn wrote is made durable
- * together from its end on, with one fdatasync, log first.
+ * Stores the log and `quorum-state`. A write from the Raft machine is in the page cache when `write` returns. At the end of the event-loop
+ * iteration, all its writes are made durable together, with one fdatasync of the log first.
  *
- *  1. Appends are synced in the thread pool, one sync at a time: a voter whose disk is busy goes on hearing and being heard.
- *  2. A turn that has voted, changed the epoch or cut the log ends with a sync that blocks, and that covers what is under way: the machine has next to nothing to say before.
+ * 1. Appends are fsynced in the thread pool, one fsync at a time, so a voter with a busy disk keeps exchanging messages.
+ * 2. An iteration that voted, changed the epoch or truncated the log ends with a blocking fsync, which also covers the appends in flight.
+ *    Blocking costs little, because the machine can send almost nothing until that write is durable.
  */
 export class QuorumStorage {
-  /** Null: an observer, in memory only. */
+  /** Null for an observer, whose log is in memory only. */
   readonly directory: string | null
   log: MetadataLog
   state: DurableState = { epoch: 0, leaderId: NO_NODE, voted: null }
@@ -79,20 +80,25 @@ export class QuorumStorage {
     return outline
   }
 
-  /** What this voter has acknowledged and has no more; null: it has everything. */
+  /** Describes the acknowledged records that this voter has lost; null if it has lost none. */
   get loss(): LogLoss | null {
     return this.point?.loss ?? null
   }
 
-  /** All that is committed is here again. Throws DiskError. */
+  /** Called when the log contains all committed records again. Throws DiskError. */
   restored(): void {
     this.point?.restored()
-    this.ports.log.write('warn', 'metadata-log-restored', `${this.directory} has again all that is committed: this voter may lead again`)
+    this.ports.log.write(
+      'warn',
+      'metadata-log-restored',
+      `${this.directory} contains all committed records again. This voter may become leader`,
+    )
   }
 
   /**
-   * A log with rot is thrown away and fetched anew: what is left of it must not be taken for all. Until it is here again this node does not lead, and helps
-   * nobody to who may lack it (`LogLoss`). The only voter has nobody to fetch it from, and keeps it.
+   * Discards a corrupt log and fetches it again, because the remainder must not be mistaken for the whole log. Until the log is restored,
+   * this node does not become leader and does not vote for a candidate that may lack the lost records (`LogLoss`). A single voter cannot
+   * fetch the log from anywhere, so it keeps the files and fails.
    */
   private async openLog(directory: string, point: DurablePoint) {
     const open = () => MetadataLog.onDisk(this.ports, directory, this.options.segmentBytes ?? segmentBytesDefault, point)
@@ -105,7 +111,7 @@ export class QuorumStorage {
       this.ports.log.write(
         'error',
         'metadata-log-rotten',
-        `${directory}: ${message}. It is fetched anew; until then this voter does not lead`,
+        `${directory}: ${message}. The metadata log is corrupt and will be fetched again. This voter cannot become leader until then`,
       )
       point.lose(point.loss ?? { endOffset: point.offset, epoch: this.state.epoch })
       discardLog(this.ports.disk, directory)
@@ -113,13 +119,13 @@ export class QuorumStorage {
     }
   }
 
-  /** Whether something was lost before was written where nothing checks now. */
+  /** The corrupt file may have recorded a loss, so assume that it did. */
   private distrust(point: DurablePoint, { endOffset }: LogOutline): void {
-    this.ports.log.write('error', 'durable-point-unreadable', `${this.directory}: ${durablePointFileName} does not check`)
+    this.ports.log.write('error', 'durable-point-unreadable', `${this.directory}: ${durablePointFileName} is corrupt`)
     if (this.options.voters.length > 1) point.lose({ endOffset, epoch: this.state.epoch })
   }
 
-  /** `proposed`: the values of a batch of our own; `answer`: what a fetched batch or snapshot came with. Throws DiskError. */
+  /** `proposed` holds the values of a local append, and `inbound` the response that carried fetched data. Throws DiskError. */
   write(effect: WriteEffect, proposed: readonly Buffer[], answer: RaftAnswer | null): void {
     switch (effect.kind) {
       case 'persistState':
@@ -138,7 +144,7 @@ export class QuorumStorage {
         this.log.truncate(effect.endOffset)
         break
       case 'installSnapshot':
-        // Replacing a file syncs the directory that names it.
+        // Rewriting `quorum-state` fsyncs the directory, which also makes the snapshot's name durable.
         this.log.install(effect.snapshotId, () => this.writeState(this.unwrittenState ?? this.state))
         break
     }
@@ -150,8 +156,8 @@ export class QuorumStorage {
   private appendFetched(endOffset: Offset, answer: RaftAnswer | null): void {
     const taken = (answer?.batches ?? []).filter((batch) => batch.header.lastOffset < endOffset)
     const last = taken.at(-1)
-    assert(last !== undefined, 'the fetched batches are at hand')
-    // A copy: the batches are views of the received frame, which would be kept whole.
+    assert(last !== undefined, 'the response contains the fetched batches')
+    // Copy the batches: they are views that would keep the whole received frame in memory.
     this.log.append(Buffer.concat(taken.map((batch) => batch.bytes)), last.header.leaderEpoch)
   }
 
@@ -202,7 +208,7 @@ export class QuorumStorage {
     this.events.onPersisted(this.lastWrite)
   }
 
-  /** No sync is begun any more, and one that fails for the log being closed is nobody's business. */
+  /** Starts no more fsyncs, and ignores one that fails because the log was closed. */
   stop(): void {
     this.stopped = true
   }
@@ -216,7 +222,7 @@ export class QuorumStorage {
   }
 }
 
-/** The directory and those above it that are not there yet; their names are durable when it resolves. */
+/** Creates the directory and any missing parents, and fsyncs their directory entries. */
 async function makeDurably(disk: Disk, directory: string): Promise<void> {
   const above = parentOf(directory)
   if (above === directory || disk.exists(directory)) return

@@ -10,12 +10,12 @@ interface Asked {
 }
 
 export interface RaftAnswersEvents {
-  /** Whether this node still leads this epoch. */
+  /** Whether this node is still the leader of `epoch`. */
   leads(epoch: number): boolean
   onError(error: unknown): void
 }
 
-/** Peers' requests that wait for the machine's reply, and the bytes that go along with it. */
+/** Tracks inbound requests until the Raft machine replies, and attaches the records or the snapshot chunk to each reply. */
 export class RaftAnswers {
   private readonly asked = new TurnoverMap<number, Asked>()
   private readonly events: RaftAnswersEvents
@@ -25,7 +25,7 @@ export class RaftAnswers {
     this.events = events
   }
 
-  /** `submit` gives the request to the machine, which may reply at once. */
+  /** `submit` passes the request to the machine, which may reply synchronously. */
   ask(maxBytes: number, submit: (ticket: number) => void): Promise<RaftOutcome> {
     this.lastTicket += 1
     const ticket = this.lastTicket
@@ -47,12 +47,12 @@ export class RaftAnswers {
     } else this.settle(ticket, { reply, records: [], piece: null })
   }
 
-  /** Nobody is answered any more by the machine. */
+  /** Completes all pending requests with `reply`. Called when the machine stops. */
   settleAll(reply: RaftReply): void {
     for (const ticket of this.asked.keys()) this.settle(ticket, { reply, records: [], piece: null })
   }
 
-  /** What was read from disk is a leader's word only if it still leads. */
+  /** Records that were read from disk are sent only if this node is still the leader. */
   private replyLater(ticket: number, reply: RaftReply, found: Promise<readonly Buffer[]>): void {
     found.then(
       (records) => {

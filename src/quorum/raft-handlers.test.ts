@@ -11,7 +11,7 @@ import { QuorumWorld } from '../sim/quorum-world.ts'
 import { readBootstrap, writeBootstrap } from './bootstrap.ts'
 import { formatQuorumState, QuorumStateError, readQuorumState } from './quorum-state.ts'
 
-/** A quorum of one that has committed two records, and somebody who talks to its listener. */
+/** A single-voter quorum with two committed records, and a client of its listener. */
 class Talk {
   readonly world = new QuorumWorld(1, 1)
   readonly peer = new Peer(this.world.ports(new MemoryDisk()), { host: '127.0.0.1', port: 9191, clientId: 'test' })
@@ -36,7 +36,7 @@ class Talk {
 
 const fetchPartition = { partition: 0, currentLeaderEpoch: 1, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 1_000_000 }
 
-test('a request of another cluster, or for another partition, is refused as a whole', async () => {
+test('a request with another cluster id or another partition gets a top-level error', async () => {
   const talk = new Talk()
   await talk.start()
   const topics = (topicName: string) => [
@@ -52,7 +52,7 @@ test('a request of another cluster, or for another partition, is refused as a wh
   assert.equal(sane.topics[0]?.partitions[0]?.leaderId, 1)
 })
 
-test('the metadata log is fetched by topic id from version 13 on, by name before, with the leader and its endpoint', async () => {
+test('Fetch uses the topic id from version 13 and the name before, and returns the leader and its endpoint', async () => {
   const talk = new Talk()
   await talk.start()
   const limits = { maxWaitMs: 0, minBytes: 0, maxBytes: 1_000_000 }
@@ -73,7 +73,7 @@ test('the metadata log is fetched by topic id from version 13 on, by name before
   assert.equal((await talk.ask(apis.fetch, 17, stale)).responses[0]?.partitions[0]?.errorCode, ErrorCode.FENCED_LEADER_EPOCH)
 })
 
-test('a snapshot that is not there, and a position beyond one that is, are said of the partition', async () => {
+test('FetchSnapshot returns a partition error for a missing snapshot and for a position out of range', async () => {
   const talk = new Talk()
   await talk.start()
   const member = talk.world.member(1)
@@ -94,7 +94,7 @@ test('a snapshot that is not there, and a position beyond one that is, are said 
   assert.ok((piece?.size ?? 0) > 200)
 })
 
-test('DescribeQuorum tells of voters and their endpoints', async () => {
+test('DescribeQuorum returns the voters and their endpoints', async () => {
   const talk = new Talk()
   await talk.start()
   const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
@@ -109,7 +109,7 @@ test('DescribeQuorum tells of voters and their endpoints', async () => {
   assert.equal(answer.nodes[0]?.listeners[0]?.name, 'CONTROLLER')
 })
 
-test('a bootstrap file gives back what was written to it', () => {
+test('a bootstrap file round-trips its records', () => {
   const disk = new MemoryDisk()
   disk.makeDirectory('/data')
   assert.equal(readBootstrap(disk, '/data'), null)
@@ -120,7 +120,7 @@ test('a bootstrap file gives back what was written to it', () => {
   )
 })
 
-test('a quorum-state that says nothing sensible is refused, not overlooked', () => {
+test('a corrupt quorum-state file is rejected', () => {
   const disk = new MemoryDisk()
   disk.makeDirectory('/data')
   const state = { epoch: 4, leaderId: 2, voted: { id: 3, directoryId: NO_UUID } }

@@ -7,9 +7,11 @@ import type { MetadataLogServer } from './metadata-log-server.ts'
 import type { DescribedReplica } from './raft-node-options.ts'
 
 /**
- * Vote (0–2), BeginQuorumEpoch (0–1), EndQuorumEpoch (0–1), Fetch (4–18) of the metadata log, FetchSnapshot (0–1), DescribeQuorum (0–2), for a
- * controller's listener. Rules of KafkaRaftClient: another cluster's id is refused with INCONSISTENT_CLUSTER_ID, a request for anything but
- * partition 0 of `__cluster_metadata` with INVALID_REQUEST, both for the whole request; the rest is said of the partition.
+ * The Raft handlers of a controller listener: Vote (0–2), BeginQuorumEpoch (0–1), EndQuorumEpoch (0–1), Fetch (4–18), FetchSnapshot (0–1)
+ * and DescribeQuorum (0–2).
+ *
+ * As in KafkaRaftClient, two errors are top-level: INCONSISTENT_CLUSTER_ID for another cluster id, and INVALID_REQUEST for anything but
+ * partition 0 of `__cluster_metadata`. All other errors are set on the partition.
  */
 export function raftHandlers(node: MetadataLogServer): Pick<Handlers, RaftApi> {
   return {
@@ -20,7 +22,7 @@ export function raftHandlers(node: MetadataLogServer): Pick<Handlers, RaftApi> {
   }
 }
 
-/** What those who follow the log ask, whoever elects its leader. */
+/** The handlers that read the metadata log. They serve both KRaft and ZooKeeper mode. */
 export function metadataLogHandlers(node: MetadataLogServer): Pick<Handlers, MetadataLogApi> {
   return {
     fetch: (request, context) => fetch(node, request, context.apiVersion),
@@ -39,7 +41,7 @@ function clusterError(node: MetadataLogServer, clusterId: string | null): number
   return clusterId === null || clusterId === node.clusterId ? ErrorCode.NONE : ErrorCode.INCONSISTENT_CLUSTER_ID
 }
 
-/** The only partition there is. Null: the request is about something else. */
+/** Returns the request's entry for the metadata partition, or null if the request names anything else. */
 function onlyPartition<P>(
   topics: readonly { readonly topicName: string; readonly partitions: readonly P[] }[],
   index: (partition: P) => number,
@@ -55,7 +57,7 @@ function endpoints(node: MetadataLogServer, reply: RaftReply): { nodeId: number;
   return endpoint === null ? [] : [{ nodeId: reply.leaderId, ...endpoint }]
 }
 
-/** The node answers with a reply of another kind only when it is going down. */
+/** Returns null if the reply is of another kind, which happens only while the node is starting or stopping. */
 async function ask<Kind extends RaftReply['kind']>(
   node: MetadataLogServer,
   kind: Kind,
@@ -121,7 +123,7 @@ async function endQuorumEpoch(node: MetadataLogServer, request: RequestOf<'endQu
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
-/** Topics have ids from version 13 on, names before. */
+/** Fetch identifies topics by id from version 13, and by name before. */
 function fetchedPartition(request: RequestOf<'fetch'>, version: number) {
   const named = request.topics.map(({ topic, topicId, partitions }) => ({
     topicName: version >= 13 ? (topicId === METADATA_TOPIC_ID ? metadataTopic : '') : topic,
@@ -198,7 +200,7 @@ async function fetchSnapshot(node: MetadataLogServer, request: RequestOf<'fetchS
   return { throttleTimeMs: 0, errorCode, topics: [{ name: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
-/** Directories of replicas and endpoints of voters are told from version 2 on. */
+/** Version 2 adds the replicas' directory ids and the voters' endpoints. */
 function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuorum'>, version: number): ResponseDraftOf<'describeQuorum'> {
   if (onlyPartition(request.topics, (it) => it.partitionIndex) === null) {
     return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, topics: [] }
@@ -228,7 +230,7 @@ function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuo
   return { errorCode: ErrorCode.NONE, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodes }
 }
 
-/** Only the leader knows; whoever asks finds it by Metadata of a broker, or asks the next controller. */
+/** Only the leader can describe the quorum. The client finds it through a broker's Metadata response, or tries the next controller. */
 function describedElsewhere(): ResponseDraftOf<'describeQuorum'> {
   const partition = {
     partitionIndex: 0,

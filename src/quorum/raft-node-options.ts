@@ -16,14 +16,14 @@ export interface RaftVoter {
 export interface RaftNodeOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
-  /** `directory.id` of meta.properties of the metadata log directory; NO_UUID for an observer in memory. */
+  /** `directory.id` from meta.properties in the metadata log directory; NO_UUID for an observer. */
   readonly directoryId: Uuid
   readonly voters: readonly RaftVoter[]
-  /** A voter keeps its log in `<directory>/__cluster_metadata-0`; null: an observer, whose log is in memory only. */
+  /** A voter keeps its log in `<directory>/__cluster_metadata-0`. Null for an observer, whose log is in memory only. */
   readonly directory: string | null
-  /** Name of the controller listener, as `controller.listener.names`. */
+  /** The controller listener's name, from `controller.listener.names`. */
   readonly listenerName: string
-  /** `controller.quorum.fetch.timeout.ms`; what is left out is as in `defaultTiming`. */
+  /** `controller.quorum.fetch.timeout.ms`. This and the following timeouts default to `defaultTiming`. */
   readonly fetchTimeoutMs?: number
   /** `controller.quorum.election.timeout.ms` */
   readonly electionTimeoutMs?: number
@@ -33,11 +33,13 @@ export interface RaftNodeOptions {
   readonly requestTimeoutMs?: number
   /** `metadata.log.segment.bytes` */
   readonly segmentBytes?: number
-  /** The disk has failed: this node has stopped taking part and must not be used any more. Without it the error is thrown. */
+  /**
+   * Called after a disk failure. The node has left the quorum and must not be used any more. Without this callback, the error is thrown.
+   */
   readonly onFailure?: (error: DiskError) => void
 }
 
-/** For a node that is one of `controller.quorum.voters`; `identity`: of the metadata log directory. */
+/** The options of a node in `controller.quorum.voters`. `identity` comes from the metadata log directory. */
 export function voterOptions(config: ServerConfig, identity: DirectoryIdentity): RaftNodeOptions {
   return {
     nodeId: config.nodeId,
@@ -54,7 +56,7 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
   }
 }
 
-/** What a peer's request is answered with: the machine's words and the bytes that go along. */
+/** The response to a peer's request: the machine's reply, with the records or the snapshot chunk. */
 export interface RaftOutcome {
   readonly reply: RaftReply
   readonly records: readonly Buffer[]
@@ -78,8 +80,9 @@ export interface DescribedReplica {
 }
 
 /**
- * A fetch waits at the leader for a part of the fetch timeout, so that a follower hears of a living leader in time. An observer has more: it gives a
- * silent leader up before voters do all the same, and at rest each answer wakes both ends.
+ * A fetch waits at the leader for a fraction of the fetch timeout, so that a follower gets a response from a live leader in time. An
+ * observer waits for a larger fraction: it still gives up on a silent leader before the voters do, and on an idle cluster every response
+ * wakes both ends.
  */
 const fetchMaxWaitMs: Millis = 500
 const voterWaitsShare = 1 / 4

@@ -15,7 +15,7 @@ async function startAll(world: QuorumWorld, ids: readonly number[]) {
 
 function append(world: QuorumWorld, text: string): number {
   const leader = world.leader()
-  assert.ok(leader !== null, 'somebody leads')
+  assert.ok(leader !== null, 'there is a leader')
   const offset = leader.node.append(leader.witness.leading, [Buffer.from(text)])
   assert.ok(offset !== null, 'the leader appends')
   return offset
@@ -24,7 +24,7 @@ function append(world: QuorumWorld, text: string): number {
 const everyoneHas = (world: QuorumWorld, count: number) => () =>
   [...world.members.values()].every((member) => member.server === null || member.witness.values.length === count)
 
-test('a lone voter leads at once and commits by itself', async () => {
+test('a single voter becomes leader immediately and commits alone', async () => {
   const world = new QuorumWorld(1, 1)
   await world.start(1)
   const leader = await elected(world, 50)
@@ -32,7 +32,7 @@ test('a lone voter leads at once and commits by itself', async () => {
   await world.until(() => leader.witness.values.length === 1, 20)
 })
 
-test('three voters and an observer elect a leader soon after the second voter is there, and all see what is committed', async () => {
+test('a leader is elected soon after the second of three voters starts, and all voters and an observer see the committed records', async () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const world = new QuorumWorld(3, seed)
     await world.start(1)
@@ -49,7 +49,7 @@ test('three voters and an observer elect a leader soon after the second voter is
   }
 })
 
-test('a killed leader is replaced within a quarter of a second, and comes back as a follower', async () => {
+test('a killed leader is replaced within a quarter of a second, and rejoins as a follower', async () => {
   const gaps: number[] = []
   for (let seed = 1; seed <= 15; seed += 1) {
     const world = new QuorumWorld(3, seed)
@@ -69,7 +69,7 @@ test('a killed leader is replaced within a quarter of a second, and comes back a
   assert.ok((gaps.at(-1) ?? Infinity) <= 500, `all of the gaps within 500 ms: ${gaps.join(' ')}`)
 })
 
-test('a leader that is stopped dead is replaced about a fetch timeout later, and learns of it when it wakes', async () => {
+test('a frozen leader is replaced after about a fetch timeout, and steps down when it resumes', async () => {
   for (let seed = 1; seed <= 5; seed += 1) {
     const world = new QuorumWorld(3, seed)
     await startAll(world, [1, 2, 3])
@@ -83,7 +83,7 @@ test('a leader that is stopped dead is replaced about a fetch timeout later, and
   }
 })
 
-test('a leader that is asked to stop hands over at once', async () => {
+test('a leader transfers leadership immediately on shutdown', async () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const world = new QuorumWorld(3, seed)
     await startAll(world, [1, 2, 3])
@@ -93,14 +93,14 @@ test('a leader that is asked to stop hands over at once', async () => {
     const stopping = old.node.stop()
     await world.until(() => [...world.members.values()].some((it) => it !== old && it.witness.leading >= 0), 1_000)
     const took = world.clock.mono() - start
-    assert.ok(took <= 40, `handed over in ${took} ms`)
+    assert.ok(took <= 40, `leadership was transferred in ${took} ms`)
     await world.until(() => old.node.describe() !== '', 10)
     await world.clock.advance(1_500)
     await stopping
   }
 })
 
-test('what a leader has appended when it is asked to stop is still committed by it', async () => {
+test('a leader commits its pending records before it shuts down', async () => {
   for (let seed = 1; seed <= 10; seed += 1) {
     const world = new QuorumWorld(3, seed)
     await startAll(world, [1, 2, 3])
@@ -112,7 +112,7 @@ test('what a leader has appended when it is asked to stop is still committed by 
   }
 })
 
-test('appends from within the listener are taken, and an append of a past epoch is not', async () => {
+test('an append from a listener callback is accepted, and an append for an old epoch is rejected', async () => {
   const world = new QuorumWorld(3, 5)
   await startAll(world, [1, 2, 3])
   for (const member of world.members.values()) {
@@ -129,7 +129,7 @@ test('appends from within the listener are taken, and an append of a past epoch 
   assert.deepEqual(leader.witness.values.slice(0, 2), ['x', 'y'])
 })
 
-test('a voter that was away long gets a snapshot and then the log; so does a new observer', async () => {
+test('a voter that is far behind and a new observer both fetch a snapshot and then the log', async () => {
   const world = new QuorumWorld(3, 7)
   await startAll(world, [1, 2, 3])
   const leader = await elected(world)
@@ -157,7 +157,7 @@ test('a voter that was away long gets a snapshot and then the log; so does a new
   assert.equal(leader.witness.values.length, 152)
 })
 
-test('all three lose power at once: what was committed is there when they are back, snapshots included', async () => {
+test('committed records and snapshots survive a simultaneous power loss of all three voters', async () => {
   for (let seed = 1; seed <= 5; seed += 1) {
     const world = new QuorumWorld(3, seed)
     await startAll(world, [1, 2, 3])
@@ -178,7 +178,7 @@ test('all three lose power at once: what was committed is there when they are ba
   }
 })
 
-test('a disk that fails is told of once, and the node says no more', async () => {
+test('a disk failure is reported once, and the node leaves the quorum', async () => {
   const failures: string[] = []
   const world = new QuorumWorld(3, 3, { onFailure: (error) => failures.push(error.code) })
   await startAll(world, [1, 2, 3])
@@ -191,7 +191,7 @@ test('a disk that fails is told of once, and the node says no more', async () =>
   assert.deepEqual(failures, ['EIO'])
 })
 
-test('slow disks cost no election, and a commit waits for those of a majority only', async () => {
+test('slow disks cause no election, and a commit waits only for the disks of a majority', async () => {
   const syncMs = 4_000
   for (const slow of [[0], [1], [0, 1], [1, 2], [0, 1, 2]]) {
     const world = new QuorumWorld(3, 1)
@@ -209,7 +209,7 @@ test('slow disks cost no election, and a commit waits for those of a majority on
   }
 })
 
-test('what is appended while a sync is under way waits for the next one', async () => {
+test('records appended during an fsync wait for the next fsync', async () => {
   const world = new QuorumWorld(1, 1)
   await world.start(1)
   const { witness } = await elected(world)

@@ -27,15 +27,16 @@ import { RaftPeers } from './raft-peers.ts'
 import type { RaftAnswer } from './raft-wire.ts'
 import { writeSnapshotFile } from './snapshot-file.ts'
 
-/** Of appended and not yet committed records: a leader without followers must not fill its memory. */
+/** Limits the uncommitted records, so that a leader without followers does not run out of memory. */
 const uncommittedBytesMax = 64 * 1024 * 1024
 const noBytes = Buffer.alloc(0)
 
 /**
- * KRaft: `MetadataQuorum` over a Raft machine. Its request handlers are made by `raftHandlers(node)` in raft-handlers.ts.
+ * The KRaft implementation of `MetadataQuorum`: it drives the Raft machine. `raftHandlers(node)` creates its request handlers.
  *
- * A turn: inputs go to the machine, its effects are carried out at once (appends into the page cache, requests to the peers), and at the end of
- * the turn one fdatasync begins for all of it, of whose end the machine is told. The listener is told last, when the machine is at rest.
+ * Each input goes to the machine, and the effects are executed immediately: appends go to the page cache, and requests go to the peers. At
+ * the end of the event-loop iteration, one fdatasync starts for all writes, and its completion is another input. The listener is notified
+ * last, after the machine's step has finished.
  */
 export class RaftNode implements ControllerQuorum {
   readonly votes = true
@@ -51,9 +52,9 @@ export class RaftNode implements ControllerQuorum {
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
-  /** Values of the proposal that is being made. */
+  /** The values of the proposal that the machine is processing. */
   private proposed: readonly Buffer[] = []
-  /** The peer's answer that is being taken. */
+  /** The response that the machine is processing. */
   private answer: RaftAnswer | null = null
   private snapshotting = false
   private status: 'new' | 'running' | 'stopping' | 'stopped' = 'new'
@@ -104,7 +105,7 @@ export class RaftNode implements ControllerQuorum {
     return this.known
   }
 
-  /** The highest that this node has heard of; -1 before the log is open. */
+  /** The highest epoch that this node has seen; -1 before the log is open. */
   get epoch(): Epoch {
     return this.machine?.epoch ?? -1
   }
@@ -141,7 +142,8 @@ export class RaftNode implements ControllerQuorum {
   private makeMachine(log: LogOutline): Raft {
     const { nodeId, directoryId, voters } = this.options
     const set = new VoterSet(voters.map((voter) => ({ id: voter.id, directoryId: NO_UUID })))
-    // A broker that shares its id with a voter must not be taken for it: it reads as somebody who is no replica, as Kafka's combined nodes.
+    // A broker that shares its id with a voter must not be mistaken for that voter. It fetches without a replica id, as in Kafka's combined
+    // mode.
     const id = this.isVoter || !set.hasId(nodeId) ? nodeId : NO_NODE
     return new Raft({
       local: { id, directoryId },
@@ -171,7 +173,7 @@ export class RaftNode implements ControllerQuorum {
     await this.log.close()
   }
 
-  /** Stops at once, without a word to anyone and without touching the disk: as if the process had died. */
+  /** Stops immediately, without notifying peers or writing to the disk, as if the process had crashed. */
   abandon(): void {
     this.close()
     this.log.abandon()
@@ -222,7 +224,7 @@ export class RaftNode implements ControllerQuorum {
     const { directory } = this.storage
     const latest = this.log.latestSnapshot?.offset ?? 0
     if (machine === null || directory === null || this.snapshotting || endOffset <= latest) return
-    assert(endOffset <= this.delivery.deliveredOffset, 'a snapshot is of what was delivered')
+    assert(endOffset <= this.delivery.deliveredOffset, 'a snapshot contains only delivered records')
     const id = { offset: endOffset, epoch: machine.epochBefore(endOffset) }
     const writtenAt = this.ports.clock.wall()
     const content = { id, lastContainedTimestamp: this.log.timestampBefore(endOffset), writtenAt, batches }
@@ -238,7 +240,7 @@ export class RaftNode implements ControllerQuorum {
     this.onSnapshotWritten(id)
   }
 
-  /** Meanwhile a newer one may have been fetched, and the log have been replaced. */
+  /** A newer snapshot may have been fetched and installed while this one was written. */
   private onSnapshotWritten(id: OffsetAndEpoch): void {
     if (this.status !== 'running') return
     if (id.offset <= (this.log.latestSnapshot?.offset ?? 0)) return this.ports.disk.remove(this.log.pathOf(id))
@@ -254,13 +256,13 @@ export class RaftNode implements ControllerQuorum {
 
   // --- for the request handlers ---
 
-  /** A leader that hands over answers on: what it waits for comes with the others' fetches. */
+  /** A leader keeps serving requests during shutdown, because it needs the followers' fetches to commit its last records. */
   ask(request: RaftRequest, maxBytes: number): Promise<RaftOutcome> {
     if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.gone(), records: [], piece: null })
     return this.answers.ask(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
   }
 
-  /** Null when this node does not lead. */
+  /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null {
     const now = this.ports.clock.mono()
     const found = this.machine?.standings(now) ?? null
@@ -310,7 +312,7 @@ export class RaftNode implements ControllerQuorum {
 
   private onError(error: unknown): void {
     if (!(error instanceof DiskError)) throw asFatal('the metadata quorum', error)
-    this.ports.log.write('error', 'metadata-log-failed', `the metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
+    this.ports.log.write('error', 'metadata-log-failed', `The metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
     this.abandon()
     if (this.options.onFailure === undefined) throw error
     this.options.onFailure(error)
@@ -367,7 +369,7 @@ export class RaftNode implements ControllerQuorum {
   private onLeaderChange(id: NodeId, epoch: Epoch): void {
     const leader = { id, epoch, endpoint: this.endpointOf(id) }
     this.known = leader
-    const text = id === NO_NODE ? `quorum epoch ${epoch}: no leader` : `quorum epoch ${epoch}: node ${id} leads`
+    const text = id === NO_NODE ? `Quorum epoch ${epoch} has no known leader` : `Node ${id} is the quorum leader in epoch ${epoch}`
     this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: id, epoch })
     this.delivery.tell((listener) => listener.onLeaderChange(leader))
   }

@@ -4,10 +4,10 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { MetadataObserver } from './metadata-observer.ts'
 import { RaftNode } from './raft-node.ts'
 
-/** A broker as an observer of the KRaft quorum: with the log in memory, and nobody but the controller to watch over it. */
+/** Creates a broker's observer of the KRaft quorum. It keeps the log in memory, and has no session apart from the broker's heartbeats. */
 export function raftObserver(ports: Ports, config: ServerConfig, clusterId: string): MetadataObserver {
   const node = new RaftNode(ports, {
-    // A voter of the same id runs beside this broker: as an observer it must not be taken for it
+    // In combined mode a voter has the same id, and the observer must not be mistaken for it.
     nodeId: config.processRoles.includes('controller') ? -1 : config.nodeId,
     clusterId,
     directoryId: NO_UUID,

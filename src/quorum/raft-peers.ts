@@ -22,14 +22,14 @@ export interface PeerPorts {
 
 export interface RaftPeerEvents {
   onAnswer(call: CallId, answer: RaftAnswer): void
-  /** `refused`: nothing listens there. */
+  /** `refused` means that the connection was refused, so no process listens at that address. */
   onFailed(call: CallId, refused: boolean): void
 }
 
 const reconnectBackoffMs = 10
 const reconnectBackoffMaxMs = 100
 
-/** The other voters. Each has two connections: a vote must not wait behind a fetch that waits for news. */
+/** The connections to the other voters. Each voter gets two, so that a vote never waits behind a long-polling fetch. */
 export class RaftPeers {
   private readonly ports: PeerPorts
   private readonly speaker: RaftSpeaker
@@ -68,7 +68,7 @@ export class RaftPeers {
   private onError(call: CallId, to: NodeId, error: unknown): void {
     if (error instanceof RaftRefusedError && error.error === 'BROKER_NOT_AVAILABLE') this.onUnavailable(to, error)
     else if (error instanceof RaftRefusedError || error instanceof MalformedError) {
-      this.ports.log.write('warn', 'raft-peer-refuses', `controller ${to}: ${error.message}`, { peer: to })
+      this.ports.log.write('warn', 'raft-peer-refuses', `A request to controller ${to} failed: ${error.message}`, { peer: to })
     } else if (error instanceof PeerError) this.unavailable.delete(to)
     else throw error
     this.events.onFailed(call, error instanceof PeerError && error.code === 'ECONNREFUSED')
@@ -77,7 +77,7 @@ export class RaftPeers {
   private onUnavailable(to: NodeId, error: RaftRefusedError): void {
     const failure = this.unavailable.get(to) ?? new LastingFailure(this.ports.clock)
     this.unavailable.set(to, failure)
-    const message = `controller ${to}: ${error.message}. It has not finished starting or stopping; check its log and its disk.`
+    const message = `A request to controller ${to} failed: ${error.message}. It has not finished starting or stopping; check its log and its disk.`
     this.ports.log.write(failure.onFailure(), 'raft-peer-refuses', message, { peer: to })
   }
 

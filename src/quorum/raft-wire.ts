@@ -19,29 +19,29 @@ import type {
 import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import { metadataTopic } from './metadata-log.ts'
 
-/** Between the machine's words and Kafka's raft requests, in the newest versions that Kafka 4.3.1 speaks. */
+/** Converts between the Raft machine's messages and Kafka's wire requests, in the latest versions that Kafka 4.3.1 supports. */
 
 export interface RaftSpeaker {
   readonly clusterId: string
   readonly listenerName: string
-  /** Of the controller listener here; null for an observer. */
+  /** This node's controller listener; null for an observer. */
   readonly endpoint: { readonly host: string; readonly port: number } | null
 }
 
 export interface RaftAnswer {
   readonly response: RaftResponse
-  /** Batches of a fetch. */
+  /** The batches of a Fetch response. */
   readonly batches: readonly MetadataBatch[]
-  /** Bytes of a snapshot's piece. */
+  /** The snapshot chunk of a FetchSnapshot response. */
   readonly piece: Buffer | null
 }
 
-/** The answer is an error of the whole request: the peer does not take us for one of its cluster, or for sane. */
+/** The response has a top-level error, such as a wrong cluster id or an invalid request. */
 export class RaftRefusedError extends Error {
   override readonly name = 'RaftRefusedError'
   readonly error: RaftError
   constructor(error: RaftError, api: string) {
-    super(`${api} was refused: ${error}`)
+    super(`${api} was rejected with ${error}`)
     this.error = error
   }
 }
@@ -91,7 +91,7 @@ interface Topics<P> {
 function partitionOf<P>(body: Topics<P>, api: string): P {
   if (body.errorCode !== ErrorCode.NONE) throw new RaftRefusedError(errorOf(body.errorCode), api)
   const partition = body.topics[0]?.partitions[0]
-  if (partition === undefined) throw new MalformedError(`${api} without its partition`)
+  if (partition === undefined) throw new MalformedError(`the ${api} response has no partition`)
   return partition
 }
 

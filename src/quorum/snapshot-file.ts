@@ -19,8 +19,9 @@ import {
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 
 /**
- * Snapshots of the metadata log (KIP-630): `<20 digits of the end offset>-<10 of the epoch>.checkpoint`, batches with a SNAPSHOT_HEADER first
- * and a SNAPSHOT_FOOTER last. A file under that name is whole and durable; while it is written or fetched it ends in `.part`.
+ * Snapshots of the metadata log (KIP-630). A file is named `<end offset, 20 digits>-<epoch, 10 digits>.checkpoint`, and holds batches
+ * between a SNAPSHOT_HEADER and a SNAPSHOT_FOOTER. A file with that name is complete and durable; it has the suffix `.part` while it is
+ * written or fetched.
  */
 
 const snapshotName = /^(\d{20})-(\d{10})\.checkpoint$/
@@ -30,7 +31,7 @@ export function snapshotFileName({ offset, epoch }: OffsetAndEpoch): string {
   return `${String(offset).padStart(20, '0')}-${String(epoch).padStart(10, '0')}.checkpoint`
 }
 
-/** Those in the directory, oldest first. What an interrupted writing left is removed. */
+/** Lists the snapshots in the directory, oldest first. Removes the leftovers of interrupted writes. */
 function listSnapshots(disk: Disk, directory: string): OffsetAndEpoch[] {
   const found: OffsetAndEpoch[] = []
   for (const name of disk.list(directory)) {
@@ -44,7 +45,7 @@ function listSnapshots(disk: Disk, directory: string): OffsetAndEpoch[] {
 /** Bytes of a snapshot, on disk or in memory. */
 export interface SnapshotBytes {
   readonly size: number
-  /** Exactly these bytes. */
+  /** Returns exactly the bytes in [from, to). */
   slice(from: number, to: number): Buffer
 }
 
@@ -67,13 +68,13 @@ export function snapshotInMemory(bytes: Buffer): SnapshotBytes {
   return { size: bytes.length, slice: (from, to) => bytes.subarray(from, to) }
 }
 
-/** The batches of a snapshot, one in memory at a time. @throws MalformedError for one that is not whole */
+/** Yields the batches of a snapshot, holding one in memory at a time. @throws MalformedError if the snapshot is corrupt */
 function* batchesOf(source: SnapshotBytes) {
   for (let at = 0; at < source.size;) {
-    if (source.size - at < batchHeaderBytes) throw new MalformedError('a snapshot ends within a batch')
+    if (source.size - at < batchHeaderBytes) throw new MalformedError('the snapshot ends in the middle of a batch')
     const size = batchSizeAt(source.slice(at, at + batchHeaderBytes), 0)
     if (size === null || size > source.size - at || size > 2 * metadataBatchBytesMax) {
-      throw new MalformedError(`a batch of ${size} bytes at ${at} of a snapshot of ${source.size}`)
+      throw new MalformedError(`invalid batch size ${size} at position ${at} of a snapshot of ${source.size} bytes`)
     }
     yield* batchesIn(source.slice(at, at + size))
     at += size
@@ -94,24 +95,24 @@ interface SnapshotPorts {
   readonly log: Log
 }
 
-/** Those that check: another, if there is one, and the log since will do in the place of one that does not. Throws DiskError. */
+/** Lists the snapshots, skipping corrupt ones at the end. An older snapshot plus the log can replace a corrupt one. Throws DiskError. */
 export function soundSnapshots(ports: SnapshotPorts, directory: string): OffsetAndEpoch[] {
   const found = listSnapshots(ports.disk, directory)
   for (let latest = found.at(-1); latest !== undefined && !isSound(ports, directory, latest); latest = found.at(-1)) found.pop()
   return found
 }
 
-/** Reads all of it. One that is not whole is set aside. Throws DiskError. */
+/** Verifies the whole snapshot, and renames the file if it is corrupt. Throws DiskError. */
 export function isSound({ disk, log }: SnapshotPorts, directory: string, id: OffsetAndEpoch): boolean {
   const path = `${directory}/${snapshotFileName(id)}`
   const problem = snapshotProblem(disk, path, id)
   if (problem === null) return true
-  log.write('error', 'metadata-snapshot-rotten', `${path} is not whole (${problem}) and is not used`)
+  log.write('error', 'metadata-snapshot-rotten', `Ignoring the corrupt metadata snapshot ${path}: ${problem}`)
   disk.rename(path, `${path}.rotten`)
   return false
 }
 
-/** What is wrong with it, or null. */
+/** Describes the corruption, or returns null if there is none. */
 function snapshotProblem(disk: Disk, path: string, id: OffsetAndEpoch): string | null {
   const bytes = snapshotOnDisk(disk, path)
   try {
@@ -129,12 +130,12 @@ function snapshotProblem(disk: Disk, path: string, id: OffsetAndEpoch): string |
 function* dataOf(source: SnapshotBytes): Generator<readonly Buffer[]> {
   let footer = false
   for (const batch of batchesOf(source)) {
-    if (footer) throw new MalformedError('a snapshot goes on after its footer')
+    if (footer) throw new MalformedError('the snapshot has data after its footer')
     footer = controlRecordsOf(batch).some((record) => record.type === controlType.snapshotFooter)
     const values = valuesOf(batch)
     if (values.length > 0) yield values
   }
-  if (!footer) throw new MalformedError('a snapshot has no footer')
+  if (!footer) throw new MalformedError('the snapshot has no footer')
 }
 
 export interface SnapshotContent {
@@ -144,7 +145,7 @@ export interface SnapshotContent {
   readonly batches: Iterable<readonly Buffer[]>
 }
 
-/** Header, data, footer, as RecordsSnapshotWriter writes them: offsets count from 0, the epoch is that of the snapshot. */
+/** Encodes header, data and footer like Kafka's RecordsSnapshotWriter: offsets start at 0, and every batch has the snapshot's epoch. */
 export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
   const { epoch } = content.id
   let baseOffset: Offset = 0
@@ -160,13 +161,13 @@ export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
   yield snapshotFooterBatch(stamp())
 }
 
-/** Bytes written between two turns of the event loop: a large snapshot must not hold up votes and fetches. */
+/** Bytes to write before yielding to the event loop, so that a large snapshot does not delay votes and fetches. */
 const bytesPerTurn = 1024 * 1024
 
 export interface SnapshotWriting {
-  /** Awaited now and then. */
+  /** Awaited after every `bytesPerSlice` bytes. */
   yieldTurn(): Promise<void>
-  /** A sync failed: nothing in the directory may be trusted any more (S-6). That a write fails is no harm, there is no snapshot then. */
+  /** An fsync failed, so any file in the directory may have lost data (S-6). A failed write is harmless: it only loses this snapshot. */
   onSyncFailed(error: unknown): void
 }
 

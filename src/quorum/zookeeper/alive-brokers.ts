@@ -5,10 +5,11 @@ import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import { retryTransient } from './retry.ts'
 
 /**
- * Which brokers have a session with the ensemble, as the active controller sees it in `/brokers/ids`.
+ * Tracks, on the active controller, which brokers have a ZooKeeper session according to `/brokers/ids`.
  *
- * A broker is lost when its znode was there and is gone, or when it was in service at the election and its znode has not come within a session's time:
- * after an outage of the whole ensemble all brokers come back at about the same time as the controller does.
+ * A broker is lost when its znode disappears. A broker that was active at the election is also lost if its znode does not appear within a
+ * session timeout. That grace period exists because brokers and controller reconnect at about the same time after an outage of the
+ * ensemble.
  */
 export class AliveBrokers {
   private readonly clock: Clock
@@ -45,7 +46,7 @@ export class AliveBrokers {
     this.lost.clear()
   }
 
-  /** Something below `/brokers/ids` has changed, or may have. */
+  /** Reads `/brokers/ids` again. Called when its children may have changed. */
   look(): void {
     const { zk } = this
     if (zk === null) return
@@ -63,7 +64,7 @@ export class AliveBrokers {
     )
   }
 
-  /** Null: the connection was lost, and the next one looks again. */
+  /** `names` is null if the connection was lost. The next connection triggers another read. */
   private onRead(zk: ZooKeeper, names: readonly string[] | null): void {
     this.reading = false
     const again = this.again || zk !== this.zk

@@ -15,31 +15,31 @@ import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 export interface CandidacyOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
-  /** Of this node's controller listener, as others reach it. */
+  /** The advertised endpoint of this node's controller listener. */
   readonly endpoint: QuorumEndpoint
-  /** Whether this node has logs: then its cluster has metadata somewhere, and what is empty is not the place. */
+  /** Whether this node has partition logs. If so, the cluster's metadata exists somewhere, and an empty ensemble is the wrong one. */
   readonly holdsPartitions: () => boolean
 }
 
 export interface CandidacyEvents {
-  /** The epoch in which this node leads; null when it does not. */
+  /** The epoch in which this node is the active controller; null if it is not. */
   reigning(): Epoch | null
-  /** This node does not lead, whatever it holds itself for. */
+  /** ZooKeeper shows that this node is not the active controller, regardless of its local state. */
   onLost(why: string): void
-  /** Whom the ensemble names; null: nobody. */
+  /** Reports the active controller that ZooKeeper names; null if there is none. */
   onActive(active: ActiveController | null): void
   onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
-  /** The ensemble is not of this cluster: nobody looks any more. */
+  /** The ensemble belongs to another cluster. The check is not retried. */
   onForeign(error: ForeignEnsembleError): void
 }
 
 const retryMs: Millis = 100
-/** Who gives leadership up lets others have it for so long. */
+/** A node that resigns waits this long before it stands for election again, so that another node can win. */
 const standBackMs: Millis = 1_000
 /** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
 const standBackMsMax: Millis = 30_000
 
-/** Looks who is the active controller, and takes it on if nobody is. One look at a time. */
+/** Reads the active controller from ZooKeeper, and stands for election if there is none. Runs one check at a time. */
 export class Candidacy {
   private readonly ports: { readonly clock: Clock }
   private readonly session: EnsembleSession
@@ -68,7 +68,7 @@ export class Candidacy {
     this.standBackUntil = this.ports.clock.mono() + Math.min(standBackMsMax, standBackMs * 2 ** this.failedLoads)
   }
 
-  /** Something has changed, or may have. */
+  /** Checks the election znodes. Called when they may have changed. */
   look(): void {
     if (this.isOver) return
     if (this.looking) {
@@ -92,7 +92,7 @@ export class Candidacy {
     if (!this.isOver) this.retry = this.ports.clock.after(delay, () => this.look())
   }
 
-  /** True: it did not come to an end, and is to be tried again. */
+  /** Returns true if the check must be retried. */
   private async lookOnce(zk: ZooKeeper): Promise<boolean> {
     try {
       const [election, node] = await Promise.all([zk.exists(paths.controller), getOrNull(zk, paths.activeController)])
@@ -102,7 +102,7 @@ export class Candidacy {
       if (own(election?.ephemeralOwner) || own(node?.stat.ephemeralOwner)) {
         const reigning = this.events.reigning()
         if (reigning !== null && reigning === active?.epoch && own(election?.ephemeralOwner)) return false
-        this.events.onLost(`${paths.controller} is not what it made`)
+        this.events.onLost(`${paths.controller} does not match this node's election`)
         await stepDown(zk)
         return true
       }
@@ -123,7 +123,7 @@ export class Candidacy {
       this.session.tell(
         'error',
         'znode-unreadable',
-        `the metadata in ZooKeeper cannot be read: ${error.message}. Nobody can lead until it is put right`,
+        `Cannot read the metadata in ZooKeeper: ${error.message}. No controller can become active until this is fixed`,
       )
       return true
     }
@@ -136,7 +136,7 @@ export class Candidacy {
     return !this.isOver && this.session.zk === zk
   }
 
-  /** True: to be tried again. */
+  /** Returns true if the election must be retried. */
   private async campaign(zk: ZooKeeper): Promise<boolean> {
     const wait = this.standBackUntil - this.ports.clock.mono()
     if (wait > 0) {
@@ -153,7 +153,7 @@ export class Candidacy {
     return false
   }
 
-  /** What cannot be read is given up: another one may be able to. */
+  /** Loads the metadata. On failure this node backs off, because another node may be able to read it. */
   private async load(zk: ZooKeeper): Promise<LoadedCluster> {
     try {
       const loaded = await loadZnodes(withRetries(this.ports.clock, zk))

@@ -5,7 +5,7 @@ import type { QuorumEndpoint, QuorumLeader } from '../metadata-quorum.ts'
 import { ask, RaftRefusedError, type RaftSpeaker } from '../raft-wire.ts'
 import type { FollowerPorts } from './log-follower.ts'
 
-/** A controller that has told the cluster where it is. */
+/** A controller that has registered its endpoint. */
 export interface KnownController {
   readonly id: NodeId
   readonly endpoint: QuorumEndpoint
@@ -14,13 +14,14 @@ export interface KnownController {
 const answerMsMax: Millis = 1_000
 
 /**
- * Who is the active controller, by the word of the other controllers: for a node that does not reach the ensemble. Each names the one that it knows, with
- * its epoch; the highest epoch is believed, as it was given out once (ZK-1), and whoever is named by mistake leads nobody: it refuses those who ask it.
+ * Finds the active controller by asking the other controllers, for a node that cannot reach ZooKeeper. Each responds with the leader and
+ * epoch that it knows. The highest epoch wins, because an epoch has only one owner (ZK-1). A wrong result is harmless: a node that is not
+ * the leader rejects fetches.
  */
 export class ControllerSearch {
   private readonly ports: FollowerPorts
   private readonly speaker: RaftSpeaker
-  /** As the metadata has them. */
+  /** The registered controllers in the metadata image. */
   private readonly controllers: () => readonly KnownController[]
   private isAsking = false
 
@@ -30,7 +31,7 @@ export class ControllerSearch {
     this.controllers = controllers
   }
 
-  /** The leader of the latest epoch after `known` that anybody tells of; null when nobody does, or an earlier search is under way. */
+  /** Returns the leader of the highest reported epoch above `known`. Returns null if there is none, or if another search is running. */
   async findAfter(known: Epoch): Promise<QuorumLeader | null> {
     if (this.isAsking) return null
     this.isAsking = true
@@ -48,7 +49,7 @@ export class ControllerSearch {
   private async askOne({ endpoint }: KnownController, epoch: Epoch): Promise<{ readonly id: NodeId; readonly epoch: Epoch } | null> {
     const peer = new Peer(this.ports, { ...endpoint, clientId: 'controller-search', dialTimeoutMs: answerMsMax })
     try {
-      // Whoever is asked in an epoch that is over, or is not the one to ask, says who is
+      // The response names the current leader, even if the epoch is stale or the node is not the leader.
       const position = { fetchOffset: 0, lastFetchedEpoch: 0, highWatermark: 0, maxWaitMs: 0 }
       const { response } = await ask(
         peer,

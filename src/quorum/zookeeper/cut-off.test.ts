@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
 
-test('a node that is cut off from the ensemble alone says who leads now what it led, although it was the active controller', async () => {
+test('an active controller that is partitioned only from ZooKeeper learns the new leaders of its partitions', async () => {
   const world = new ClusterWorld(3, 5, {}, { quorum: 'zookeeper' })
   await world.startAll()
   const controller = world.activeController() ?? 0

@@ -7,7 +7,7 @@ import { MemoryEnsemble } from '../../sim/zookeeper/memory/ensemble.ts'
 import type { ZNodeStat } from '../../zookeeper/zookeeper.ts'
 import { prepareEnsemble } from './election.ts'
 
-/** Somebody else does something when this one has had so many answers to `exists`. */
+/** A client that runs `other` after a given number of `exists` responses. */
 class Interrupted extends MemoryZooKeeper {
   answers = 0
   private readonly after: number
@@ -27,7 +27,7 @@ class Interrupted extends MemoryZooKeeper {
   }
 }
 
-test('a node that is held up while another one makes the ensemble ready takes nothing there for a cluster of Kafka', async () => {
+test('a node that stalls while another initializes the ensemble does not mistake the new znodes for a Kafka cluster', async () => {
   for (let after = 1; ; after += 1) {
     const clock = new ManualClock()
     const ensemble = new MemoryEnsemble(clock, new Prng(after), { sessionTimeoutMs: 3_000, latencyMs: 1 })
@@ -39,7 +39,7 @@ test('a node that is held up while another one makes the ensemble ready takes no
       (error: unknown) => String(error),
     )
     await clock.advance(1_000)
-    assert.equal(await ready, 'ready', `after ${after} answers`)
+    assert.equal(await ready, 'ready', `after ${after} responses`)
     if (slower.answers < after) return assert.ok(after > 3)
   }
 })

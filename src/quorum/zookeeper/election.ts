@@ -8,20 +8,20 @@ import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import type { SingleRequests } from './retry.ts'
 import { getOrNull, textOf } from './znode-load.ts'
 
-/** The ensemble holds another cluster, or what is no cluster of ours. Its message says what to do. */
+/** The ensemble holds another Odradek cluster or a Kafka cluster. The message names the remedy. */
 export class ForeignEnsembleError extends Error {
   override readonly name = 'ForeignEnsembleError'
 }
 
 export interface Elected {
   readonly epoch: Epoch
-  /** Of `/controller_epoch`: as long as it stands nobody else was elected. */
+  /** The version of `/controller_epoch`. No other node has been elected while it is unchanged. */
   readonly epochVersion: number
 }
 
 /**
- * Makes an empty ensemble (or chroot) ready where a cluster may begin, and checks that it is of this cluster. Many may do it at once.
- * Rejects with ForeignEnsembleError, ZooKeeperError; with ZnodeError where none may begin.
+ * Initializes an empty ensemble or chroot if `mayBegin` allows it, and verifies the cluster id. Several nodes may run this concurrently.
+ * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
  */
 export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayBegin: () => boolean): Promise<void> {
   if ((await zk.exists(paths.log)) === null) {
@@ -35,20 +35,20 @@ export async function prepareEnsemble(zk: SingleRequests, clusterId: string, may
   const found = clusterIdIn(textOf(await zk.get(paths.clusterId)))
   if (found === clusterId) return
   throw new ForeignEnsembleError(
-    `The ZooKeeper ensemble holds cluster ${found}, this node's directories are of cluster ${clusterId}. Check zookeeper.connect (its chroot) and log.dirs`,
+    `The ZooKeeper ensemble holds cluster ${found}, but this node's directories belong to cluster ${clusterId}. Check zookeeper.connect (including its chroot) and log.dirs`,
   )
 }
 
 const noMetadata =
-  'is not there, but the log.dirs of this node have partitions, which a new cluster would not know. Check zookeeper.connect (its chroot); ' +
-  'if the ensemble has lost its data, restore them'
+  "is missing, but this node's log.dirs contain partitions, which a new cluster would not know. Check zookeeper.connect (including its chroot). " +
+  'If the ensemble has lost its data, restore it from a backup'
 
-/** Whoever makes an ensemble ready begins with `/odradek`: it is there when the others are, if they are looked for first. */
+/** Rejects a Kafka cluster. Initialization creates `/odradek` first, so checking it last is safe against a concurrent initialization. */
 async function refuseOthers(zk: SingleRequests): Promise<void> {
   const kafka = (await zk.exists(paths.controllerEpoch)) ?? (await zk.exists(paths.clusterId))
   if (kafka === null || (await zk.exists('/odradek')) !== null) return
   throw new ForeignEnsembleError(
-    'The ZooKeeper ensemble holds a cluster of Apache Kafka. Give zookeeper.connect a chroot of its own, as in host:2181/odradek',
+    'The ZooKeeper ensemble holds an Apache Kafka cluster. Give zookeeper.connect a separate chroot, such as host:2181/odradek',
   )
 }
 
@@ -61,9 +61,9 @@ async function createOnce(zk: SingleRequests, path: string, text: string): Promi
 }
 
 /**
- * Tries to become the active controller: `/controller` and a `/controller_epoch` that is one higher, in one multi
- * (KafkaZkClient.registerControllerAndIncrementControllerEpoch), so that an epoch has one owner (ZK-1). Null: another one was faster.
- * Rejects with ZooKeeperError; after `connectionLoss` the znodes may be there and of this session, and have to go (`stepDown`).
+ * Tries to become the active controller. One multi creates `/controller` and increments `/controller_epoch`
+ * (KafkaZkClient.registerControllerAndIncrementControllerEpoch), so every epoch has one owner (ZK-1). Returns null if another node won.
+ * Rejects with ZooKeeperError. After `connectionLoss`, this session may own the znodes, and must remove them with `stepDown`.
  */
 export async function tryElection(zk: ZooKeeper, id: NodeId, endpoint: QuorumEndpoint, now: Timestamp): Promise<Elected | null> {
   const { data, stat } = await zk.get(paths.controllerEpoch)
@@ -82,7 +82,7 @@ export async function tryElection(zk: ZooKeeper, id: NodeId, endpoint: QuorumEnd
   }
 }
 
-/** Takes away what this session holds of an election. Rejects with ZooKeeperError. */
+/** Deletes the election znodes that this session owns. Rejects with ZooKeeperError. */
 export async function stepDown(zk: ZooKeeper): Promise<void> {
   for (const path of [paths.activeController, paths.controller]) {
     const node = await getOrNull(zk, path)

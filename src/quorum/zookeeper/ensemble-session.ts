@@ -4,30 +4,30 @@ import type { Millis } from '../../base/units.ts'
 import { explain } from '../../zookeeper/advice.ts'
 import { isWatchUnsupported, type SessionState, type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 
-/** Makes a client that has not been started. */
+/** Creates a client that has not been started. */
 export type OpenZooKeeper = () => ZooKeeper
 
 export interface EnsembleSessionEvents {
-  /** Connected, for the first time or again: changes may have been missed. */
+  /** Called on every connection. Changes may have been missed while disconnected. */
   onConnected(zk: ZooKeeper): void
-  /** A znode that is watched, or one below, has changed. */
+  /** A watched znode or one of its descendants has changed. */
   onChange(zk: ZooKeeper, path: string): void
-  /** The session is over, and all that hangs on it is gone. A new one is begun. */
+  /** The session has ended, and its ephemeral znodes and watches are gone. A new session follows. */
   onEnded(): void
 }
 
 const reopenAfterMs: Millis = 100
 const watchRetryMs: Millis = 100
-/** Credentials are put right by hand. */
+/** The delay after an authentication failure. It is long, because an operator must fix the credentials. */
 const refusedAfterMs: Millis = 5_000
-/** A third of the timeout: as much as a client lets pass between two pings. */
+/** The safety margin is a third of the session timeout, the longest interval between two pings. */
 const reserveShare = 3
-/** What lasts until somebody puts it right is said so often. */
+/** The interval at which a persistent problem is logged. */
 const toldEveryMs: Millis = 60_000
-/** Servers that start again one after the other need less. */
+/** How long to be without a server before logging an error. A rolling restart of the ensemble takes less. */
 const unservedMsMax: Millis = 30_000
 
-/** A session with the ensemble, and a new one whenever it is over. */
+/** Maintains a ZooKeeper session, and starts a new one whenever it ends. */
 export class EnsembleSession {
   private readonly clock: Clock
   private readonly log: Log
@@ -36,7 +36,7 @@ export class EnsembleSession {
   private readonly events: EnsembleSessionEvents
   private client: ZooKeeper | null = null
   private timer: Timer | null = null
-  /** Runs while no server has taken the session. */
+  /** Runs while no server has accepted the session. */
   private unserved: Timer | null = null
   private readonly toldAt = new Map<string, Millis>()
   /** False once a server has rejected a persistent watch. Standard watches work on every server, so it never changes back. */
@@ -74,12 +74,12 @@ export class EnsembleSession {
 
   /** Why there is no connection, with the remedy. */
   get connectProblem(): string {
-    return this.client?.connectProblem ?? this.rejection ?? 'Check zookeeper.connect, and whether the ensemble is up'
+    return this.client?.connectProblem ?? this.rejection ?? 'Check zookeeper.connect, and that the ensemble is running'
   }
 
   /**
-   * Until when the session cannot have expired, by the own clock; long ago when there is none. The leader of the ensemble hears of a server's clients
-   * with a delay, and not at all of what a server that dies in between was told: a part of the timeout is left for that.
+   * The monotonic time until which the session cannot have expired; -Infinity without a session. It includes a safety margin, because the
+   * ensemble's leader learns of a client's pings with a delay, or never if the client's server dies first.
    */
   get aliveUntil(): Millis {
     const { client } = this
@@ -95,7 +95,7 @@ export class EnsembleSession {
     await client?.close()
   }
 
-  /** Nothing is said any more, the ensemble finds out by itself. */
+  /** Stops without waiting for the session to close. */
   abandon(): void {
     this.end()
     void this.client?.close()
@@ -108,7 +108,7 @@ export class EnsembleSession {
     this.unserved?.cancel()
   }
 
-  /** Something that is tried again and again, and told of now and then. */
+  /** Logs a recurring problem, at most once per interval for each event and cause. */
   tell(level: LogLevel, event: LogEvent, text: string, cause = ''): void {
     const now = this.clock.mono()
     const key = `${event} ${cause}`
@@ -117,22 +117,22 @@ export class EnsembleSession {
     this.log.write(level, event, text)
   }
 
-  /** A request has failed and is made again. Connections and sessions come and go; all else may last. */
+  /** Logs a failed request that will be retried. Connection and session errors are routine, and are not logged here. */
   onRefused(error: ZooKeeperError): void {
     const { code } = error
     if (code === 'connectionLoss' || code === 'sessionExpired' || code === 'authRequired') return
-    this.tell('warn', 'zookeeper-refuses', `ZooKeeper refuses a request, which is made again: ${explain(error)}`, code)
+    this.tell('warn', 'zookeeper-refuses', `ZooKeeper rejected a request, retrying: ${explain(error)}`, code)
   }
 
-  /** A server closes the connection of who has seen more than it has, without a word. */
+  /** Logs an error if no server accepts the session. A server silently closes the connection of a client that has seen a later zxid. */
   private awaitServer(): void {
     this.unserved ??= this.clock.after(unservedMsMax, () => {
       this.unserved = null
       this.tell(
         'error',
         'zookeeper-out-of-reach',
-        `no ZooKeeper server has taken the session of this node for ${unservedMsMax / 1000} s or more. ${this.connectProblem}. ` +
-          'If the ensemble was restored from a backup it refuses all who know of later changes: start this node again',
+        `No ZooKeeper server has accepted this node's session for at least ${unservedMsMax / 1000} s. ${this.connectProblem}. ` +
+          'An ensemble that was restored from a backup rejects clients that have seen later changes; in that case, restart this node',
       )
       this.awaitServer()
     })
@@ -150,7 +150,7 @@ export class EnsembleSession {
       case 'disconnected':
         return this.awaitServer()
       case 'expired':
-        this.log.write('warn', 'zookeeper-session-expired', 'the session with ZooKeeper has expired: beginning another')
+        this.log.write('warn', 'zookeeper-session-expired', 'The ZooKeeper session expired. Starting a new session')
         return this.begin(zk, reopenAfterMs)
       case 'authFailed':
         this.rejection = this.connectProblem

@@ -16,7 +16,7 @@ import type { MetadataFeed } from './metadata-feed.ts'
 
 export interface FeedStanding {
   readonly leader: QuorumLeader
-  /** Null while this node does not lead. */
+  /** Null while this node is not the leader. */
   readonly feed: MetadataFeed | null
 }
 
@@ -27,10 +27,10 @@ interface Waiting {
   readonly answer: (outcome: RaftOutcome) => void
 }
 
-/** Readers that were not heard of for so long are not described any more. */
+/** DescribeQuorum omits replicas that have not fetched for this long. */
 const forgottenAfterMs = 60_000
 
-/** Answers Fetch and FetchSnapshot of the metadata log from the feed: at once, or, for a reader that has it all, when there is more. */
+/** Serves Fetch and FetchSnapshot for the metadata log from the feed. A fetch at the log end waits for new records. */
 export class FeedServer {
   private readonly clock: Clock
   private readonly standing: () => FeedStanding
@@ -48,12 +48,12 @@ export class FeedServer {
     return Promise.resolve(bare({ ...this.refused('INVALID_REQUEST'), kind: 'beginQuorumEpoch' }))
   }
 
-  /** There is more to read, or this node does not lead any more. */
+  /** Completes the waiting fetches. Called when there are new records, or when this node loses leadership. */
   onChange(): void {
     for (const it of [...this.waiting]) this.settle(it)
   }
 
-  /** Who has read of late, this leader first; the broker beside it has its id, and is no other. */
+  /** Lists this leader, then the replicas that fetched recently. The broker on this node has the same id, and is not listed separately. */
   describe(self: NodeId): readonly DescribedReplica[] {
     const now = this.clock.wall()
     const { feed } = this.standing()

@@ -8,10 +8,10 @@ import type { OpenZooKeeper } from './ensemble-session.ts'
 import { ZooKeeperObserver } from './zookeeper-observer.ts'
 import { ZooKeeperQuorum } from './zookeeper-quorum.ts'
 
-/** What a node whose configuration has `zookeeper.connect` runs on. */
+/** The ports of a node that has `zookeeper.connect`. */
 
 export interface PortsWithEnsemble extends Ports {
-  /** The way to the ensemble, where it is another than to everybody else: with TLS. */
+  /** Dials ZooKeeper, if that needs another network than the other connections do (for TLS). */
   readonly toEnsemble?: Pick<Network, 'dial'>
 }
 
@@ -25,7 +25,7 @@ function isSensitive(path: string): boolean {
   return sensitivePaths.some((root) => path === root || path.startsWith(`${root}/`))
 }
 
-/** For a node with `zookeeper.connect`. @throws ZooKeeperSettingError */
+/** Creates the controller's quorum for a node with `zookeeper.connect`. @throws ZooKeeperSettingError */
 export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookeeper: ZooKeeperConfig, clusterId: string): ZooKeeperQuorum {
   const [own] = config.controllerAdvertisedListeners
   return new ZooKeeperQuorum(ports, {
@@ -42,7 +42,7 @@ export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookee
   })
 }
 
-/** For a node with `zookeeper.connect`. @throws ZooKeeperSettingError */
+/** Creates the broker's metadata observer for a node with `zookeeper.connect`. @throws ZooKeeperSettingError */
 export function observerFor(
   ports: PortsWithEnsemble,
   config: ServerConfig,

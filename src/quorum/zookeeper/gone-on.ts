@@ -7,8 +7,9 @@ import { QuorumStorage } from '../quorum-storage.ts'
 import { voterOptions } from '../raft-node-options.ts'
 
 /**
- * Whether the log of this voter has records of an epoch later than that in which the cluster was handed over: then KRaft has gone on since, and what the ensemble has is
- * old. That somebody was elected later says nothing: who hands over is elected too. Rejects as a start of the node does.
+ * Whether this voter's log has data records from an epoch after the migration to ZooKeeper. If so, the cluster has run with KRaft since,
+ * and the metadata in ZooKeeper is stale. A later election alone proves nothing, because the migration holds elections too. Rejects with
+ * the same errors as a node's startup.
  */
 export async function hasGoneOn(ports: Ports, config: ServerConfig, identity: DirectoryIdentity, handedOverIn: Epoch): Promise<boolean> {
   const storage = new QuorumStorage(ports, voterOptions(config, identity), { onPersisted: () => {}, onError: () => {} })

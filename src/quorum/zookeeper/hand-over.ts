@@ -15,14 +15,16 @@ import { RaftNode } from '../raft-node.ts'
 import { voterOptions } from '../raft-node-options.ts'
 import type { ClusterToWrite } from './write-cluster.ts'
 
-/** Behind the cluster's id: who takes part in this hears nobody who does not, and the other way round. */
+/** Appended to the cluster id, so that migrating voters and normally running nodes reject each other's requests. */
 const suffix = '/to-zookeeper'
 
 /**
- * The quorum of a KRaft cluster agrees a last time: on what is committed. Each voter takes part in the place of its controller; `onReady` gives the one that is
- * elected the whole state. Nothing is appended but who leads, so that each who is elected, now or later, has the same.
+ * Runs a KRaft quorum one last time, to determine the committed metadata for a migration to ZooKeeper. Each voter runs this class in place
+ * of its controller, and the elected leader receives the complete state through `onReady`. Only leader-change records are appended, so
+ * every leader, now or later, gets the same state.
  *
- * Nodes that run as usual refuse the id under which this quorum speaks. So where it has a majority, the cluster has none, and commits nothing more.
+ * Normally running nodes reject this quorum's cluster id. If this quorum has a majority, the cluster therefore has none and cannot commit
+ * any more records.
  */
 export class HandOver implements QuorumListener {
   private readonly ports: Ports
@@ -43,7 +45,7 @@ export class HandOver implements QuorumListener {
     this.node = new RaftNode(ports, voterOptions(config, { ...identity, clusterId: identity.clusterId + suffix }))
   }
 
-  /** Rejects with NetworkError when a listener cannot be opened, with DiskError and its like when the log cannot be read. */
+  /** Rejects with NetworkError when a listener cannot be opened, and with DiskError or a corruption error when the log cannot be read. */
   async start(): Promise<void> {
     const table: HandlerTable = handlerTable({
       ...raftHandlers(this.node),
@@ -81,8 +83,8 @@ export class HandOver implements QuorumListener {
 
   onLeader(epoch: Epoch): void {
     const { image, clusterId, endOffset, timestamp } = this
-    // As the next controller would
-    if (image.inTransaction) image.apply(newRecord('abortTransaction', METADATA_VERSION_LATEST, { reason: 'handed over to ZooKeeper' }))
+    // Abort the open transaction, as the next controller would.
+    if (image.inTransaction) image.apply(newRecord('abortTransaction', METADATA_VERSION_LATEST, { reason: 'migrated to ZooKeeper' }))
     this.onReady({ clusterId, records: [...image.toRecords()], endOffset, epoch, timestamp })
   }
 

@@ -13,7 +13,9 @@ import { MetadataFeed } from './metadata-feed.ts'
 const endpoint = { host: 'h', port: 9 }
 const speaker = { clusterId: 'c', listenerName: 'CONTROLLER', endpoint: null }
 
-/** Where one who had been told all below offset 50 stands after a while with a leader whose log begins with a snapshot of so much. */
+/**
+ * Lets a follower at offset 50 fetch from a leader that has only a snapshot at `endOffset`. Returns the follower's offset and log lines.
+ */
 async function follow(endOffset: number) {
   const clock = new ManualClock()
   const prng = new Prng(1)
@@ -39,7 +41,7 @@ async function follow(endOffset: number) {
   return { at: follower.endOffset, lines }
 }
 
-test('what was told as committed is not taken back for a leader that has less, and that is said once', async () => {
+test('a follower rejects a snapshot below its committed offset, and logs that once', async () => {
   assert.deepEqual(await follow(60), { at: 60, lines: [] })
   assert.deepEqual(await follow(10), { at: 50, lines: ['error metadata-went-back'] })
 })

@@ -27,13 +27,14 @@ const requestTimeoutMs: Millis = 2_000
 const retryMs: Millis = 50
 
 /**
- * Reads the metadata log from the active controller, and tells of it. Whatever an active controller gives out is committed, so there is nothing to vote on
- * and nothing to take back: all that is kept is the position.
+ * Fetches the metadata log from the active controller and delivers it. The controller serves only committed records, so the follower never
+ * votes or truncates, and keeps only its position.
  *
- *  1. Only a leader of the highest epoch that was heard of is followed (ZK-2), and only its answers are taken; a late answer of one before is dropped.
- *  2. Batches are told in order without a gap. A leader that does not know this position gives its snapshot, which replaces all.
- *  3. After `stop` nothing is told.
- *  4. A snapshot of less than what was told is not taken: partitions made since would be removed, and replicas that left an ISR would be in it again.
+ * 1. It follows only the leader of the highest known epoch (ZK-2), and drops late responses from earlier leaders.
+ * 2. It delivers batches in order and without gaps. A leader that does not recognize the position sends its snapshot, which replaces all
+ *    state.
+ * 3. It delivers nothing after `stop`.
+ * 4. It rejects a snapshot below the delivered offset, which would delete newer partitions and put removed replicas back into ISRs.
  */
 export class LogFollower {
   private readonly ports: FollowerPorts
@@ -48,7 +49,7 @@ export class LogFollower {
   private committed: Offset = 0
   private heardAt: Millis
   private refusedIn: Epoch = -1
-  /** Rises with each change of what is followed: whatever began before is over. */
+  /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
   private turn = 0
 
   constructor(ports: FollowerPorts, speaker: RaftSpeaker, replicaId: NodeId, events: FollowerEvents) {
@@ -59,22 +60,22 @@ export class LogFollower {
     this.heardAt = ports.clock.mono()
   }
 
-  /** Exclusive: all below it was told. */
+  /** All records below this offset have been delivered. */
   get endOffset(): Offset {
     return this.at.offset
   }
 
-  /** As the leader said last. */
+  /** The high watermark that the leader last reported. */
   get highWatermark(): Offset {
     return Math.max(this.committed, this.at.offset)
   }
 
-  /** Since a leader has answered as one, or there was a new one to ask. */
+  /** The time since the last successful fetch or the last leader change. */
   get silentForMs(): Millis {
     return this.ports.clock.mono() - this.heardAt
   }
 
-  /** All up to there is known from elsewhere. */
+  /** Sets the fetch position. The caller already has all records before it. */
   goOnFrom(position: OffsetAndEpoch): void {
     this.at = position
   }
@@ -111,14 +112,14 @@ export class LogFollower {
     })
   }
 
-  /** False: it did not work, and is to be tried again after a while. */
+  /** Returns false if the fetch failed and must be retried after a backoff. */
   private async fetchOnce(turn: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
     try {
       return await this.fetch(turn, leader, peer)
     } catch (error) {
       if (!(error instanceof PeerError || error instanceof RaftRefusedError || error instanceof MalformedError)) throw error
       if (!(error instanceof PeerError) && turn === this.turn) {
-        this.ports.log.write('warn', 'metadata-fetch-failed', `controller ${leader.id}: ${error.message}`)
+        this.ports.log.write('warn', 'metadata-fetch-failed', `Fetching metadata from controller ${leader.id} failed: ${error.message}`)
       }
       return false
     }
@@ -150,15 +151,15 @@ export class LogFollower {
     return true
   }
 
-  /** Rule 4. It is asked again: it may come to have more. */
+  /** Enforces rule 4. Fetching continues, because the leader may catch up. */
   private refuse({ id, epoch }: QuorumLeader, { offset }: OffsetAndEpoch): false {
     if (this.refusedIn === epoch) return false
     this.refusedIn = epoch
     this.ports.log.write(
       'error',
       'metadata-went-back',
-      `the metadata of controller ${id} end at offset ${offset}, and ${this.at.offset} was committed before: they are not taken. ` +
-        'Has the ensemble lost its data, or was it restored from an old backup?',
+      `Ignoring the metadata of controller ${id}: it ends at offset ${offset}, but offset ${this.at.offset} was already committed. ` +
+        'Check whether ZooKeeper has lost data or was restored from an old backup',
     )
     return false
   }
@@ -166,7 +167,7 @@ export class LogFollower {
   private tell(batch: MetadataBatch): void {
     const { header } = batch
     if (header.lastOffset < this.at.offset) return
-    assert(header.baseOffset === this.at.offset, `metadata from ${header.baseOffset} after ${this.at.offset}`)
+    assert(header.baseOffset === this.at.offset, `the batch at offset ${header.baseOffset} continues the log at ${this.at.offset}`)
     this.at = { offset: header.lastOffset + 1, epoch: header.leaderEpoch }
     this.events.onCommitted({
       baseOffset: header.baseOffset,
@@ -187,7 +188,8 @@ export class LogFollower {
         requestTimeoutMs,
       )
       if (turn !== this.turn || response.kind !== 'fetchSnapshot' || response.error !== 'NONE') return false
-      if (piece === null || piece.length === 0 || response.position !== position) throw new MalformedError('a snapshot without a piece')
+      if (piece === null || piece.length === 0 || response.position !== position)
+        throw new MalformedError('the FetchSnapshot response lacks the requested chunk')
       pieces.push(piece)
       position += piece.length
       size = response.size

@@ -13,7 +13,7 @@ function feed(): MetadataFeed {
   return made
 }
 
-test('who is where the snapshot ends, or at the end of a batch, is given what comes after', () => {
+test('a fetch at the end of the snapshot or of a batch returns the following batches', () => {
   const made = feed()
   assert.deepEqual([made.startOffset, made.endOffset, made.endEpoch], [10, 13, 4])
   assert.deepEqual(texts(made.read(10, 3, 1e6)), ['a', 'b', 'c'])
@@ -22,7 +22,7 @@ test('who is where the snapshot ends, or at the end of a batch, is given what co
   assert.deepEqual(texts(made.read(10, 3, 1)), ['a', 'b'], 'at least one batch')
 })
 
-test('who is elsewhere, or came there in another history, is given the snapshot', () => {
+test('a fetch at another offset, or with a diverging epoch, needs the snapshot', () => {
   const made = feed()
   for (const [offset, epoch] of [
     [0, 0],
@@ -36,14 +36,14 @@ test('who is elsewhere, or came there in another history, is given the snapshot'
   assert.deepEqual([...made.latestSnapshot.batches()].flat().map(String), ['s'])
 })
 
-test('a log from its beginning is read from 0', () => {
+test('a log without earlier records is read from offset 0', () => {
   const made = new MetadataFeed({ offset: 0, epoch: 0 }, -1, [])
   assert.deepEqual(texts(made.read(0, 0, 1e6)), [])
   made.append(1, 5, [value('a')])
   assert.deepEqual(texts(made.read(0, 0, 1e6)), ['a'])
 })
 
-test('a snapshot lets go of what is before the one that it follows', () => {
+test('a new snapshot drops the batches before the previous snapshot', () => {
   const made = feed()
   made.putSnapshot(12, [[value('t')]])
   assert.deepEqual([made.snapshotId, made.startOffset], [{ offset: 12, epoch: 4 }, 10])

@@ -15,12 +15,13 @@ export interface SnapshotToServe {
 }
 
 /**
- * The metadata log as an active controller serves it, in memory: a snapshot, and every committed batch since. Nothing in it is ever taken back, so who
- * reads it needs no word of a high watermark: it is the end.
+ * The in-memory metadata log that the active controller serves: a snapshot and all committed batches since. It is never truncated, so its
+ * end offset is the high watermark.
  *
- *  1. Batches follow each other without a gap, the first one at or before the end of the latest snapshot.
- *  2. A reader whose position (offset, and epoch of the record before it) is one of this log is given what comes after it; every other one the snapshot.
- *  3. The snapshot before the latest one is kept: somebody may be reading it.
+ * 1. Batches are contiguous, and the first starts at or before the end of the latest snapshot.
+ * 2. A reader whose position (offset and last fetched epoch) matches this log gets the following batches. Any other reader gets the
+ *    snapshot.
+ * 3. The previous snapshot is kept, because a reader may still be fetching it.
  */
 export class MetadataFeed {
   private snapshot: SnapshotToServe
@@ -41,7 +42,7 @@ export class MetadataFeed {
     return last === undefined ? this.snapshot.id.offset : last.lastOffset + 1
   }
 
-  /** Of the last record. */
+  /** The epoch of the last record. */
   get endEpoch(): Epoch {
     return this.batches.at(-1)?.epoch ?? this.snapshot.id.epoch
   }
@@ -74,19 +75,19 @@ export class MetadataFeed {
     })
   }
 
-  /** The state after `endOffset` stands in for what is before it. */
+  /** Adds a snapshot of the state at `endOffset`, and drops the batches before the previous snapshot. */
   putSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): void {
     if (endOffset <= this.snapshot.id.offset) return
-    assert(endOffset <= this.endOffset, 'a snapshot is of what was committed')
+    assert(endOffset <= this.endOffset, 'a snapshot contains only committed records')
     const last = this.batches.findLast((it) => it.lastOffset < endOffset)
-    assert(last !== undefined, 'a snapshot ends where a batch does')
+    assert(last !== undefined, 'a snapshot ends at a batch boundary')
     this.former = this.snapshot
     this.snapshot = encoded({ offset: endOffset, epoch: last.epoch }, last.appendTime, batches)
     this.batches = this.batches.filter((it) => it.lastOffset >= (this.former?.id.offset ?? 0))
     this.bytesSince = this.batches.filter((it) => it.baseOffset >= endOffset).reduce((sum, it) => sum + it.bytes.length, 0)
   }
 
-  /** Bytes of batches from `offset` on, at least one unless there is none; null when the position is not of this log. */
+  /** Reads encoded batches from `offset`, at least one if any exists. Returns null if the position does not match this log. */
   read(offset: Offset, lastEpoch: Epoch, maxBytes: number): readonly Buffer[] | null {
     const at = this.indexOf(offset, lastEpoch)
     if (at === null) return null
@@ -105,7 +106,7 @@ export class MetadataFeed {
     return found ?? null
   }
 
-  /** Where in `batches` the position is. */
+  /** The index in `batches` of the batch that follows the position; null if the position does not match this log. */
   private indexOf(offset: Offset, lastEpoch: Epoch): number | null {
     if (offset === 0 && this.startOffset === 0) return 0
     const before = this.batches.findLastIndex((it) => it.lastOffset < offset)
@@ -115,7 +116,7 @@ export class MetadataFeed {
     return endOffset === offset && epoch === lastEpoch ? before + 1 : null
   }
 
-  /** The end of a snapshot is a position even when the batches before it are gone. */
+  /** The end of a snapshot is a valid position even after the batches before it were dropped. */
   private boundaryAt(offset: Offset): OffsetAndEpoch | null {
     const ids = [this.snapshot.id, ...(this.former === null ? [] : [this.former.id])]
     return ids.find((it) => it.offset === offset && it.offset === this.startOffset) ?? null

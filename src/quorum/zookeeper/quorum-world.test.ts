@@ -27,7 +27,7 @@ import { ZooKeeperQuorum } from './zookeeper-quorum.ts'
 const host = '127.0.0.1'
 const firstPort = 9190
 
-/** All that the ensemble has accepted, by offset; what was appended is known here before it is. */
+/** The records that ZooKeeper has accepted, by offset. A record is noted when it is appended, before it is accepted. */
 class History {
   readonly records: string[] = []
   readonly epochs: Epoch[] = []
@@ -40,15 +40,15 @@ class History {
   accept(endOffset: Offset, epoch: Epoch): void {
     for (let offset = this.records.length; offset < endOffset; offset += 1) {
       const value = this.appended.get(`${epoch}:${offset}`)
-      assert.ok(value !== undefined, `the controller of epoch ${epoch} has appended what is at ${offset}`)
+      assert.ok(value !== undefined, `the controller of epoch ${epoch} appended the record at offset ${offset}`)
       this.records.push(value)
       this.epochs.push(epoch)
     }
   }
 
   check(offset: Offset, epoch: Epoch, value: Buffer): void {
-    assert.equal(value.toString('base64'), this.records[offset], `offset ${offset} is told as it was accepted`)
-    assert.equal(epoch, this.epochs[offset], `offset ${offset} is of one epoch`)
+    assert.equal(value.toString('base64'), this.records[offset], `the record delivered at offset ${offset} is the accepted one`)
+    assert.equal(epoch, this.epochs[offset], `offset ${offset} has only one epoch`)
   }
 
   foldTo(end: Offset): ClusterImage {
@@ -58,7 +58,7 @@ class History {
   }
 }
 
-/** Folds the log as a controller does: what it appends at once, what is committed when it is told. */
+/** Replays the log like a controller: its own records when it appends them, and other records when they are committed. */
 export class Host implements QuorumListener {
   image = new ClusterImage()
   applied: Offset = 0
@@ -79,10 +79,10 @@ export class Host implements QuorumListener {
 
   onCommitted(batch: CommittedBatch): void {
     for (const [at, value] of [...batch.values].entries()) this.history.check(batch.baseOffset + at, batch.epoch, value)
-    assert.equal(batch.baseOffset, this.committed, 'without a gap')
+    assert.equal(batch.baseOffset, this.committed, 'batches are delivered without gaps')
     this.committed = batch.lastOffset + 1
     if (batch.lastOffset < this.applied) return
-    assert.equal(this.leading, -1, 'a leader has written all that is committed')
+    assert.equal(this.leading, -1, 'a leader has already applied every committed batch')
     for (const value of batch.values) this.image.apply(decodeRecord(value))
     this.applied = this.committed
   }
@@ -99,13 +99,13 @@ export class Host implements QuorumListener {
     assert.deepEqual(
       canonical(this.image.toRecords()),
       canonical(this.history.foldTo(snapshot.endOffset).toRecords()),
-      'the snapshot is the fold of the log',
+      'the snapshot equals the replayed log',
     )
   }
 
   onLeader(epoch: Epoch): void {
     this.leading = epoch
-    assert.equal(this.applied, this.history.records.length, 'who leads has all that was accepted')
+    assert.equal(this.applied, this.history.records.length, 'a new leader has all accepted records')
   }
 
   onResigned(): void {
@@ -117,7 +117,7 @@ export class Host implements QuorumListener {
     this.known = leader
   }
 
-  /** Appends a few records if it may. Returns how many. */
+  /** Appends up to `size` records if this node is the leader. Returns the number appended. */
   write(size: number): number {
     if (this.leading < 0 || this.quorum === null) return 0
     const before = this.applied
@@ -131,7 +131,7 @@ export class Host implements QuorumListener {
     return this.applied - before
   }
 
-  /** A topic of so many partitions, in one batch. */
+  /** Appends a topic and its partitions in one batch. */
   writeTopic(partitions: number): void {
     const topicId = this.prng.uuid()
     const replicas = [1, 2, 3]
@@ -155,7 +155,7 @@ export class Host implements QuorumListener {
     return true
   }
 
-  /** Records within a transaction take effect at its end, so there nothing that depends on the image can be made up. */
+  /** Generates a record. Records in a transaction take effect only at its end, so an open transaction is ended or aborted first. */
   private freely(): MetadataRecord | null {
     if (this.image.inTransaction) return this.prng.chance(0.5) ? record('endTransaction', {}) : record('abortTransaction', {})
     return this.log.next()
@@ -176,7 +176,7 @@ export interface ObservingBroker {
   readonly client: MemoryZooKeeper | null
 }
 
-/** Controllers over one ensemble in memory, with whoever judges what the ensemble accepts. */
+/** Controllers over an in-memory ensemble, with checks of every write that the ensemble accepts. */
 export class World {
   readonly clock = new ManualClock()
   readonly prng: Prng
@@ -201,7 +201,7 @@ export class World {
       if (operation.op === 'delete' || operation.op === 'check') continue
       const text = operation.data.toString()
       if (operation.path === paths.controllerEpoch && operation.op === 'set') {
-        assert.equal(Number(text), (Math.max(0, ...this.owners.keys()) || 0) + 1, 'controller epochs rise by one (ZK-1)')
+        assert.equal(Number(text), (Math.max(0, ...this.owners.keys()) || 0) + 1, 'controller epochs increase by one (ZK-1)')
         this.owners.set(Number(text), session)
       }
       if (operation.path === paths.log && operation.op === 'set') this.judgeAppend(session, text)
@@ -213,7 +213,7 @@ export class World {
     assert.equal(session, this.owners.get(Math.max(...this.owners.keys())), 'only the owner of the newest epoch writes')
     assert.ok(
       endOffset >= this.stored.endOffset && epoch >= this.stored.epoch,
-      `${endOffset} of ${epoch} after ${JSON.stringify(this.stored)}`,
+      `offset ${endOffset} in epoch ${epoch} is not behind ${JSON.stringify(this.stored)}`,
     )
     if (journal > 0) this.journals += 1
     if (endOffset > this.stored.endOffset) this.history.accept(endOffset, epoch)
@@ -305,7 +305,7 @@ export class World {
       if (is()) return
       await this.run(20)
     }
-    assert.fail(`${what} has not come to be within ${limitMs} ms:\n${this.lines.slice(-30).join('\n')}`)
+    assert.fail(`timed out after ${limitMs} ms waiting for ${what}:\n${this.lines.slice(-30).join('\n')}`)
   }
 
   settled(): boolean {
@@ -314,13 +314,13 @@ export class World {
     return [...this.members.values()].every((it) => it.host.committed === leader.host.committed)
   }
 
-  /** Has all that is committed, of a leader that has nothing else. */
+  /** Whether the host has all committed records, and the leader has no uncommitted ones. */
   settledAt({ committed }: Host): boolean {
     const [leader] = this.leaders()
     return leader !== undefined && leader.host.committed === leader.host.applied && committed === leader.host.committed
   }
 
-  /** The znodes, with the journal over them, are the fold of what was committed. */
+  /** Checks that the znodes, with the journal applied, equal the replayed committed log. */
   checkZnodes(): void {
     const all = new Map(this.ensemble.texts())
     const stored = storedLogIn(all.get(paths.log) ?? '')

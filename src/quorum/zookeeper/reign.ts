@@ -11,28 +11,31 @@ import { MetadataFeed } from './metadata-feed.ts'
 import type { LoadedZnodes } from './znode-load.ts'
 import { type WriteProblem, ZnodeWriter } from './znode-writer.ts'
 
-/** Of batches that are not known to be committed. */
+/** Limits the total size of the uncommitted batches. */
 const uncommittedBytesMax = 64 * 1024 * 1024
 const snapshotBatchRecords = 1024
 
-/** What a candidate has read after its election. */
+/** The metadata that a node loads after its election. */
 export interface LoadedCluster extends LoadedZnodes {
   readonly image: ImageInZnodes
 }
 
 export interface ReignEvents {
   onCommitted(batches: readonly CommittedBatch[]): void
-  /** The ensemble refuses what it writes: it is not alone. */
+  /** A write failed because another controller has changed the znodes. */
   onDeposed(why: string): void
   /** The oldest uncommitted batch, which ended at `endOffset`, was rejected. It and all later batches are dropped, and their offsets are used again. */
   onRejected(endOffset: Offset, problem: WriteProblem): void
   onDelayed(problem: WriteProblem): void
 }
 
-/** One epoch of a leader: the znodes as they are to be, the hand that writes them, and the log that others follow. Thrown away when it leads no more. */
+/**
+ * The active controller's state for one epoch: the intended znodes, their writer, and the log that other nodes fetch. Discarded on
+ * resignation.
+ */
 export class Reign {
   readonly epoch: Epoch
-  /** What was committed; it outlives the reign, as what was delivered last. */
+  /** The committed log. It outlives the term, as the most recently delivered state. */
   readonly feed: MetadataFeed
   private readonly ports: { readonly clock: Clock }
   private readonly events: ReignEvents
@@ -70,17 +73,17 @@ export class Reign {
     if (journal.length > 0) this.writer.finishJournal(redo, stored.journal, journal)
   }
 
-  /** Exclusive end of what was appended, committed or not. */
+  /** The log end offset, including uncommitted records. */
   get endOffset(): Offset {
     return this.end
   }
 
-  /** As it was elected. */
+  /** The active brokers in the image. Read at the election. */
   get inService(): readonly NodeId[] {
     return [...this.image.activeBrokers()]
   }
 
-  /** The offset of the last record; null when there is too much under way. */
+  /** Returns the offset of the last record, or null if too many bytes are uncommitted. */
   append(values: readonly Buffer[]): Offset | null {
     if (this.uncommittedBytes > uncommittedBytesMax) return null
     const changes = this.image.apply(values.map(decodeRecord), this.epoch)

@@ -106,7 +106,7 @@ test('a znode above jute.maxbuffer fails its own request, and succeeds once the 
   assert.deepEqual(await topicsAfterFailover(world), { large: 2, small: 1 })
 })
 
-test('an exceeded quota fails the request that needs more znodes, and deleting a topic makes room', async () => {
+test('an exceeded quota fails the request that needs more znodes, and deleting a topic frees quota', async () => {
   const { world, ensemble, epoch, below, logged } = worldWith({})
   await world.startAll()
   await createTopic(world, 'old', 1, {}, 5)

@@ -3,9 +3,11 @@ import { test } from 'node:test'
 import { World } from './quorum-world.test.ts'
 
 /**
- * Random lives of a few controllers over one ensemble: they append while connections break, fall silent, sessions expire, processes die and come back and the
- * ensemble is away. Held against the rules at every step: an epoch has one owner, only the owner of the newest one is heard, nobody leads beside another,
- * every listener is told what was accepted in the order in which it was; at the end all have all of it, and the znodes are its fold.
+ * Randomized runs of three controllers over one ensemble. They append records while connections break or stall, sessions expire, processes
+ * restart and the ensemble goes down.
+ *
+ * Every step checks that an epoch has one owner, only the owner of the latest epoch writes, there is at most one leader, and every listener
+ * receives the accepted records in order. At the end, all nodes have all records, and the znodes equal the replayed log.
  */
 const seeds = Number(process.env['ODRADEK_SEEDS'] ?? 10)
 const steps = 60
@@ -14,7 +16,7 @@ async function step(world: World): Promise<void> {
   const { prng } = world
   const members = [...world.members.values()]
   for (const member of members) if (prng.chance(0.7)) member.host.write(prng.below(6))
-  assert.ok(world.leaders().length <= 1, 'one leads at most')
+  assert.ok(world.leaders().length <= 1, 'there is at most one leader')
   const victim = prng.pick(members)
   const what = prng.below(20)
   if (what < 4) victim.client?.cut(prng.below(200))
@@ -42,7 +44,7 @@ async function outage(world: World): Promise<void> {
   world.ensemble.up = true
 }
 
-test(`${seeds} lives of controllers over ZooKeeper break no rule`, async () => {
+test(`${seeds} randomized runs of controllers over ZooKeeper violate no invariant`, async () => {
   let records = 0
   let epochs = 0
   for (let seed = 1; seed <= seeds; seed += 1) {
@@ -50,7 +52,7 @@ test(`${seeds} lives of controllers over ZooKeeper break no rule`, async () => {
     try {
       for (let id = 1; id <= 3; id += 1) await world.start(id)
       for (let at = 0; at < steps; at += 1) await step(world)
-      await world.until('a leader, and all to have what it has', () => world.leaders().length === 1 && world.settled())
+      await world.until('a leader with caught-up followers', () => world.leaders().length === 1 && world.settled())
       await world.run(300)
       world.checkZnodes()
     } catch (error) {

@@ -10,25 +10,25 @@ import { ZnodeTree } from '../../znodes/znode-tree.ts'
 import type { ZNode, ZooKeeper } from '../../zookeeper/zookeeper.ts'
 import { getOrNull, loadZnodes, readBelow, textOf, type ZnodeReader } from './znode-load.ts'
 
-/** What an ensemble holds of a cluster that nobody runs. */
+/** The metadata of a stopped cluster, as read from ZooKeeper. */
 export interface StoppedCluster {
   readonly kind: 'Odradek' | 'Apache Kafka'
   readonly clusterId: string
   readonly records: readonly MetadataRecord[]
-  /** For a snapshot with these records: see `positionOf`. */
+  /** The id for a snapshot of these records; see `positionOf`. */
   readonly position: OffsetAndEpoch
-  /** Of the last change. */
+  /** The time of the last znode change. */
   readonly timestamp: Timestamp
   readonly obstacles: readonly string[]
   readonly leftOut: readonly string[]
 }
 
-/** The ensemble does not hold what can be taken over now. Its message says what to do. */
+/** The ensemble holds no cluster that can be migrated now. The message names the remedy. */
 export class NoStoppedClusterError extends Error {
   override readonly name = 'NoStoppedClusterError'
 }
 
-/** Only reads. Rejects with NoStoppedClusterError, ZnodeError, ZooKeeperError. */
+/** Reads the cluster without writing anything. Rejects with NoStoppedClusterError, ZnodeError or ZooKeeperError. */
 export async function readStoppedCluster(zk: ZooKeeper): Promise<StoppedCluster> {
   const reader = new NotingReader(zk)
   await reader.sync(paths.brokerIds)
@@ -40,7 +40,7 @@ export async function readStoppedCluster(zk: ZooKeeper): Promise<StoppedCluster>
   const epoch = Math.max(1, controllerEpochIn(textOf(await reader.get(paths.controllerEpoch))))
   const ours = (await zk.exists(paths.log)) !== null
   const { endOffset, ...cluster } = ours ? await readOwn(reader) : await readKafka(reader)
-  // Whoever has come meanwhile may have written
+  // A node that started during the read may have changed the znodes.
   await refuseLife(zk)
   const { lastZxid, timestamp } = reader
   return { ...cluster, clusterId, position: positionOf(endOffset, lastZxid, epoch), timestamp }
@@ -50,11 +50,11 @@ async function refuseLife(zk: ZooKeeper): Promise<void> {
   const brokers = await zk.children(paths.brokerIds)
   if (brokers.length > 0) {
     throw new NoStoppedClusterError(
-      `Brokers are running: ${[...brokers].sort().join(', ')}. Stop all of them in order. Of one that was killed the ensemble knows when its session is over.`,
+      `Brokers are running: ${[...brokers].sort().join(', ')}. Shut all of them down cleanly. A killed broker stays listed until its ZooKeeper session expires.`,
     )
   }
   if ((await zk.exists(paths.controller)) !== null)
-    throw new NoStoppedClusterError('A controller is running. Stop all nodes of the cluster in order.')
+    throw new NoStoppedClusterError('A controller is running. Shut down all nodes of the cluster cleanly.')
 }
 
 async function readOwn(reader: ZnodeReader) {
@@ -70,16 +70,16 @@ async function readKafka(reader: ZnodeReader) {
 }
 
 /**
- * The place of the snapshot in the metadata log. Each change of a znode that was read has a higher transaction id, so two states that differ never have the same
- * place; and the offsets of the log so far, like the ids that ZooKeeper's Kafka takes for the epochs of its brokers, are below it.
+ * The snapshot's position in the metadata log. Every znode change increases the zxid, so two different states never get the same position.
+ * The position also exceeds all earlier log offsets, and the zxids that Kafka in ZooKeeper mode uses as broker epochs.
  */
 function positionOf(endOffset: number, lastZxid: bigint, epoch: number): OffsetAndEpoch {
   const offset = endOffset + Number(lastZxid)
-  assert(Number.isSafeInteger(offset), `transaction id ${lastZxid} of ZooKeeper is no offset`)
+  assert(Number.isSafeInteger(offset), `ZooKeeper's zxid ${lastZxid} is small enough for an offset`)
   return { offset, epoch }
 }
 
-/** Notes the last change of all that is read. */
+/** Tracks the latest zxid and modification time of the znodes that it reads. */
 class NotingReader implements ZnodeReader {
   lastZxid = 0n
   timestamp: Timestamp = 0

@@ -18,7 +18,7 @@ import { ZooKeeperQuorum } from './zookeeper-quorum.ts'
 const self = { id: 1, endpoint: { host: 'h', port: 1 } }
 const sessionTimeoutMs = 2_000
 
-/** A cluster whose metadata are too many for one multi. */
+/** A cluster whose metadata does not fit into one multi. */
 function largeCluster(): ClusterToWrite {
   const image = new ClusterImage()
   const log = new RandomLog(new Prng(7), image)
@@ -37,7 +37,7 @@ function largeCluster(): ClusterToWrite {
 
 class World {
   readonly clock = new ManualClock()
-  /** So slow that the multis of a journal are not all carried out at the same moment. */
+  /** The latency spreads the multis of a journal over time. */
   readonly ensemble = new MemoryEnsemble(this.clock, new Prng(1), { sessionTimeoutMs, latencyMs: 20 })
   changes = 0
 
@@ -51,7 +51,7 @@ class World {
     return zk
   }
 
-  /** Lets time pass until the promise is settled. */
+  /** Advances the clock until the promise settles. */
   async settle<T>(work: Promise<T>): Promise<T> {
     let settled = false
     work.then(
@@ -59,11 +59,11 @@ class World {
       () => (settled = true),
     )
     for (let turns = 0; !settled && turns < 10_000; turns += 1) await this.clock.advance(1)
-    assert.ok(settled, 'it comes to an end')
+    assert.ok(settled, 'the promise settles')
     return work
   }
 
-  /** One who dies when the ensemble has carried out so many changes more. False: he was done before. */
+  /** Runs a migration that crashes after `changes` more commits. Returns false if it finished first. */
   async writeUntil(changes: number, cluster: ClusterToWrite): Promise<boolean> {
     const zk = this.client()
     const end = this.changes + changes
@@ -78,7 +78,7 @@ class World {
     return !done
   }
 
-  /** A node that is started now leads, and what was left to be carried out is. */
+  /** Starts a node, and checks that it becomes the leader and finishes the journal. */
   async lead(): Promise<void> {
     const prng = new Prng(2)
     let elections = 0
@@ -101,13 +101,13 @@ class World {
     const onLeader = (): void => void (elections += 1)
     await quorum.start({ onLeader, onCommitted: ignored, onSnapshot: ignored, onResigned: ignored, onLeaderChange: ignored })
     await this.clock.advance(2 * sessionTimeoutMs)
-    assert.equal(elections, 1, 'it is elected, and goes on')
+    assert.equal(elections, 1, 'the node is elected exactly once')
     assert.equal(storedLogIn(this.ensemble.get(paths.log).data.toString()).journal, 0)
     quorum.abandon()
   }
 }
 
-test('a cluster that was handed over is read as it was, above its offsets and epochs', async () => {
+test('a migrated cluster reads back unchanged, at a higher offset and epoch', async () => {
   const world = new World()
   const cluster = largeCluster()
   assert.equal(await world.settle(writeCluster(world.clock, world.client(), self, cluster)), true)
@@ -118,11 +118,11 @@ test('a cluster that was handed over is read as it was, above its offsets and ep
   await assert.rejects(world.settle(handedOverTo(world.client(), 'other')), { name: 'HandOverError' })
 })
 
-test('who dies while he writes leaves nothing or all of it, and another one finishes', async () => {
+test('a crash during the migration leaves all of the metadata or none, and a second attempt finishes', async () => {
   const cluster = largeCluster()
   const expected = canonical(cluster.records)
   const outcomes = { nothing: 0, all: 0 }
-  // The first of them make an empty ensemble ready
+  // The first changes initialize the empty ensemble, so they are sampled sparsely.
   for (let changes = 1; ; changes += changes < persistentPaths.length ? 10 : 1) {
     const world = new World()
     if (!(await world.writeUntil(changes, cluster))) break
@@ -142,7 +142,7 @@ test('who dies while he writes leaves nothing or all of it, and another one fini
   assert.ok(outcomes.nothing > 3 && outcomes.all > 0, JSON.stringify(outcomes))
 })
 
-test('who was elected when his connection broke writes all the same when he tries again', async () => {
+test('a migration succeeds on retry when its session already won the election before a connection loss', async () => {
   const world = new World()
   const zk = world.client()
   await world.settle(prepareEnsemble(zk, 'c', () => true))

@@ -14,36 +14,39 @@ import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 import { ZnodeWriter } from './znode-writer.ts'
 
-/** The cluster cannot be handed over to this ensemble. Its message says what to do. */
+/** The cluster cannot be migrated to this ensemble. The message names the remedy. */
 export class HandOverError extends Error {
   override readonly name = 'HandOverError'
 }
 
-/** What the KRaft quorum had committed when it handed over. */
+/** The KRaft quorum's position at the time of the migration. */
 export interface HandedOver {
   readonly clusterId: string
-  /** Of the quorum that handed over: whoever has written a record in a later one has gone on with KRaft. */
+  /** The quorum epoch of the migration. A data record in a later epoch shows that the cluster kept running with KRaft. */
   readonly epoch: Epoch
-  /** Brokers that have registered since, in whatever way to agree, have higher epochs. */
+  /** Brokers that register after the migration, in either mode, get broker epochs above this offset. */
   readonly endOffset: Offset
 }
 
-/** Null: the ensemble has no metadata. Rejects with HandOverError when it has others; with ZooKeeperError. */
+/**
+ * Reads the marker of this cluster's migration. Returns null if the ensemble has no metadata. Rejects with MigrationTargetError if it has
+ * other metadata, or with ZooKeeperError.
+ */
 export async function handedOverTo(zk: ZooKeeper, clusterId: string): Promise<HandedOver | null> {
   await zk.sync(paths.log)
   const log = await getOrNull(zk, paths.log)
   if (log === null) {
     if ((await zk.exists(paths.clusterId)) !== null && (await zk.exists('/odradek')) === null)
-      throw new HandOverError(
-        'A cluster of Apache Kafka is in this ensemble. Give --zookeeper a chroot of its own, as in host:2181/odradek.',
-      )
+      throw new HandOverError('This ensemble holds an Apache Kafka cluster. Give --zookeeper a separate chroot, such as host:2181/odradek.')
     return null
   }
   if (storedLogIn(textOf(log)).endOffset === 0) return null
   const note = await getOrNull(zk, paths.handedOver)
   const found = note === null ? null : handedOverIn(textOf(note))
   if (found?.clusterId === clusterId) return found
-  throw new HandOverError('There is a cluster in this ensemble. Give --zookeeper another chroot, or remove what is there if it is old.')
+  throw new HandOverError(
+    "There is a cluster in this ensemble. Give --zookeeper another chroot, or delete the old cluster's znodes if they are obsolete.",
+  )
 }
 
 function handedOverText({ clusterId, epoch, endOffset }: HandedOver): string {
@@ -56,15 +59,16 @@ function handedOverIn(text: string): HandedOver {
   return { clusterId: stringIn(paths.handedOver, found, 'cluster_id'), epoch: number('epoch'), endOffset: number('end_offset') }
 }
 
-/** Epochs of controllers go on above `epoch`. */
+/** Controller epochs continue above `epoch`. */
 export interface ClusterToWrite extends HandedOver {
   readonly records: readonly MetadataRecord[]
   readonly timestamp: Timestamp
 }
 
 /**
- * Writes the metadata of a cluster into an ensemble that has none, as its elected controller, in one commit: who looks finds nothing or all of it. False:
- * somebody else is elected (or was, and his session is not over); to be tried again. Rejects with HandOverError, ForeignEnsembleError, ZooKeeperError.
+ * Becomes the controller of an empty ensemble and writes the cluster's metadata in one commit, so that readers see all of it or none.
+ * Returns false if another session owns the controller znode; the caller then retries. Rejects with MigrationTargetError,
+ * ForeignEnsembleError or ZooKeeperError.
  */
 export async function writeCluster(
   clock: Clock,
@@ -74,7 +78,7 @@ export async function writeCluster(
 ): Promise<boolean> {
   await prepareEnsemble(withRetries(clock, zk), cluster.clusterId, () => true)
   await raiseControllerEpoch(zk, cluster.epoch)
-  // An election whose connection broke may have been won, in this very session
+  // This session may have won an earlier election whose response was lost.
   await stepDown(zk)
   const elected = await tryElection(zk, self.id, self.endpoint, clock.wall())
   if (elected === null) return false
@@ -83,7 +87,7 @@ export async function writeCluster(
   return true
 }
 
-/** Elections raise it by one. */
+/** Raises `/controller_epoch` to at least `epoch`. The election then increments it. */
 async function raiseControllerEpoch(zk: ZooKeeper, epoch: Epoch): Promise<void> {
   const { data, stat } = await zk.get(paths.controllerEpoch)
   if (controllerEpochIn(data.toString('utf8')) < epoch) await zk.set(paths.controllerEpoch, Buffer.from(String(epoch)), stat.version)
@@ -96,22 +100,22 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
   const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
   const { endOffset, epoch: lastEpoch, timestamp } = cluster
   await new Promise<void>((resolve, reject) => {
-    const fail = (why: string): void => reject(new HandOverError(`ZooKeeper refused: ${why}`))
+    const fail = (why: string): void => reject(new HandOverError(`ZooKeeper rejected the migration: ${why}`))
     const writer = new ZnodeWriter(
       zk,
       clock,
       { epochVersion, logVersion, stored },
       {
         onDeposed: fail,
-        onRejected: ({ message }) => fail(`${message}. Nothing was handed over.`),
+        onRejected: ({ message }) => fail(`${message}. Nothing was migrated.`),
         onDelayed: () => {},
       },
     )
     if (journal.length > 0) writer.finishJournal(redo, stored.journal, journal)
-    // Before the commit: who finds a cluster has to find whose it is, however much of it was carried out
+    // The marker precedes the commit, so that a reader who finds metadata, even partly applied, also finds its origin.
     writer.write([note], { ...stored, journal: 0 }, () => {})
     writer.write(changes, { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, () => {})
-    // Behind all that carries the changes out
+    // This empty batch commits after all multis of the previous one.
     writer.write([], { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, resolve)
   })
 }

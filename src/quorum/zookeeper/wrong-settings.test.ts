@@ -6,7 +6,7 @@ import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 const values = ['a', 'b', 'c']
 
-/** Each node has a replica of `orders` with records. */
+/** Starts a cluster in which every node has a replica of `orders` with records. */
 async function served(nodes: number, seed: number): Promise<ClusterWorld> {
   const world = new ClusterWorld(nodes, seed, { 'metadata.log.dir': '/metadata/%id' }, { quorum: 'zookeeper', survivesCrashes: true })
   await world.startAll()
@@ -18,7 +18,7 @@ async function served(nodes: number, seed: number): Promise<ClusterWorld> {
   return world
 }
 
-/** The next start of a node that is down finds nothing where it looks for its cluster. */
+/** Points a stopped node at an empty chroot for its next start. */
 function misdirect(world: ClusterWorld, id: NodeId): void {
   const node = world.node(id)
   const { zookeeper } = node.config
@@ -29,7 +29,7 @@ function misdirect(world: ClusterWorld, id: NodeId): void {
 
 const directoriesOf = (world: ClusterWorld, id: NodeId) => world.node(id).disk.list(`/data/${id}`)
 
-test('a node with logs begins no new cluster where it finds none, and says why', async () => {
+test('a node with partition logs does not create a new cluster in an empty chroot, and logs why', async () => {
   const world = await served(3, 1)
   world.kill(1)
   misdirect(world, 1)
@@ -41,14 +41,14 @@ test('a node with logs begins no new cluster where it finds none, and says why',
   assert.equal(told.length, 1, world.describe())
 })
 
-test('a broker that is let into a cluster that began anew keeps its logs for a while', async () => {
+test('a broker that joins a re-created cluster keeps its old logs as stray directories', async () => {
   const world = await served(2, 2)
   for (const id of [1, 2]) world.kill(id)
   world.replaceLogDisks(2)
   for (const id of [1, 2]) misdirect(world, id)
   world.start(2)
   await world.until(() => world.node(2).life?.started === true, 20_000)
-  // Its epoch of before is lower than the one that it is given
+  // Advance the log, so that the broker's new epoch is higher than its previous one.
   await createTopic(world, 'later', 1, {}, 100)
   world.start(1)
   await world.untilAllServe()
@@ -59,7 +59,7 @@ test('a broker that is let into a cluster that began anew keeps its logs for a w
   )
 })
 
-test('a broker whose logs are of a later time than the metadata does not start', async () => {
+test('a broker whose logs are newer than the metadata does not start', async () => {
   const world = await served(2, 3)
   await createTopic(world, 'later', 2, {}, 100)
   await world.stop(1)
@@ -76,7 +76,7 @@ test('a broker whose logs are of a later time than the metadata does not start',
   assert.deepEqual(textsOf(world.recordsOf(1, 'orders', 0)), values)
 })
 
-test('a node whose password for the ensemble is another one says what it may not write', async () => {
+test('a node with the wrong ZooKeeper password logs the znode that it cannot write', async () => {
   const digest = { 'odradek.zookeeper.digest.username': 'odradek', 'odradek.zookeeper.digest.password': 'p%id' }
   const world = new ClusterWorld(3, 4, { 'zookeeper.set.acl': 'true', ...digest }, { quorum: 'zookeeper' })
   for (const id of [1, 2, 3]) world.start(id)

@@ -3,34 +3,34 @@ import { journalledIn, type StoredLog, storedLogIn } from '../../znodes/stored-l
 import { type ZnodeChange, ZnodeTree } from '../../znodes/znode-tree.ts'
 import { type ZNode, type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 
-/** What reading asks of a client. */
+/** The client methods that loading needs. */
 export type ZnodeReader = Pick<ZooKeeper, 'get' | 'children' | 'sync'>
 
-/** Requests under way at once. */
+/** The maximum number of concurrent reads. */
 const readsMax = 512
 
 export interface LoadedZnodes {
-  /** With the journal's changes carried out. */
+  /** The znodes, with the journal's changes applied. */
   readonly tree: ZnodeTree
   readonly stored: StoredLog
-  /** Of `/odradek/log`. */
+  /** The version of `/odradek/log`. */
   readonly logVersion: number
-  /** Of the journal, what the ensemble may yet have to be told. */
+  /** The journal's changes, which may not have been written to their znodes yet. */
   readonly redo: readonly ZnodeChange[]
-  /** Znodes of the journal, in use or left over. */
+  /** The paths of all journal znodes, including leftovers. */
   readonly journal: readonly string[]
 }
 
 /**
- * Reads the metadata. Only for the controller that was elected, or of a cluster that is stopped: nobody else writes then, so that many reads are one look.
- * Rejects with ZooKeeperError; with ZnodeError when what is there is no cluster.
+ * Loads the metadata. The reads are consistent only without concurrent writers, so the caller must be the elected controller, or the
+ * cluster must be stopped. Rejects with ZooKeeperError, or with ZnodeError if the znodes are malformed.
  */
 export async function loadZnodes(zk: ZnodeReader): Promise<LoadedZnodes> {
   await zk.sync(paths.log)
   const log = await zk.get(paths.log)
   const stored = storedLogIn(textOf(log))
   const tree = await readBelow(zk, imageRoots)
-  // Parents that are there and say nothing
+  // Add the empty parent znodes that were not read.
   for (const path of persistentPaths) if (!tree.has(path)) tree.put(path, '')
   const pieces = await readBelow(zk, [paths.journal])
   const journal = pieces.namesBelow(paths.journal).map((name) => `${paths.journal}/${name}`)
@@ -41,7 +41,7 @@ export async function loadZnodes(zk: ZnodeReader): Promise<LoadedZnodes> {
   return { tree, stored, logVersion: log.stat.version, redo: redo.filter((it) => it.text !== null || it.previous !== null), journal }
 }
 
-/** These znodes, as far as they are there, and all below. */
+/** Reads these znodes and all their descendants. Skips missing znodes. */
 export async function readBelow(zk: ZnodeReader, roots: readonly string[]): Promise<ZnodeTree> {
   const tree = new ZnodeTree()
   let frontier = [...roots]
@@ -66,7 +66,7 @@ async function readOne(zk: ZnodeReader, path: string) {
   return { path, text: textOf(node), names }
 }
 
-/** Null when it is not there. Rejects with ZooKeeperError. */
+/** Returns null if the znode does not exist. Rejects with ZooKeeperError. */
 export async function getOrNull(zk: ZnodeReader, path: string): Promise<ZNode | null> {
   try {
     return await zk.get(path)

@@ -15,10 +15,10 @@ const znodeBytesMax = 900 * 1024
 const harmlessRequestBytes = 1024
 /** A request counts as too large after so many consecutive connections were lost with it. */
 const lossesMax = 3
-/** Multis under way at once. */
+/** The maximum number of multis in flight. */
 const inFlightMax = 32
 
-/** The znodes are not what this controller wrote, or its session is over. */
+/** These errors mean that another controller changed the znodes, or that the session has ended. */
 const deposingCodes: readonly ZooKeeperErrorCode[] = [
   'badVersion',
   'nodeExists',
@@ -45,9 +45,9 @@ export interface WriterEvents {
 }
 
 export interface WriterStart {
-  /** Of `/controller_epoch`, as this controller's election left it. */
+  /** The version of `/controller_epoch` after this controller's election. */
   readonly epochVersion: number
-  /** Of `/odradek/log`. */
+  /** The version of `/odradek/log`. */
   readonly logVersion: number
   readonly stored: StoredLog
 }
@@ -70,22 +70,24 @@ interface SentMulti extends PlannedMulti {
 /**
  * The only writer of the znodes for one controller epoch.
  *
- *  1. Each multi checks the version of `/controller_epoch` and sets `/odradek/log` under the version that the one before leaves: nothing is written after
- *     another controller was elected (ZK-1), nothing twice, and nothing after something that was not.
- *  2. Multis are pipelined. After a failure the writer waits for all responses and reads the version of `/odradek/log` behind a `sync`, which shows
- *     which multis were executed. It plans the others again.
- *  3. A batch that is too large for one multi is first written to the journal. From the multi in which `/odradek/log` names the journal, readers apply
- *     the journal over the znodes. The batch is reported as committed only when it is fully applied, so until then it can be undone.
- *  4. A server closes the connection on a request above its `jute.maxbuffer`, and does not publish that limit. When the same multi is lost repeatedly
- *     while the reads of rule 2 succeed, the writer halves its multis. A single change that is lost repeatedly is rejected.
- *  5. A busy server delays a batch. A quota, an ACL or any other error rejects it. Only a conflict or the end of the session stops the writer.
+ * 1. Each multi checks the version of `/controller_epoch`, and sets `/odradek/log` on condition of the version that the previous multi
+ *    produces. So no multi is executed after another controller's election (ZK-1), twice, or after a failed predecessor.
+ * 2. Multis are pipelined. After a failure the writer waits for all responses and reads the version of `/odradek/log` behind a `sync`,
+ *    which shows which multis were executed. It plans the others again.
+ * 3. A batch that is too large for one multi is first written to the journal. From the multi in which `/odradek/log` names the journal,
+ *    readers apply the journal over the znodes. The batch is reported as committed only when it is fully applied, so until then it can be
+ *    undone.
+ * 4. A server closes the connection on a request above its `jute.maxbuffer`, and does not publish that limit. When the same multi is lost
+ *    repeatedly while the reads of rule 2 succeed, the writer halves its multis. A single change that is lost repeatedly is rejected.
+ * 5. A busy server delays a batch. A quota, an ACL or any other error rejects it. Only a conflict or the end of the session stops the
+ *    writer.
  */
 export class ZnodeWriter {
   private readonly zk: ZooKeeper
   private readonly clock: Clock
   private readonly epochVersion: number
   private readonly events: WriterEvents
-  /** Of `/odradek/log`, after the last multi that is known to be executed. */
+  /** The version of `/odradek/log` after the last multi that is known to be executed. */
   private logVersion: number
   /** `/odradek/log` after the last queued batch. */
   private stored: StoredLog
@@ -118,7 +120,7 @@ export class ZnodeWriter {
     this.queue = []
   }
 
-  /** `onCommitted` is called when these changes are part of the fold, whatever happens then. */
+  /** `onCommitted` is called once the changes are fully applied and can never be undone. */
   write(changes: readonly ZnodeChange[], after: StoredLog, onCommitted: () => void): void {
     this.queue.push({ changes, before: this.stored, after, inherited: null, onCommitted, step: { phase: 'start' } })
     this.stored = after
@@ -234,7 +236,8 @@ export class ZnodeWriter {
   }
 
   private onVersion(version: number): void {
-    if (version > this.logVersion + this.inFlight.length) return this.depose(`version ${version} of ${paths.log} is of another controller`)
+    if (version > this.logVersion + this.inFlight.length)
+      return this.depose(`version ${version} of ${paths.log} was written by another controller`)
     const suspect = this.inFlight[0]
     this.executedUpTo(version)
     if (this.isStopped()) return

@@ -10,7 +10,7 @@ const alive = {
 }
 const path = '/brokers/ids/7'
 
-test('a broker follows whoever leads, and goes on over a change of leaders without a snapshot', async () => {
+test('a broker follows the leader, and needs no snapshot after a leader change', async () => {
   const world = new World(1)
   for (const id of [1, 2]) await world.start(id)
   const broker = await world.observe(7)
@@ -28,7 +28,7 @@ test('a broker follows whoever leads, and goes on over a change of leaders witho
   assert.equal(broker.observer.leader.epoch, 2)
 })
 
-test('who was away for a while is given the snapshot by the next leader', async () => {
+test('a broker that is behind gets a snapshot from the next leader', async () => {
   const world = new World(2)
   for (const id of [1, 2]) await world.start(id)
   await world.until('a leader', () => world.leaders().length === 1)
@@ -43,7 +43,7 @@ test('who was away for a while is given the snapshot by the next leader', async 
   assert.equal(broker.host.snapshots, 1)
 })
 
-test('a broker says that it is alive once it was let in, in every session again, and takes over from its former process', async () => {
+test('a registered broker creates its znode in every session, and replaces the znode of its previous process', async () => {
   const world = new World(3)
   await world.start(1)
   await world.until('a leader', () => world.leaders().length === 1)
@@ -60,13 +60,13 @@ test('a broker says that it is alive once it was let in, in every session again,
   next.observer.onRegistered(alive)
   await world.until('its own znode', () => world.ensemble.exists(path)?.ephemeralOwner === next.client?.sessionId)
   await world.run(5_000)
-  assert.notEqual(world.ensemble.exists(path), null, 'the end of the former session has not taken it away')
+  assert.notEqual(world.ensemble.exists(path), null, 'the expiry of the previous session does not delete the new znode')
   next.client?.cut(4_000)
-  await world.until('it to go', () => world.ensemble.exists(path) === null)
-  await world.until('it to come back', () => world.ensemble.exists(path) !== null)
+  await world.until('the znode to disappear', () => world.ensemble.exists(path) === null)
+  await world.until('the znode to reappear', () => world.ensemble.exists(path) !== null)
 })
 
-test('the leader knows whose session is over, and forgives who comes back', async () => {
+test('the leader reports a broker whose session expired, and clears that when the broker reconnects', async () => {
   const world = new World(4)
   const { quorum } = await world.start(1)
   const lost: number[] = []
@@ -77,12 +77,12 @@ test('the leader knows whose session is over, and forgives who comes back', asyn
   await world.run(200)
   assert.deepEqual([lost, quorum.brokerSessions.isLost(7)], [[], false])
   broker.client?.cut(4_000)
-  await world.until('the loss', () => quorum.brokerSessions.isLost(7))
+  await world.until('the session to expire', () => quorum.brokerSessions.isLost(7))
   assert.deepEqual(lost, [7])
-  await world.until('the return', () => !quorum.brokerSessions.isLost(7))
+  await world.until('the broker to reconnect', () => !quorum.brokerSessions.isLost(7))
 })
 
-test('a broker that does not reach the ensemble hears of the next leader from the other controllers', async () => {
+test('a broker that cannot reach ZooKeeper learns the next leader from the other controllers', async () => {
   const world = new World(5)
   for (const id of [1, 2, 3]) await world.start(id)
   await world.until('a leader', () => world.leaders().length === 1)
@@ -97,7 +97,7 @@ test('a broker that does not reach the ensemble hears of the next leader from th
   await world.until('the broker to follow it', () => broker.observer.leader.epoch === 2 && world.settledAt(broker.host), 10_000)
 })
 
-test('the leader is described once, although the broker beside it reads its log as well', async () => {
+test('DescribeQuorum lists the leader once, although the broker on the same node also fetches', async () => {
   const world = new World(6)
   const { quorum } = await world.start(1)
   await world.until('a leader', () => world.leaders().length === 1)

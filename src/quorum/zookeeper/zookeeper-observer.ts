@@ -16,31 +16,32 @@ export interface ZooKeeperObserverOptions {
   readonly clusterId: string
   readonly listenerName: string
   readonly open: OpenZooKeeper
-  /** A start that is not connected by then fails. */
+  /** Startup fails if there is no connection within this time. */
   readonly connectionTimeoutMs: Millis
-  /** As the metadata has them. */
+  /** The registered controllers in the metadata image. */
   readonly controllers: () => readonly KnownController[]
 }
 
-/** A node that starts has not reached the ensemble in time. */
+/** A starting node did not connect to ZooKeeper in time. */
 export class EnsembleUnreachableError extends Error {
   override readonly name = 'EnsembleUnreachableError'
 }
 
 const retryMs: Millis = 100
 const searchMs: Millis = 500
-/** A leader answers each fetch within 500 ms, so one that has been silent for longer is not there, or leads no more. */
+/** A leader responds to every fetch within 500 ms, so one that is silent for this long is down or has lost leadership. */
 const silentMsMax: Millis = 1_500
 
 /**
- * What a broker has of the quorum: it follows the metadata log at whoever `/odradek/controller` names, and says in `/brokers/ids/<id>` that it is alive.
+ * A broker's metadata observer in ZooKeeper mode. It fetches the metadata log from the controller that `/odradek/controller` names, and
+ * keeps the ephemeral znode `/brokers/ids/<id>`.
  *
- *  1. Nothing here is needed to go on: without the ensemble the last known controller is followed for as long as it leads, and what the broker hosts is
- *     served under the leader epochs that it knows. When it leads no more, and the ensemble is out of reach, the other controllers say who does
- *     (ControllerSearch): whoever is cut off from the ensemble alone learns that others lead now, and says so to clients.
- *  2. The znode is made once the controller has registered the broker, and again in each new session. One that an earlier process of this id has left is
- *     taken over: of two processes the controller's registration has let one in.
- *  3. `sessionUntil` is when the ensemble may first hold this broker for dead, by the own clock; the active controller fences it then.
+ * 1. The broker keeps working without ZooKeeper: it follows the last known controller, and serves its partitions under the known leader
+ *    epochs. If that controller loses leadership too, the broker asks the other controllers for the new one (ControllerSearch). A broker
+ *    that is partitioned only from ZooKeeper thus learns the new partition leaders and can redirect its clients.
+ * 2. The znode is created after the controller has registered the broker, and again in every new session. It replaces a znode left by an
+ *    earlier process with this id, because the controller's registration admits only one of two processes.
+ * 3. `sessionUntil` is the earliest local time at which the session could expire. The active controller fences the broker on expiry.
  */
 export class ZooKeeperObserver implements MetadataObserver {
   private readonly ports: FollowerPorts
@@ -109,14 +110,14 @@ export class ZooKeeperObserver implements MetadataObserver {
     })
   }
 
-  /** The controller has let this broker in: from now on the ensemble is told that it is alive. */
+  /** The controller has accepted the registration, so the broker's znode can be created. */
   onRegistered(broker: AliveBroker): void {
     this.alive = broker
     this.registered = false
     this.look()
   }
 
-  /** Ends the session, with which `/brokers/ids/<id>` goes. */
+  /** Closes the session, which deletes `/brokers/ids/<id>`. */
   async stop(): Promise<void> {
     this.stopped = true
     this.searching?.cancel()
@@ -131,7 +132,7 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.session.abandon()
   }
 
-  /** Who leads, and whether this broker's znode is there. One look at a time. */
+  /** Reads the active controller, and creates this broker's znode if necessary. Runs one refresh at a time. */
   private look(): void {
     const { zk } = this.session
     if (zk === null || this.stopped) return
@@ -184,7 +185,7 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.tell({ id, epoch, endpoint: { host, port } })
   }
 
-  /** An epoch that was heard of is never left for an earlier one (ZK-2). */
+  /** Callers pass only higher epochs, so the observer never returns to an earlier one (ZK-2). */
   private tell(leader: QuorumLeader & { readonly epoch: Epoch }): void {
     this.known = leader
     this.follower.follow(leader)

@@ -15,7 +15,7 @@ function leaderOf(world: World): Member {
   return leader
 }
 
-test('one of three is elected, what it appends reaches all, and the znodes are the fold of it', async () => {
+test('one of three nodes is elected, its records reach all nodes, and the znodes equal the replayed log', async () => {
   const world = await cluster(1)
   const leader = leaderOf(world)
   assert.equal(leader.host.leading, 1)
@@ -23,17 +23,17 @@ test('one of three is elected, what it appends reaches all, and the znodes are t
     leader.host.write(5)
     await world.run(5)
   }
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   assert.ok(world.history.records.length > 60)
   world.checkZnodes()
-  assert.equal([...world.members.values()].filter((it) => it.host.snapshots > 0).length, 1, 'only the leader began with a snapshot')
+  assert.equal([...world.members.values()].filter((it) => it.host.snapshots > 0).length, 1, 'only the leader started from a snapshot')
 })
 
-test('a leader that stops is replaced at once, and those who have it all go on without a snapshot', async () => {
+test('a leader that stops is replaced immediately, and caught-up followers need no snapshot', async () => {
   const world = await cluster(2)
   const leader = leaderOf(world)
   leader.host.write(20)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   const stopped = world.clock.mono()
   await leader.quorum.stop()
   world.kill(leader.id)
@@ -41,12 +41,12 @@ test('a leader that stops is replaced at once, and those who have it all go on w
   assert.ok(world.clock.mono() - stopped < 200)
   assert.equal(leaderOf(world).host.leading, 2)
   leaderOf(world).host.write(20)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   for (const member of world.members.values()) assert.equal(member.host.snapshots, member.host.leading >= 0 ? 1 : 0)
   world.checkZnodes()
 })
 
-test('a leader that dies is replaced when its session is over, and not before', async () => {
+test('a crashed leader is replaced when its session expires, and not earlier', async () => {
   const world = await cluster(3)
   const died = world.clock.mono()
   world.kill(leaderOf(world).id)
@@ -55,7 +55,7 @@ test('a leader that dies is replaced when its session is over, and not before', 
   assert.ok(gap > 1_900 && gap < 3_300, `after ${gap} ms`)
 })
 
-test('a leader that hears nothing leads no more before another can', async () => {
+test('a leader whose ZooKeeper connection stalls steps down before another can be elected', async () => {
   const world = await cluster(4)
   const leader = leaderOf(world)
   leader.host.write(5)
@@ -68,12 +68,12 @@ test('a leader that hears nothing leads no more before another can', async () =>
     assert.ok(world.leaders().length <= 1)
   }
   assert.ok(world.clock.mono() - silentAt <= 3_000)
-  await world.until('it to lead again, or another', () => world.leaders().length === 1)
-  await world.until('all to have it', () => world.settled())
+  await world.until('a leader', () => world.leaders().length === 1)
+  await world.until('all nodes to catch up', () => world.settled())
   world.checkZnodes()
 })
 
-test('a connection that is lost while batches are under way costs neither a batch nor the leadership', async () => {
+test('a connection loss with batches in flight loses neither a batch nor the leadership', async () => {
   for (let seed = 10; seed < 30; seed += 1) {
     const world = await cluster(seed, 1)
     const leader = leaderOf(world)
@@ -84,16 +84,16 @@ test('a connection that is lost while batches are under way costs neither a batc
       leader.client?.cut(world.prng.below(30))
       leader.host.write(3)
     }
-    await world.until('all to be committed', () => world.settled())
+    await world.until('all batches to commit', () => world.settled())
     assert.equal(leader.host.leading, 1, world.lines.join('\n'))
     world.checkZnodes()
   }
 })
 
-test('without an ensemble nobody leads, and all comes back by itself with it', async () => {
+test('there is no leader while the ensemble is down, and the quorum recovers automatically afterwards', async () => {
   const world = await cluster(5)
   leaderOf(world).host.write(10)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   world.ensemble.up = false
   for (const client of world.ensemble.clients) client.stall()
   await world.run(20_000)
@@ -101,29 +101,29 @@ test('without an ensemble nobody leads, and all comes back by itself with it', a
   world.ensemble.up = true
   await world.until('a leader', () => world.leaders().length === 1)
   leaderOf(world).host.write(10)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   world.checkZnodes()
 })
 
-test('the leader is told to give way by taking /controller away, as with Kafka', async () => {
+test('deleting /controller forces a new election, as in Kafka', async () => {
   const world = await cluster(6)
   world.ensemble.carryOut(0n, [{ op: 'delete', path: '/controller', version: -1 }])
   await world.until('the next epoch', () => world.leaders()[0]?.host.leading === 2)
 })
 
-test('a batch that is too large for one multi is whole after a crash anywhere in it, or not there', async () => {
+test('a batch of several multis is atomic across a controller crash', async () => {
   let journals = 0
   for (let seed = 40; seed < 44; seed += 1) {
     const world = await cluster(seed, 2)
     const leader = leaderOf(world)
     leader.host.write(3)
-    await world.until('all to have it', () => world.settled())
+    await world.until('all nodes to catch up', () => world.settled())
     leader.host.writeTopic(1000)
     await world.run(world.prng.below(60))
     world.kill(leader.id)
     await world.until('another leader', () => world.leaders().length === 1)
     leaderOf(world).host.write(5)
-    await world.until('all to have it', () => world.settled())
+    await world.until('all nodes to catch up', () => world.settled())
     await world.run(200)
     world.checkZnodes()
     const left = [...world.ensemble.texts()].filter(([path]) => path.startsWith('/odradek/journal/'))
@@ -133,18 +133,18 @@ test('a batch that is too large for one multi is whole after a crash anywhere in
   assert.ok(journals > 1, `${journals} multis with a journal`)
 })
 
-test('a cluster of Apache Kafka is left alone', async () => {
+test('an Apache Kafka cluster in the ensemble is left untouched', async () => {
   const world = new World(7)
   world.ensemble.carryOut(0n, [{ op: 'create', path: '/controller_epoch', data: Buffer.from('7'), mode: 'persistent' }])
   const refused: string[] = []
   const member = await world.start(1, (error) => refused.push(error.message))
   await world.run(1_000)
-  assert.match(refused[0] ?? '', /holds a cluster of Apache Kafka.*chroot/)
+  assert.match(refused[0] ?? '', /holds an Apache Kafka cluster.*chroot/)
   assert.equal(member.host.leading, -1)
   assert.equal([...world.ensemble.texts()].length, 1)
 })
 
-test('an ensemble that takes the session of no node is told of once a minute, until it does', async () => {
+test('an unreachable ensemble is logged once a minute until it accepts a session', async () => {
   const world = await cluster(8, 1)
   const told = (): number => world.lines.filter((line) => line.includes(' error zookeeper-out-of-reach: ')).length
   world.ensemble.up = false
@@ -163,13 +163,13 @@ test('a listener that cannot roll back resigns after a rejected batch, and neith
   const world = await cluster(9, 1)
   const leader = leaderOf(world)
   leader.host.write(10)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   const before = world.history.records.length
   leader.host.writeTopic(60_000)
   leader.host.write(3)
   await world.until('the next epoch', () => world.leaders()[0]?.host.leading === 2)
   assert.equal(world.history.records.length, before)
   leader.host.write(10)
-  await world.until('all to have it', () => world.settled())
+  await world.until('all nodes to catch up', () => world.settled())
   world.checkZnodes()
 })

@@ -22,38 +22,42 @@ export interface ZooKeeperQuorumOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
   readonly listenerName: string
-  /** Of this node's controller listener, as others reach it. */
+  /** The advertised endpoint of this node's controller listener. */
   readonly endpoint: QuorumEndpoint
-  /** Whether this node has logs. */
+  /** Whether this node has partition logs. */
   readonly holdsPartitions: () => boolean
   readonly open: OpenZooKeeper
-  /** The ensemble is not of this cluster: this node must not go on. */
+  /** The ensemble belongs to another cluster, so this node must stop. */
   readonly onForeign: (error: ForeignEnsembleError) => void
 }
 
-/** The assignment of a topic is one znode (`znodeBytesMax`): 30 bytes for each partition are enough for three replicas with ids of five digits. */
+/**
+ * A topic's assignment must fit into one znode (`znodeBytesMax`). 30 bytes per partition suffice for three replicas with five-digit ids.
+ */
 const partitionsPerTopicMax = 30_000
 
 /**
- * `MetadataQuorum` over a ZooKeeper ensemble: it elects, the znodes are the metadata, and whoever is elected serves the log of it to all others.
+ * The ZooKeeper implementation of `MetadataQuorum`. ZooKeeper elects the leader and stores the metadata in znodes. The leader serves the
+ * metadata log to all other nodes.
  *
  *   standby ──/controller is free──► electing ──one multi──► loading ──all znodes read──► leading ──┐
- *      ▲                                │ another was faster   │ znodes cannot be read              │ session may have expired, or is over;
- *      └────────────────────────────────┴──────────────────────┴────────────────────────────────────┘ refused by the guard; resign; stop
+ *      ▲                                │ another node won     │ znodes are unreadable              │ session ended or may have expired;
+ *      └────────────────────────────────┴──────────────────────┴────────────────────────────────────┘ write conflict; resign; stop
  *
- * A standby (and every broker) follows the log at the leader that `/odradek/controller` names.
+ * Standbys and brokers fetch the log from the leader that `/odradek/controller` names.
  *
- *  1. An epoch has one owner: `/controller` is made and `/controller_epoch` raised by one in the same multi (ZK-1).
- *  2. Every batch is one multi that checks the version of `/controller_epoch`, or a journal that is committed by one (ZnodeWriter). So no batch of an epoch
- *     is committed after a later epoch began, and batches are committed in the order in which they were appended.
- *  3. A batch is told to the listener, and shown to those who follow, when it is committed: when its last multi was answered, or was found to be carried out.
- *  4. What a new leader reads holds all that earlier epochs committed: it reads after its election, with which all earlier epochs ended.
- *  5. Offsets go on from epoch to epoch (`/odradek/log`): a position that was committed in one is a position of all later ones.
- *  6. A leader holds itself for one (`leads`) only until its session may have expired by its own clock, counted from when its last answered word was sent, less a
- *     reserve for what the servers among themselves may be late;
- *     the ensemble lets nobody else be elected before the session is over, or `/controller` was deleted by its owner, who had stopped leading.
- *  7. Nothing is fenced by a session alone: `leads` decides about answers that need no record, the guard of rule 2 about all others.
- *  8. A batch that the ensemble rejects (its size, a quota, an ACL) does not end the epoch. The listener drops its uncommitted state and continues.
+ * 1. An epoch has one owner: a single multi creates `/controller` and increments `/controller_epoch` (ZK-1).
+ * 2. Every batch is committed by a multi that checks the version of `/controller_epoch`, either directly or through the journal
+ *    (ZnodeWriter). So batches commit in append order, and never after a later epoch has begun.
+ * 3. A batch is delivered to the listener and served to followers once it is committed, which is when its last multi is acknowledged or
+ *    found to have been executed.
+ * 4. A new leader reads everything that earlier epochs committed, because it reads after its election, which ends those epochs.
+ * 5. Offsets continue across epochs (`/odradek/log`), so a committed position stays valid in all later epochs.
+ * 6. `leads` is true only until the session could have expired. That time is measured on the local clock from the sending of the last
+ *    acknowledged request, minus a margin for delays between the servers. No other node can be elected until the session has ended, or the
+ *    owner has stepped down and deleted `/controller`.
+ * 7. Writes are never fenced by the session alone. `leads` guards responses that need no record; the check of rule 2 guards the others.
+ * 8. A batch that ZooKeeper rejects (size, quota or ACL) does not end the epoch. The listener drops its uncommitted state and continues.
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
   readonly votes = false
@@ -69,7 +73,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private listener: QuorumListener | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private reign: Reign | null = null
-  /** What was last delivered as a leader: it is what `redeliver` gives. */
+  /** The log that this node last served as the leader. `redeliver` reads from it. */
   private feed: MetadataFeed | null = null
   private brokerLost: (broker: NodeId) => void = () => {}
   private deadline: Timer | null = null
@@ -87,7 +91,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         if (path.startsWith(paths.brokerIds)) this.alive.look()
         else this.candidacy.look()
       },
-      onEnded: () => this.endReign('its session is over'),
+      onEnded: () => this.endReign('its ZooKeeper session ended'),
     })
     this.candidacy = new Candidacy(ports, this.session, options, {
       reigning: () => this.reign?.epoch ?? null,
@@ -124,7 +128,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     return this.options.listenerName
   }
 
-  /** The leader alone: the ensemble is who votes. */
+  /** Only the leader is listed, because ZooKeeper does the voting. */
   get voters(): readonly RaftVoter[] {
     const { id, endpoint } = this.known
     return endpoint === null ? [] : [{ id, ...endpoint }]
@@ -162,13 +166,13 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   async stop(): Promise<void> {
     if (this.status === 'stopped') return
     this.abandonTimers()
-    this.endReign('it stops')
+    this.endReign('it is shutting down')
     this.status = 'stopped'
     this.follower.stop()
     await this.session.stop()
   }
 
-  /** As if the process had died. */
+  /** Stops immediately, as if the process had crashed. */
   abandon(): void {
     this.abandonTimers()
     this.status = 'stopped'
@@ -188,7 +192,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     return this.reign?.epoch === epoch && this.ports.clock.mono() < this.session.aliveUntil
   }
 
-  // --- what a leader does ---
+  // --- leading ---
 
   append(epoch: Epoch, values: readonly Buffer[]): Offset | null {
     assert(values.length > 0, 'an append has records')
@@ -203,11 +207,11 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   resign(epoch: Epoch): void {
     if (this.reign?.epoch !== epoch) return
     this.candidacy.standBack()
-    this.endReign('it was told to')
+    this.endReign('it was asked to resign')
     this.candidacy.look()
   }
 
-  /** The snapshot is for those who follow: the znodes need none. */
+  /** Only followers need the snapshot; the znodes do not. */
   writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
     if (this.reign !== null) this.feed?.putSnapshot(endOffset, batches)
     return Promise.resolve()
@@ -239,12 +243,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     return { leader: this.known, highWatermark: this.feed.endOffset, voters: leader === undefined ? [] : [leader], observers }
   }
 
-  // --- who leads ---
+  // --- leader changes ---
 
   private onActive(active: ActiveController | null): void {
     const { known } = this
     if (active === null) {
-      // The epoch has ended and nobody has begun the next: its log may still be read where it was
+      // The epoch has ended and the next has not begun. The follower keeps fetching from the previous leader.
       if (known.id !== NO_NODE) this.tellLeader({ id: NO_NODE, epoch: known.epoch, endpoint: null })
       return
     }
@@ -256,7 +260,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   private tellLeader(leader: QuorumLeader): void {
     this.known = leader
-    const text = leader.id === NO_NODE ? 'no controller is elected' : `node ${leader.id} is elected (epoch ${leader.epoch})`
+    const text = leader.id === NO_NODE ? 'No controller is elected' : `Node ${leader.id} is the quorum leader in epoch ${leader.epoch}`
     this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: leader.id, epoch: leader.epoch })
     this.listener?.onLeaderChange(leader)
   }
@@ -279,7 +283,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.listener?.onSnapshot(reign.feed.latestSnapshot)
     this.alive.start(zk, reign.inService, zk.sessionTimeoutMs)
     if (this.leads(epoch)) this.listener?.onLeader(epoch)
-    else this.endReign('its session may have expired')
+    else this.endReign('its ZooKeeper session may have expired')
   }
 
   private onRejected(epoch: Epoch, endOffset: Offset, { cause, message }: WriteProblem): void {
@@ -291,12 +295,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   private onDeposed(epoch: Epoch, why: string): void {
     if (this.reign?.epoch !== epoch) return
-    this.ports.log.write('warn', 'controller-deposed', `ZooKeeper refuses what the controller of epoch ${epoch} writes: ${why}`)
-    this.endReign('it was refused')
+    this.ports.log.write('warn', 'controller-deposed', `ZooKeeper rejected a write by the controller of epoch ${epoch}: ${why}`)
+    this.endReign('ZooKeeper rejected its write')
     this.candidacy.look()
   }
 
-  /** What was committed stays delivered; the follower goes on from there. */
+  /** Steps down. Committed records stay delivered, and the follower continues after them. */
   private endReign(why: string): void {
     const { reign, feed } = this
     if (reign === null) return
@@ -309,19 +313,19 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.ports.log.write(
       'info',
       'controller-resigned',
-      `node ${this.options.nodeId} is no longer the controller of epoch ${reign.epoch}: ${why}`,
+      `Node ${this.options.nodeId} resigned as the controller of epoch ${reign.epoch}: ${why}`,
     )
     this.listener?.onResigned(reign.epoch)
     this.tellLeader({ id: NO_NODE, epoch: reign.epoch, endpoint: null })
   }
 
-  /** Rule 6: when the session may have expired, whatever the ensemble will say. */
+  /** Enforces rule 6: steps down when the session could have expired, without waiting for ZooKeeper. */
   private armDeadline(): void {
     const wait = this.session.aliveUntil - this.ports.clock.mono()
     this.deadline = this.ports.clock.after(Math.max(0, wait), () => {
       if (this.reign === null) return
       if (this.session.aliveUntil > this.ports.clock.mono()) return this.armDeadline()
-      this.endReign('its session may have expired')
+      this.endReign('its ZooKeeper session may have expired')
       this.candidacy.look()
     })
   }
