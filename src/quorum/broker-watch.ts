@@ -56,9 +56,9 @@ export class BrokerWatch {
    * Called when this node becomes the active controller. A broker may have died together with the previous controller, so every unfenced
    * broker is probed now instead of waiting for its new session to expire.
    */
-  activate(believedAlive: readonly NodeId[]): void {
+  activate(unfenced: readonly NodeId[]): void {
     this.active = true
-    for (const id of believedAlive) void this.investigate(id, this.clock.mono())
+    for (const id of unfenced) void this.probeBroker(id, this.clock.mono())
   }
 
   deactivate(): void {
@@ -82,10 +82,10 @@ export class BrokerWatch {
     const broker = this.describe(id)
     if (broker === undefined) return
     this.outcome.onConnectionLost(broker)
-    if (!broker.fenced) void this.investigate(id, this.clock.mono())
+    if (!broker.fenced) void this.probeBroker(id, this.clock.mono())
   }
 
-  private async investigate(id: NodeId, since: Millis): Promise<void> {
+  private async probeBroker(id: NodeId, since: Millis): Promise<void> {
     const broker = this.describe(id)
     if (broker === undefined) return
     let refusals = 0

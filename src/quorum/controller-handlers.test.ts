@@ -50,8 +50,8 @@ test("the active controller responds to a forwarded request with the client's AP
 
 test('a standby controller rejects an Envelope with NOT_CONTROLLER and changes nothing', async () => {
   const { world, other } = await cluster(2)
-  const answer = await envelopes(world, other)(apis.createTopics, 7, topic('t'))
-  assert.deepEqual([answer.errorCode, answer.responseData], [ErrorCode.NOT_CONTROLLER, null])
+  const response = await envelopes(world, other)(apis.createTopics, 7, topic('t'))
+  assert.deepEqual([response.errorCode, response.responseData], [ErrorCode.NOT_CONTROLLER, null])
   assert.equal(world.image().topics.byName('t'), undefined)
 })
 
@@ -73,8 +73,8 @@ test('an Envelope with an unknown API version is rejected with UNSUPPORTED_VERSI
   request.writeInt16BE(99, 2)
   const peer = world.controllerPeer(active)
   const body = { requestData: request, requestPrincipal: null, clientHostAddress: Buffer.alloc(4) }
-  const answer = await world.run(peer.request(apis.envelope, 0, body, { timeoutMs }))
-  assert.equal(answer.errorCode, ErrorCode.UNSUPPORTED_VERSION)
+  const response = await world.run(peer.request(apis.envelope, 0, body, { timeoutMs }))
+  assert.equal(response.errorCode, ErrorCode.UNSUPPORTED_VERSION)
   assert.equal((await send(apis.createTopics, 7, topic('t'))).errorCode, ErrorCode.NONE)
 })
 

@@ -13,19 +13,19 @@ import { type ConnectionContext, type Handler, type Handlers, type HandlerTable,
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import { metadataLogHandlers, raftHandlers } from './raft-handlers.ts'
 
-export interface ControllerSurroundings {
+export interface ControllerHandlerDeps {
   readonly quorum: ControllerQuorum
   readonly clusterId: string
   readonly config: ServerConfig
   image(): ClusterImage
   /** Null while this node is not the active controller. */
   activeEpoch(): Epoch | null
-  submit(command: ControllerCommand, answer: (reply: ControllerReply) => void): void
+  submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void
   onHeartbeat(broker: NodeId, connection: ConnectionContext): void
 }
 
 /** APIs that go unchanged to the state machine. Clients send them directly (`bootstrap.controllers`) or through a broker's Envelope. */
-const ledgerApis: readonly ControllerApi[] = [
+const stateMachineApis: readonly ControllerApi[] = [
   'createTopics',
   'deleteTopics',
   'createPartitions',
@@ -62,50 +62,50 @@ const forwardable: ReadonlySet<number> = new Set(
 )
 
 /** The handlers of a controller listener. */
-export function controllerHandlers(around: ControllerSurroundings): HandlerTable {
-  const ledger = Object.fromEntries(ledgerApis.map((api) => [api, ledgerHandler(around, api)])) as Handlers
+export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
+  const stateMachineHandlers = Object.fromEntries(stateMachineApis.map((api) => [api, stateMachineHandler(deps, api)])) as Handlers
   const handlers: Handlers = {
-    ...(around.quorum.votes ? raftHandlers(around.quorum) : metadataLogHandlers(around.quorum)),
-    ...ledger,
-    brokerHeartbeat: heartbeatHandler(around),
-    envelope: envelopeHandler(around, () => table),
+    ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
+    ...stateMachineHandlers,
+    brokerHeartbeat: heartbeatHandler(deps),
+    envelope: envelopeHandler(deps, () => table),
     apiVersions: apiVersionsHandler(
       'controller',
       () => table,
-      () => features(around),
+      () => features(deps),
     ),
   }
   const table = handlerTable(handlers)
   return table
 }
 
-function ask<K extends ControllerApi>(
-  around: ControllerSurroundings,
+function submitCommand<K extends ControllerApi>(
+  deps: ControllerHandlerDeps,
   command: Extract<ControllerCommand, { api: K }>,
 ): Promise<ControllerResponse<K>> {
   return new Promise((resolve) => {
-    around.submit(command, (reply) => resolve((reply as Extract<ApiReply, { api: K }>).response as ControllerResponse<K>))
+    deps.submit(command, (reply) => resolve((reply as Extract<ApiReply, { api: K }>).response as ControllerResponse<K>))
   })
 }
 
-function ledgerHandler<K extends ControllerApi>(around: ControllerSurroundings, api: K): Handler<K> {
+function stateMachineHandler<K extends ControllerApi>(deps: ControllerHandlerDeps, api: K): Handler<K> {
   return (request, context) => {
     const command = { api, request, context: { version: context.apiVersion, listener: context.connection.listenerName } }
-    return ask(around, command as unknown as Extract<ControllerCommand, { api: K }>)
+    return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
   }
 }
 
-function heartbeatHandler(around: ControllerSurroundings): Handler<'brokerHeartbeat'> {
+function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {
   return (request, context) => {
-    if (around.activeEpoch() !== null) around.onHeartbeat(request.brokerId, context.connection)
+    if (deps.activeEpoch() !== null) deps.onHeartbeat(request.brokerId, context.connection)
     // A broker without a ZooKeeper session stays fenced, even if its heartbeats arrive.
-    const lost = around.quorum.brokerSessions?.isLost(request.brokerId) === true
+    const lost = deps.quorum.brokerSessions?.isLost(request.brokerId) === true
     const command = {
       api: 'brokerHeartbeat',
       request: lost ? { ...request, wantFence: true } : request,
       context: { version: context.apiVersion, listener: context.connection.listenerName },
     } as const
-    return ask<'brokerHeartbeat'>(around, command)
+    return submitCommand<'brokerHeartbeat'>(deps, command)
   }
 }
 
@@ -113,9 +113,9 @@ function heartbeatHandler(around: ControllerSurroundings): Handler<'brokerHeartb
  * Handles a client request that a broker forwarded (KIP-590), and returns the encoded response. NOT_CONTROLLER is set on the Envelope
  * itself, so that the broker retries with the active controller.
  */
-function envelopeHandler(around: ControllerSurroundings, table: () => HandlerTable): Handler<'envelope'> {
+function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable): Handler<'envelope'> {
   return async (request, context) => {
-    const epoch = around.activeEpoch()
+    const epoch = deps.activeEpoch()
     if (epoch === null) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
     const { header, body } = readRequestHeader(request.requestData, (key) => apiByKey.get(key))
     const served = table().get(header.requestApiKey)
@@ -129,19 +129,19 @@ function envelopeHandler(around: ControllerSurroundings, table: () => HandlerTab
       correlationId: header.correlationId,
       clientId: header.clientId ?? '',
     })
-    if (around.activeEpoch() !== epoch) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
-    const whole = frame === null ? null : Buffer.concat(frame)
+    if (deps.activeEpoch() !== epoch) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
+    const responseFrame = frame === null ? null : Buffer.concat(frame)
     // The response was held until its records were committed, so the high watermark is past them.
-    const unknownTags = [committedOffsetField(around.quorum.highWatermark - 1)]
-    return { responseData: whole === null ? null : whole.subarray(frameSizeBytes), errorCode: ErrorCode.NONE, unknownTags }
+    const unknownTags = [committedOffsetField(deps.quorum.highWatermark - 1)]
+    return { responseData: responseFrame === null ? null : responseFrame.subarray(frameSizeBytes), errorCode: ErrorCode.NONE, unknownTags }
   }
 }
 
-function features(around: ControllerSurroundings): FeatureVersions {
-  const { finalized } = around.image().features
+function features(deps: ControllerHandlerDeps): FeatureVersions {
+  const { finalized } = deps.image().features
   return {
     supportedFeatures: supportedFeatures.map((it) => ({ name: it.name, minVersion: it.min, maxVersion: it.max })),
     finalizedFeatures: [...finalized].map(([name, level]) => ({ name, minVersionLevel: level, maxVersionLevel: level })),
-    finalizedFeaturesEpoch: around.quorum.highWatermark - 1,
+    finalizedFeaturesEpoch: deps.quorum.highWatermark - 1,
   }
 }

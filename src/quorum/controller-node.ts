@@ -22,7 +22,7 @@ import { BrokerWatch, type WatchedBroker } from './broker-watch.ts'
 import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
-import { ControllerStory } from './controller-story.ts'
+import { ControllerEventLog } from './controller-event-log.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from './metadata-quorum.ts'
 import { RaftNode } from './raft-node.ts'
@@ -44,11 +44,11 @@ const stopGraceMs = 1_000
  * The largest request, 10,000 new partitions, takes half a second of CPU, and this voter must respond to the others meanwhile. The limit is
  * still high enough to handle a broker failure in a medium-sized cluster in one slice.
  */
-const recordsPerTurnDefault = 1_000
+const recordsPerSliceDefault = 1_000
 /** This many records take about 6 ms the first time. */
-const standbyRecordsPerTurn = 100
+const standbyRecordsPerSlice = 100
 /** A standby pauses this long, so that brokers can apply a thousand records first. */
-const standbyRestMs = 300
+const standbyPauseMs = 300
 
 /**
  * A controller: a quorum voter, the controller state machine over the quorum's log, and a listener. Every controller replays the committed
@@ -62,7 +62,7 @@ export class ControllerNode {
   private readonly quorum: ControllerQuorum
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   private readonly watch: BrokerWatch
-  private readonly story: ControllerStory
+  private readonly eventLog: ControllerEventLog
   private readonly registration: ControllerRegistration
   private readonly snapshots: ControllerSnapshots
   private servers: readonly Server[] = []
@@ -70,7 +70,7 @@ export class ControllerNode {
   private timerAt = NEVER
   private epoch: Epoch = -1
   /** The most recent leader other than this node. */
-  private ledBefore: NodeId = -1
+  private previousLeader: NodeId = -1
   /** During `onRejected`: resubmits the commands that were dropped together with the rejected batch. */
   private resubmissions: (() => void)[] | null = null
   private stopping: Promise<void> | null = null
@@ -82,7 +82,7 @@ export class ControllerNode {
     this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
-    this.quorum = options.quorum ?? this.makeRaftNode()
+    this.quorum = options.quorum ?? this.createRaftNode()
     this.quorum.brokerSessions?.onLost((broker) => this.fenceLost(broker))
     const settings = {
       ...defaultControllerSettings,
@@ -102,14 +102,14 @@ export class ControllerNode {
       make: () => new ControllerStateMachine(settings, rules, ports.entropy),
       refuse: notController,
       onCommandError: (command, error) => this.onCommandError(command, error),
-      recordsPerTurn: options.recordsPerTurn ?? recordsPerTurnDefault,
-      standby: { recordsPerTurn: options.recordsPerTurn ?? standbyRecordsPerTurn, restMs: standbyRestMs },
+      recordsPerTurn: options.recordsPerTurn ?? recordsPerSliceDefault,
+      standby: { recordsPerTurn: options.recordsPerTurn ?? standbyRecordsPerSlice, restMs: standbyPauseMs },
     })
     this.watch = new BrokerWatch(ports, (id) => this.watchedBroker(id), {
       onGone: (broker, silentForMs) => this.fence(broker, silentForMs),
       onConnectionLost: (broker) => this.submit({ api: 'brokerConnectionLost', brokerId: broker.id, brokerEpoch: broker.epoch }, () => {}),
     })
-    this.story = new ControllerStory(ports)
+    this.eventLog = new ControllerEventLog(ports)
     this.registration = new ControllerRegistration(ports, config, {
       leader: () => this.quorum.leader,
       image: () => this.image,
@@ -117,17 +117,17 @@ export class ControllerNode {
     this.snapshots = new ControllerSnapshots(ports, config, this.quorum, this)
   }
 
-  private makeRaftNode(): RaftNode {
+  private createRaftNode(): RaftNode {
     const { config, identity } = this.options
     const ballasted = { ...this.ports, disk: new BallastedDisk(this.ports.disk, this.ballast, 'all') }
-    return new RaftNode(ballasted, { ...voterOptions(config, identity), onFailure: (error) => this.failAlone(error) })
+    return new RaftNode(ballasted, { ...voterOptions(config, identity), onFailure: (error) => this.failProcess(error) })
   }
 
   get image(): ClusterImage {
     return (this.host.ledger as ControllerStateMachine).image
   }
 
-  get isWhole(): boolean {
+  get isFullyReplayed(): boolean {
     return this.host.isWhole
   }
 
@@ -159,9 +159,9 @@ export class ControllerNode {
       config: this.options.config,
       image: () => this.image,
       activeEpoch: () => (this.host.isActive ? this.epoch : null),
-      submit: (command, answer) => this.submit(command, answer),
+      submit: (command, respond) => this.submit(command, respond),
       onHeartbeat: (id, connection) => {
-        this.story.onHeartbeat(id)
+        this.eventLog.onHeartbeat(id)
         this.watch.onHeartbeat(id, connection)
       },
     })
@@ -185,11 +185,11 @@ export class ControllerNode {
 
   /** Writes a snapshot, transfers leadership, then closes. Idempotent. */
   stop(): Promise<void> {
-    this.stopping ??= this.stopInOrder()
+    this.stopping ??= this.shutDown()
     return this.stopping
   }
 
-  private async stopInOrder(): Promise<void> {
+  private async shutDown(): Promise<void> {
     // Finish the last batch first. It is often large, because it moves the leaderships away from this node's broker.
     this.host.workThrough()
     // The snapshot may be slow, so the controller keeps running while it is written.
@@ -207,17 +207,17 @@ export class ControllerNode {
    * Ends the process, because a controller without its log is useless and obstructs the others. The error is thrown from a timer, so that
    * the connection whose request caused the write does not contain it as a request error.
    */
-  private failAlone(error: DiskError): void {
+  private failProcess(error: DiskError): void {
     this.ports.clock.after(0, () => {
       throw error
     })
   }
 
-  private submit(command: ControllerCommand, answer: (reply: ControllerReply) => void): void {
+  private submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void {
     try {
       this.host.submit(this.ports.clock.mono(), command, (reply) => {
-        if (this.resubmissions === null || reply.notController !== true) answer(reply)
-        else if (command.api !== 'activate') this.resubmissions.push(() => this.submit(command, answer))
+        if (this.resubmissions === null || reply.notController !== true) respond(reply)
+        else if (command.api !== 'activate') this.resubmissions.push(() => this.submit(command, respond))
       })
     } catch (error) {
       throw asFatal('the metadata log', error)
@@ -237,7 +237,7 @@ export class ControllerNode {
 
   private onCommitted(batch: CommittedBatch): void {
     this.host.onCommitted(batch.baseOffset, batch.lastOffset, () => decoded(batch.values))
-    this.story.onCommitted(batch.lastOffset)
+    this.eventLog.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
   }
@@ -255,7 +255,7 @@ export class ControllerNode {
     })
     this.activate(this.silentNode())
     const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
-    this.story.onElected()
+    this.eventLog.onElected()
     this.watch.activate(alive)
   }
 
@@ -264,14 +264,14 @@ export class ControllerNode {
     this.host.lead({
       nextOffset: () => this.quorum.logEndOffset,
       leads: () => this.quorum.leads(epoch),
-      prepare: (facts) => {
+      prepare: (records) => {
         // If encoding throws, the records encoded so far must not become part of the next append.
         const encoded = ahead
         ahead = []
-        encoded.push(...facts.map(encodeRecord))
+        encoded.push(...records.map(encodeRecord))
         ahead = encoded
       },
-      append: (facts) => this.append(epoch, facts, ahead.splice(0)),
+      append: (records) => this.append(epoch, records, ahead.splice(0)),
     })
   }
 
@@ -284,15 +284,17 @@ export class ControllerNode {
   /** A previous leader that did not resign has been silent for at least the quorum's fetch timeout. */
   private silentNode(): SilentNode | null {
     const { nodeId, controllerQuorumFetchTimeoutMs } = this.options.config
-    return this.ledBefore === nodeId || this.ledBefore < 0 ? null : { id: this.ledBefore, forMs: controllerQuorumFetchTimeoutMs }
+    return this.previousLeader === nodeId || this.previousLeader < 0
+      ? null
+      : { id: this.previousLeader, forMs: controllerQuorumFetchTimeoutMs }
   }
 
   /** `ahead` holds the first records, already encoded. An encoding error is thrown before anything is appended. */
-  private append(epoch: Epoch, facts: readonly MetadataRecord[], ahead: readonly Buffer[]): Offset | null {
-    const values = [...ahead, ...facts.slice(ahead.length).map(encodeRecord)]
+  private append(epoch: Epoch, records: readonly MetadataRecord[], ahead: readonly Buffer[]): Offset | null {
+    const values = [...ahead, ...records.slice(ahead.length).map(encodeRecord)]
     try {
       const last = this.quorum.append(epoch, values)
-      if (last !== null) this.story.onAppended(facts, this.image, last)
+      if (last !== null) this.eventLog.onAppended(records, this.image, last)
       return last
     } catch (error) {
       throw new FatalError('the metadata log', error)
@@ -300,9 +302,9 @@ export class ControllerNode {
   }
 
   private onResigned(): void {
-    this.ledBefore = -1
+    this.previousLeader = -1
     this.watch.deactivate()
-    this.story.onResigned()
+    this.eventLog.onResigned()
     this.epoch = -1
     if (this.host.resign().mustRefold) this.quorum.redeliver()
   }
@@ -310,12 +312,12 @@ export class ControllerNode {
   /** Rebuilds the committed state and continues in the same epoch. Only the request that wrote the rejected batch fails. */
   private onRejected(endOffset: Offset, reason: string): void {
     const resubmissions: (() => void)[] = []
-    const answer = (command: ControllerCommand): ControllerReply =>
+    const respond = (command: ControllerCommand): ControllerReply =>
       'request' in command ? failedReply(command, 'UNKNOWN_SERVER_ERROR', reason) : { api: command.api, response: { done: false } }
     this.resubmissions = resubmissions
-    this.host.resign({ endOffset, answer })
+    this.host.resign({ endOffset, answer: respond })
     this.resubmissions = null
-    this.story.onRolledBack()
+    this.eventLog.onRolledBack()
     this.quorum.redeliver()
     this.lead(this.epoch)
     this.activate(null)
@@ -324,7 +326,7 @@ export class ControllerNode {
 
   private onLeaderChange(leader: QuorumLeader): void {
     this.registration.onLeaderChange(leader)
-    if (leader.id >= 0 && leader.id !== this.options.config.nodeId) this.ledBefore = leader.id
+    if (leader.id >= 0 && leader.id !== this.options.config.nodeId) this.previousLeader = leader.id
   }
 
   private armTimer(): void {
@@ -337,21 +339,21 @@ export class ControllerNode {
     this.timer = this.ports.clock.after(Math.max(0, at - this.ports.clock.mono()), () => {
       this.timer = null
       this.timerAt = NEVER
-      const wasWhole = this.host.isWhole
+      const wasFullyReplayed = this.host.isWhole
       this.host.wake(this.ports.clock.mono())
       this.armTimer()
       // A snapshot was not possible when these records were committed, because their replay was incomplete.
-      if (!wasWhole && this.host.isWhole) this.snapshots.onCommitted()
+      if (!wasFullyReplayed && this.host.isWhole) this.snapshots.onCommitted()
     })
   }
 
   private watchedBroker(id: number): WatchedBroker | undefined {
     const broker = this.image.brokers.byId(id)
-    return broker === undefined ? undefined : { id, epoch: broker.epoch, endpoints: this.provingEndpoints(broker), fenced: broker.fenced }
+    return broker === undefined ? undefined : { id, epoch: broker.epoch, endpoints: this.endpointsToProbe(broker), fenced: broker.fenced }
   }
 
   /** The endpoints to probe: the inter-broker listener if this node knows its name, because any other may be a proxy. */
-  private provingEndpoints({ endpoints }: BrokerImage): BrokerImage['endpoints'] {
+  private endpointsToProbe({ endpoints }: BrokerImage): BrokerImage['endpoints'] {
     const { processRoles, given, interBrokerListenerName } = this.options.config
     const isKnown = processRoles.includes('broker') || given.has('inter.broker.listener.name')
     const own = endpoints.filter((it) => isKnown && it.name === interBrokerListenerName)
@@ -360,7 +362,7 @@ export class ControllerNode {
 
   private fence(broker: WatchedBroker, silentForMs: number): void {
     const why = `its connection closed ${silentForMs.toFixed(0)} ms ago and its listeners refuse connections`
-    this.story.onGone(broker.id, silentForMs)
+    this.eventLog.onGone(broker.id, silentForMs)
     this.submit({ api: 'fence', brokerId: broker.id, brokerEpoch: broker.epoch, why }, () => {})
   }
 

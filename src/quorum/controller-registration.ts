@@ -10,7 +10,7 @@ import type { QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 
 const retryMs: Millis = 200
 /** The retry interval while metadata.version does not support controller registration. */
-const noPlaceRetryMs: Millis = 5_000
+const unsupportedRetryMs: Millis = 5_000
 const requestTimeoutMs: Millis = 2_000
 
 /**
@@ -75,9 +75,9 @@ export class ControllerRegistration {
       const { errorCode, errorMessage } = await this.peer.request(apis.controllerRegistration, 0, this.draft(), {
         timeoutMs: requestTimeoutMs,
       })
-      const hasNoPlace = errorCode === ErrorCode.UNSUPPORTED_VERSION
-      this.pauseMs = hasNoPlace ? noPlaceRetryMs : retryMs
-      if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.NOT_CONTROLLER && !hasNoPlace) {
+      const isUnsupported = errorCode === ErrorCode.UNSUPPORTED_VERSION
+      this.pauseMs = isUnsupported ? unsupportedRetryMs : retryMs
+      if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.NOT_CONTROLLER && !isUnsupported) {
         this.ports.log.write(
           'warn',
           'controller-registration',

@@ -55,15 +55,15 @@ test('no snapshot is written while a batch is partly replayed', async () => {
     highWatermark: 7,
     writeSnapshot: (endOffset: number) => Promise.resolve(void written.push(endOffset)),
   } as unknown as MetadataQuorum
-  const folded = { image: new ClusterImage(), isWhole: false, appliedOffset: 7, committedOffset: 7 }
+  const replayed = { image: new ClusterImage(), isFullyReplayed: false, appliedOffset: 7, committedOffset: 7 }
   const config = { metadataLogMaxRecordBytesBetweenSnapshots: 10, metadataLogMaxSnapshotIntervalMs: 0 }
-  const snapshots = new ControllerSnapshots({ clock, log: { write: () => {} } }, config, quorum, folded)
+  const snapshots = new ControllerSnapshots({ clock, log: { write: () => {} } }, config, quorum, replayed)
   snapshots.onCommitted()
   assert.deepEqual(written, [])
-  folded.isWhole = true
+  replayed.isFullyReplayed = true
   snapshots.onCommitted()
   assert.deepEqual(written, [7])
-  folded.isWhole = false
+  replayed.isFullyReplayed = false
   await snapshots.stop()
   assert.deepEqual(written, [7])
 })
@@ -87,7 +87,7 @@ test('a controller that is stopped during the replay of a large batch writes a s
   assert.ok(controller !== undefined)
   const client = world.client()
   const created = client.createTopics([{ name: 't', partitions: 150, replicationFactor: 1 }], { timeoutMs: 20_000 })
-  await world.until(() => !controller.isWhole, 1_000)
+  await world.until(() => !controller.isFullyReplayed, 1_000)
   await world.run(Promise.all([controller.stop(), created]))
   client.close()
   assert.ok(Number(snapshotsOf(world, standby)[0]?.slice(0, 20)) > 150)

@@ -10,10 +10,10 @@ import type { MetadataQuorum } from './metadata-quorum.ts'
 const snapshotBatchRecords = 1024
 
 /** The state that a snapshot is written from. */
-export interface FoldedLog {
+export interface ReplayedState {
   readonly image: ClusterImage
   /** False while a batch is partly replayed. */
-  readonly isWhole: boolean
+  readonly isFullyReplayed: boolean
   /** The exclusive end offset of the records that the image contains. */
   readonly appliedOffset: Offset
   /** The exclusive end offset of the committed and delivered records. */
@@ -33,17 +33,17 @@ export class ControllerSnapshots {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
   private readonly config: SnapshotConfig
   private readonly quorum: MetadataQuorum
-  private readonly folded: FoldedLog
+  private readonly replayed: ReplayedState
   private timer: Timer | null = null
   private isOverdue = false
   private writing: Promise<void> | null = null
   private stopped = false
 
-  constructor(ports: Pick<Ports, 'clock' | 'log'>, config: SnapshotConfig, quorum: MetadataQuorum, folded: FoldedLog) {
+  constructor(ports: Pick<Ports, 'clock' | 'log'>, config: SnapshotConfig, quorum: MetadataQuorum, replayed: ReplayedState) {
     this.ports = ports
     this.config = config
     this.quorum = quorum
-    this.folded = folded
+    this.replayed = replayed
   }
 
   /** Called after more committed records have been replayed. */
@@ -76,14 +76,14 @@ export class ControllerSnapshots {
    * Whether the image is exactly the state at the high watermark. It must contain no uncommitted records, and every committed batch must
    * have been delivered: when several batches commit together, the leader has already replayed all of them when the first is delivered.
    */
-  private get isSettled(): boolean {
-    const { image, isWhole, appliedOffset, committedOffset } = this.folded
-    return isWhole && appliedOffset === committedOffset && committedOffset === this.quorum.highWatermark && !image.inTransaction
+  private get isAtHighWatermark(): boolean {
+    const { image, isFullyReplayed, appliedOffset, committedOffset } = this.replayed
+    return isFullyReplayed && appliedOffset === committedOffset && committedOffset === this.quorum.highWatermark && !image.inTransaction
   }
 
   private write(): Promise<void> {
     if (this.writing !== null) return this.writing
-    if (!this.isSettled) return Promise.resolve()
+    if (!this.isAtHighWatermark) return Promise.resolve()
     this.writing = this.writeNow().finally(() => {
       this.writing = null
       this.armTimer()
@@ -93,7 +93,7 @@ export class ControllerSnapshots {
 
   private async writeNow(): Promise<void> {
     const { log } = this.ports
-    const { image, appliedOffset } = this.folded
+    const { image, appliedOffset } = this.replayed
     this.isOverdue = false
     this.timer?.cancel()
     this.timer = null

@@ -62,7 +62,7 @@ export class DurablePoint {
   }
 
   /** Call before discarding the log. Durable on return. Throws DiskError. */
-  lose(loss: LogLoss): void {
+  recordLoss(loss: LogLoss): void {
     this.put({ offset: 0, loss })
     this.file.syncNow()
   }
@@ -97,11 +97,11 @@ function format({ offset, loss }: Content): Buffer {
 function read(disk: Disk, path: string): Content | null {
   try {
     const content = disk.readSmall(path)
-    const checks =
+    const isValid =
       content.length === bytes &&
       content.readUInt32BE(0) === magic &&
       content.readUInt32BE(bytes - 4) === crc32c(content.subarray(0, bytes - 4))
-    if (!checks) return null
+    if (!isValid) return null
     const endOffset = Number(content.readBigInt64BE(12))
     return {
       offset: Number(content.readBigInt64BE(4)),

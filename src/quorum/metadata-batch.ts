@@ -57,19 +57,19 @@ export function dataBatch(stamp: Stamp, values: readonly Buffer[]): Buffer {
 }
 
 /** Splits the values into lists that each fit into one batch. @throws RangeError if a single value is too large for a batch */
-export function cutIntoBatches(values: readonly Buffer[]): readonly (readonly Buffer[])[] {
+export function splitIntoBatches(values: readonly Buffer[]): readonly (readonly Buffer[])[] {
   const lists: Buffer[][] = []
-  let room = 0
+  let remainingBytes = 0
   for (const value of values) {
     const cost = value.length + recordOverheadBytes
     if (cost > metadataBatchBytesMax - batchHeaderBytes)
       throw new RangeError(`a metadata record of ${value.length} bytes exceeds the maximum batch size`)
-    if (cost > room) {
+    if (cost > remainingBytes) {
       lists.push([])
-      room = metadataBatchBytesMax - batchHeaderBytes
+      remainingBytes = metadataBatchBytesMax - batchHeaderBytes
     }
     lists.at(-1)?.push(value)
-    room -= cost
+    remainingBytes -= cost
   }
   return lists
 }

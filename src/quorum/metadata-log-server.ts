@@ -1,7 +1,7 @@
 import type { Epoch, NodeId } from '../base/units.ts'
 import type { RaftRequest } from '../raft/messages.ts'
 import type { MetadataQuorum, QuorumEndpoint } from './metadata-quorum.ts'
-import type { QuorumDescription, RaftOutcome, RaftVoter } from './raft-node-options.ts'
+import type { QuorumDescription, OutboundResponse, RaftVoter } from './raft-node-options.ts'
 
 /** The source for the Fetch, FetchSnapshot and DescribeQuorum handlers of a controller listener. */
 export interface MetadataLogServer {
@@ -9,7 +9,7 @@ export interface MetadataLogServer {
   readonly listenerName: string
   /** With their endpoints, for DescribeQuorum. */
   readonly voters: readonly RaftVoter[]
-  ask(request: RaftRequest, maxBytes: number): Promise<RaftOutcome>
+  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse>
   /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null
   endpointOf(id: NodeId): QuorumEndpoint | null
@@ -20,7 +20,7 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer {
   /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
-  readonly votes: boolean
+  readonly usesVoting: boolean
   /** The most partitions per topic that the metadata store can hold. */
   readonly partitionsPerTopicMax: number
   /** Null when heartbeats alone determine which brokers are alive. */

@@ -13,13 +13,13 @@ import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 import { quorumStateFileName } from './quorum-state.ts'
 import {
-  isSound,
+  verifySnapshot,
   readSnapshot,
   type SnapshotBytes,
   snapshotFileName,
   snapshotInMemory,
   snapshotOnDisk,
-  soundSnapshots,
+  validSnapshots,
 } from './snapshot-file.ts'
 
 export const metadataTopic = '__cluster_metadata'
@@ -80,7 +80,7 @@ export class MetadataLog {
     segmentBytes: number,
     point: DurablePoint,
   ): Promise<{ log: MetadataLog; outline: LogOutline }> {
-    const snapshots = soundSnapshots(ports, directory)
+    const snapshots = validSnapshots(ports, directory)
     const disk = await PartitionLog.open(ports, {
       directory,
       topic: metadataTopic,
@@ -299,10 +299,10 @@ export class MetadataLog {
    * Reads a chunk for FetchSnapshot. Returns null if the snapshot does not exist; `bytes` is null if the position is out of range. The
    * follower replaces its whole state with the snapshot, so the file is verified at the start of each transfer.
    */
-  snapshotPiece(id: OffsetAndEpoch, position: number, maxBytes: number): { readonly size: number; readonly bytes: Buffer | null } | null {
+  snapshotChunk(id: OffsetAndEpoch, position: number, maxBytes: number): { readonly size: number; readonly bytes: Buffer | null } | null {
     const known = this.snapshots.find(({ offset, epoch }) => offset === id.offset && epoch === id.epoch)
     if (known === undefined) return null
-    if (position === 0 && !isSound(this.ports, this.directory, id)) {
+    if (position === 0 && !verifySnapshot(this.ports, this.directory, id)) {
       this.snapshots = this.snapshots.filter((snapshot) => snapshot !== known)
       this.lacksSnapshot = true
       return null
@@ -379,7 +379,7 @@ export class MetadataLog {
   }
 
   /** Called after this node wrote a snapshot. Drops the batches that it covers from memory, and rolls a new segment. */
-  onSnapshotMade(id: OffsetAndEpoch): void {
+  onSnapshotCreated(id: OffsetAndEpoch): void {
     this.snapshots.push(id)
     this.lacksSnapshot = false
     this.batches = this.batches.filter((batch) => batch.header.lastOffset >= id.offset)
@@ -404,6 +404,6 @@ export function discardLog(disk: Disk, directory: string): void {
   disk.syncDirectoryNow(directory)
 }
 
-export function isRot(error: unknown): error is CorruptLogError | MetadataLogError {
+export function isCorruption(error: unknown): error is CorruptLogError | MetadataLogError {
   return error instanceof CorruptLogError || error instanceof MetadataLogError
 }

@@ -14,16 +14,16 @@ const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedT
 export class QuorumDelivery {
   private readonly log: () => MetadataLog
   /** False for an observer, which drops batches after delivering them. */
-  private readonly keeps: boolean
-  private readonly news: (() => void)[] = []
+  private readonly retainsLog: boolean
+  private readonly notifications: (() => void)[] = []
   private listener: QuorumListener | null = null
-  private telling = false
+  private isDelivering = false
   private deliveredEnd: Offset = 0
   private bytes = 0
 
-  constructor(log: () => MetadataLog, keeps: boolean) {
+  constructor(log: () => MetadataLog, retainsLog: boolean) {
     this.log = log
-    this.keeps = keeps
+    this.retainsLog = retainsLog
   }
 
   /** All records below this offset have been delivered. */
@@ -39,26 +39,27 @@ export class QuorumDelivery {
     this.listener = listener
   }
 
-  tell(news: (listener: QuorumListener) => void): void {
-    this.news.push(() => this.listener !== null && news(this.listener))
+  enqueue(notifications: (listener: QuorumListener) => void): void {
+    this.notifications.push(() => this.listener !== null && notifications(this.listener))
   }
 
-  tellSnapshot(id: OffsetAndEpoch): void {
-    this.news.push(() => this.snapshot(id))
+  enqueueSnapshot(id: OffsetAndEpoch): void {
+    this.notifications.push(() => this.snapshot(id))
   }
 
-  tellCommitted(upTo: Offset): void {
-    this.news.push(() => this.committed(upTo))
+  enqueueCommitted(upTo: Offset): void {
+    this.notifications.push(() => this.committed(upTo))
   }
 
   /** Drains the queue. Notifications that the listener causes from a callback go to the end of the queue. */
   run(): void {
-    if (this.telling) return
-    this.telling = true
+    if (this.isDelivering) return
+    this.isDelivering = true
     try {
-      for (let news = this.news.shift(); news !== undefined; news = this.news.shift()) news()
+      for (let notifications = this.notifications.shift(); notifications !== undefined; notifications = this.notifications.shift())
+        notifications()
     } finally {
-      this.telling = false
+      this.isDelivering = false
     }
   }
 
@@ -72,7 +73,7 @@ export class QuorumDelivery {
     this.committed(upTo)
   }
 
-  onSnapshotMade(endOffset: Offset): void {
+  onSnapshotCreated(endOffset: Offset): void {
     this.bytes = this.log().bytesBetween(endOffset, this.deliveredEnd)
   }
 
@@ -84,7 +85,7 @@ export class QuorumDelivery {
     if (found !== id.offset) throw new MalformedError(`the snapshot at offset ${id.offset} is missing`)
     this.deliveredEnd = id.offset
     this.bytes = 0
-    if (!this.keeps) this.log().release(id.offset)
+    if (!this.retainsLog) this.log().release(id.offset)
   }
 
   private committed(upTo: Offset): void {
@@ -100,6 +101,6 @@ export class QuorumDelivery {
         values: eachValueOf(batch),
       })
     }
-    if (!this.keeps) this.log().release(this.deliveredEnd)
+    if (!this.retainsLog) this.log().release(this.deliveredEnd)
   }
 }

@@ -5,10 +5,10 @@ import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
 import { dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
-import { discardLog, isRot, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
+import { discardLog, isCorruption, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
 import { formatQuorumState, quorumStateFileName, readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
-import type { RaftAnswer } from './raft-wire.ts'
+import type { InboundResponse } from './raft-wire.ts'
 
 export interface StoragePorts {
   readonly clock: Clock
@@ -25,7 +25,7 @@ export interface StorageEvents {
 
 type WriteEffect = Extract<RaftEffect, { readonly write: number }>
 
-function onlyVoter(directory: string): string {
+function onlyVoterAdvice(directory: string): string {
   return (
     `This is the only voter, so no other node has the corrupt records. Nothing was truncated; restore ${directory} from a backup. To keep only ` +
     `the records before the corruption and lose all later metadata changes, remove ${durablePointFileName} from that directory`
@@ -53,7 +53,7 @@ export class QuorumStorage {
   private readonly events: StorageEvents
   private point: DurablePoint | null = null
   private lastWrite = 0
-  private gathered = false
+  private isFlushScheduled = false
   private hasOnlyAppended = true
   private isFlushing = false
   private stopped = false
@@ -70,13 +70,13 @@ export class QuorumStorage {
   /** Rejects with DiskError, CorruptLogError, MetadataLogError, QuorumStateError. */
   async open(): Promise<LogOutline> {
     if (this.directory === null) return EMPTY_LOG
-    await makeDurably(this.ports.disk, this.directory)
+    await createDirectoryDurably(this.ports.disk, this.directory)
     this.state = readQuorumState(this.ports.disk, this.directory)
     const { point, isReadable } = DurablePoint.open(this.ports.disk, this.directory)
     this.point = point
     const { log, outline } = await this.openLog(this.directory, point)
     this.log = log
-    if (!isReadable) this.distrust(point, outline)
+    if (!isReadable) this.assumeLoss(point, outline)
     return outline
   }
 
@@ -105,28 +105,28 @@ export class QuorumStorage {
     try {
       return await open()
     } catch (error) {
-      if (!isRot(error)) throw error
-      if (this.options.voters.length === 1) throw new MetadataLogError(`${error.message}. ${onlyVoter(directory)}`)
+      if (!isCorruption(error)) throw error
+      if (this.options.voters.length === 1) throw new MetadataLogError(`${error.message}. ${onlyVoterAdvice(directory)}`)
       const { message } = error
       this.ports.log.write(
         'error',
         'metadata-log-rotten',
         `${directory}: ${message}. The metadata log is corrupt and will be fetched again. This voter cannot become leader until then`,
       )
-      point.lose(point.loss ?? { endOffset: point.offset, epoch: this.state.epoch })
+      point.recordLoss(point.loss ?? { endOffset: point.offset, epoch: this.state.epoch })
       discardLog(this.ports.disk, directory)
       return open()
     }
   }
 
   /** The corrupt file may have recorded a loss, so assume that it did. */
-  private distrust(point: DurablePoint, { endOffset }: LogOutline): void {
+  private assumeLoss(point: DurablePoint, { endOffset }: LogOutline): void {
     this.ports.log.write('error', 'durable-point-unreadable', `${this.directory}: ${durablePointFileName} is corrupt`)
-    if (this.options.voters.length > 1) point.lose({ endOffset, epoch: this.state.epoch })
+    if (this.options.voters.length > 1) point.recordLoss({ endOffset, epoch: this.state.epoch })
   }
 
   /** `proposed` holds the values of a local append, and `inbound` the response that carried fetched data. Throws DiskError. */
-  write(effect: WriteEffect, proposed: readonly Buffer[], answer: RaftAnswer | null): void {
+  write(effect: WriteEffect, proposed: readonly Buffer[], inbound: InboundResponse | null): void {
     switch (effect.kind) {
       case 'persistState':
         this.unwrittenState = effect.state
@@ -138,7 +138,7 @@ export class QuorumStorage {
         this.log.append(this.leaderChange(effect), effect.epoch)
         break
       case 'appendFetched':
-        this.appendFetched(effect.endOffset, answer)
+        this.appendFetched(effect.endOffset, inbound)
         break
       case 'truncate':
         this.log.truncate(effect.endOffset)
@@ -150,11 +150,11 @@ export class QuorumStorage {
     }
     this.hasOnlyAppended &&= appends.has(effect.kind)
     this.lastWrite = effect.write
-    this.gather()
+    this.scheduleFlush()
   }
 
-  private appendFetched(endOffset: Offset, answer: RaftAnswer | null): void {
-    const taken = (answer?.batches ?? []).filter((batch) => batch.header.lastOffset < endOffset)
+  private appendFetched(endOffset: Offset, inbound: InboundResponse | null): void {
+    const taken = (inbound?.batches ?? []).filter((batch) => batch.header.lastOffset < endOffset)
     const last = taken.at(-1)
     assert(last !== undefined, 'the response contains the fetched batches')
     // Copy the batches: they are views that would keep the whole received frame in memory.
@@ -172,11 +172,11 @@ export class QuorumStorage {
     return { baseOffset, epoch, timestamp: this.ports.clock.wall() }
   }
 
-  private gather(): void {
-    if (this.gathered) return
-    this.gathered = true
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled) return
+    this.isFlushScheduled = true
     this.ports.clock.endOfIteration(() => {
-      this.gathered = false
+      this.isFlushScheduled = false
       if (this.stopped) return
       if (this.directory === null || !this.hasOnlyAppended) this.flushNow()
       else if (!this.isFlushing) void this.flush()
@@ -193,7 +193,7 @@ export class QuorumStorage {
     } finally {
       this.isFlushing = false
     }
-    if (this.lastWrite > write) this.gather()
+    if (this.lastWrite > write) this.scheduleFlush()
     this.events.onPersisted(write)
   }
 
@@ -223,12 +223,12 @@ export class QuorumStorage {
 }
 
 /** Creates the directory and any missing parents, and fsyncs their directory entries. */
-async function makeDurably(disk: Disk, directory: string): Promise<void> {
-  const above = parentOf(directory)
-  if (above === directory || disk.exists(directory)) return
-  await makeDurably(disk, above)
+async function createDirectoryDurably(disk: Disk, directory: string): Promise<void> {
+  const parent = parentOf(directory)
+  if (parent === directory || disk.exists(directory)) return
+  await createDirectoryDurably(disk, parent)
   disk.makeDirectory(directory)
-  await disk.syncDirectory(above)
+  await disk.syncDirectory(parent)
 }
 
 function parentOf(path: string): string {

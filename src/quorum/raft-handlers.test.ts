@@ -12,7 +12,7 @@ import { readBootstrap, writeBootstrap } from './bootstrap.ts'
 import { formatQuorumState, QuorumStateError, readQuorumState } from './quorum-state.ts'
 
 /** A single-voter quorum with two committed records, and a client of its listener. */
-class Talk {
+class Fixture {
   readonly world = new QuorumWorld(1, 1)
   readonly peer = new Peer(this.world.ports(new MemoryDisk()), { host: '127.0.0.1', port: 9191, clientId: 'test' })
 
@@ -23,41 +23,41 @@ class Talk {
     await this.world.until(() => member.witness.values.length === 2, 100)
   }
 
-  async ask<Q extends Schema, A extends Schema>(api: Api<Q, A>, version: number, body: Draft<Q>): Promise<Message<A>> {
-    const answers: Message<A>[] = []
-    const asking = this.peer.request(api, version, body, { timeoutMs: 5_000 }).then((answer) => void answers.push(answer))
-    await this.world.until(() => answers.length === 1, 5_000)
-    await asking
-    const [answer] = answers
-    assert.ok(answer !== undefined)
-    return answer
+  async send<Q extends Schema, A extends Schema>(api: Api<Q, A>, version: number, body: Draft<Q>): Promise<Message<A>> {
+    const responses: Message<A>[] = []
+    const requesting = this.peer.request(api, version, body, { timeoutMs: 5_000 }).then((response) => void responses.push(response))
+    await this.world.until(() => responses.length === 1, 5_000)
+    await requesting
+    const [response] = responses
+    assert.ok(response !== undefined)
+    return response
   }
 }
 
 const fetchPartition = { partition: 0, currentLeaderEpoch: 1, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 1_000_000 }
 
 test('a request with another cluster id or another partition gets a top-level error', async () => {
-  const talk = new Talk()
-  await talk.start()
+  const fixture = new Fixture()
+  await fixture.start()
   const topics = (topicName: string) => [
     { topicName, partitions: [{ partitionIndex: 0, leaderId: 1, leaderEpoch: 1, voterDirectoryId: NO_UUID }] },
   ]
   const begin = (clusterId: string, topicName: string) =>
-    talk.ask(apis.beginQuorumEpoch, 1, { clusterId, voterId: 1, topics: topics(topicName), leaderEndpoints: [] })
+    fixture.send(apis.beginQuorumEpoch, 1, { clusterId, voterId: 1, topics: topics(topicName), leaderEndpoints: [] })
   assert.equal((await begin('another', '__cluster_metadata')).errorCode, ErrorCode.INCONSISTENT_CLUSTER_ID)
   assert.equal((await begin('the-cluster', 'orders')).errorCode, ErrorCode.INVALID_REQUEST)
-  const sane = await begin('the-cluster', '__cluster_metadata')
-  assert.equal(sane.errorCode, ErrorCode.NONE)
-  assert.equal(sane.topics[0]?.partitions[0]?.errorCode, ErrorCode.INVALID_REQUEST)
-  assert.equal(sane.topics[0]?.partitions[0]?.leaderId, 1)
+  const valid = await begin('the-cluster', '__cluster_metadata')
+  assert.equal(valid.errorCode, ErrorCode.NONE)
+  assert.equal(valid.topics[0]?.partitions[0]?.errorCode, ErrorCode.INVALID_REQUEST)
+  assert.equal(valid.topics[0]?.partitions[0]?.leaderId, 1)
 })
 
 test('Fetch uses the topic id from version 13 and the name before, and returns the leader and its endpoint', async () => {
-  const talk = new Talk()
-  await talk.start()
+  const fixture = new Fixture()
+  await fixture.start()
   const limits = { maxWaitMs: 0, minBytes: 0, maxBytes: 1_000_000 }
   const byId = { ...limits, clusterId: 'the-cluster', topics: [{ topicId: METADATA_TOPIC_ID, partitions: [fetchPartition] }] }
-  const found = await talk.ask(apis.fetch, 18, byId)
+  const found = await fixture.send(apis.fetch, 18, byId)
   const partition = found.responses[0]?.partitions[0]
   assert.equal(partition?.errorCode, ErrorCode.NONE)
   assert.equal(partition?.highWatermark, 3)
@@ -68,45 +68,45 @@ test('Fetch uses the topic id from version 13 and the name before, and returns t
     [[1, '127.0.0.1', 9191]],
   )
   const named = { ...limits, replicaId: -1, topics: [{ topic: '__cluster_metadata', partitions: [fetchPartition] }] }
-  assert.equal((await talk.ask(apis.fetch, 12, named)).responses[0]?.partitions[0]?.highWatermark, 3)
+  assert.equal((await fixture.send(apis.fetch, 12, named)).responses[0]?.partitions[0]?.highWatermark, 3)
   const stale = { ...byId, topics: [{ topicId: METADATA_TOPIC_ID, partitions: [{ ...fetchPartition, currentLeaderEpoch: 0 }] }] }
-  assert.equal((await talk.ask(apis.fetch, 17, stale)).responses[0]?.partitions[0]?.errorCode, ErrorCode.FENCED_LEADER_EPOCH)
+  assert.equal((await fixture.send(apis.fetch, 17, stale)).responses[0]?.partitions[0]?.errorCode, ErrorCode.FENCED_LEADER_EPOCH)
 })
 
 test('FetchSnapshot returns a partition error for a missing snapshot and for a position out of range', async () => {
-  const talk = new Talk()
-  await talk.start()
-  const member = talk.world.member(1)
+  const fixture = new Fixture()
+  await fixture.start()
+  const member = fixture.world.member(1)
   let written = false
   void member.node.writeSnapshot(3, [[Buffer.from('ab')]]).then(() => (written = true))
-  await talk.world.until(() => written, 100)
-  const ask = async (endOffset: number, position: number) => {
+  await fixture.world.until(() => written, 100)
+  const send = async (endOffset: number, position: number) => {
     const partition = { partition: 0, currentLeaderEpoch: 1, snapshotId: { endOffset, epoch: 1 }, position }
     const topics = [{ name: '__cluster_metadata', partitions: [partition] }]
-    const answer = await talk.ask(apis.fetchSnapshot, 1, { clusterId: 'the-cluster', maxBytes: 50, topics })
-    return answer.topics[0]?.partitions[0]
+    const response = await fixture.send(apis.fetchSnapshot, 1, { clusterId: 'the-cluster', maxBytes: 50, topics })
+    return response.topics[0]?.partitions[0]
   }
-  assert.equal((await ask(2, 0))?.errorCode, ErrorCode.SNAPSHOT_NOT_FOUND)
-  assert.equal((await ask(3, 100_000))?.errorCode, ErrorCode.POSITION_OUT_OF_RANGE)
-  const piece = await ask(3, 10)
-  assert.equal(piece?.errorCode, ErrorCode.NONE)
-  assert.equal(piece?.unalignedRecords.length, 50)
-  assert.ok((piece?.size ?? 0) > 200)
+  assert.equal((await send(2, 0))?.errorCode, ErrorCode.SNAPSHOT_NOT_FOUND)
+  assert.equal((await send(3, 100_000))?.errorCode, ErrorCode.POSITION_OUT_OF_RANGE)
+  const chunk = await send(3, 10)
+  assert.equal(chunk?.errorCode, ErrorCode.NONE)
+  assert.equal(chunk?.unalignedRecords.length, 50)
+  assert.ok((chunk?.size ?? 0) > 200)
 })
 
 test('DescribeQuorum returns the voters and their endpoints', async () => {
-  const talk = new Talk()
-  await talk.start()
+  const fixture = new Fixture()
+  await fixture.start()
   const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
-  const answer = await talk.ask(apis.describeQuorum, 2, { topics })
-  const partition = answer.topics[0]?.partitions[0]
+  const response = await fixture.send(apis.describeQuorum, 2, { topics })
+  const partition = response.topics[0]?.partitions[0]
   assert.equal(partition?.leaderId, 1)
   assert.equal(partition?.highWatermark, 3)
   assert.deepEqual(
     partition?.currentVoters.map((it) => [it.replicaId, it.logEndOffset]),
     [[1, 3]],
   )
-  assert.equal(answer.nodes[0]?.listeners[0]?.name, 'CONTROLLER')
+  assert.equal(response.nodes[0]?.listeners[0]?.name, 'CONTROLLER')
 })
 
 test('a bootstrap file round-trips its records', () => {

@@ -58,35 +58,35 @@ function endpoints(node: MetadataLogServer, reply: RaftReply): { nodeId: number;
 }
 
 /** Returns null if the reply is of another kind, which happens only while the node is starting or stopping. */
-async function ask<Kind extends RaftReply['kind']>(
+async function dispatch<Kind extends RaftReply['kind']>(
   node: MetadataLogServer,
   kind: Kind,
   request: Extract<RaftRequest, { kind: Kind }>,
 ): Promise<Reply<Kind> | null> {
-  const { reply } = await node.ask(request, 0)
+  const { reply } = await node.handleRequest(request, 0)
   return reply.kind === kind ? (reply as Reply<Kind>) : null
 }
 
 async function vote(node: MetadataLogServer, request: RequestOf<'vote'>): Promise<ResponseDraftOf<'vote'>> {
   const errorCode = clusterError(node, request.clusterId)
   if (errorCode !== ErrorCode.NONE) return { errorCode, topics: [] }
-  const asked = onlyPartition(request.topics, (it) => it.partitionIndex)
-  if (asked === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
-  const reply = await ask(node, 'vote', {
+  const requested = onlyPartition(request.topics, (it) => it.partitionIndex)
+  if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
+  const reply = await dispatch(node, 'vote', {
     kind: 'vote',
-    epoch: asked.replicaEpoch,
-    candidate: { id: asked.replicaId, directoryId: asked.replicaDirectoryId },
-    voter: { id: request.voterId, directoryId: asked.voterDirectoryId },
-    lastEpoch: asked.lastOffsetEpoch,
-    lastOffset: asked.lastOffset,
-    preVote: asked.preVote,
+    epoch: requested.replicaEpoch,
+    candidate: { id: requested.replicaId, directoryId: requested.replicaDirectoryId },
+    voter: { id: request.voterId, directoryId: requested.voterDirectoryId },
+    lastEpoch: requested.lastOffsetEpoch,
+    lastOffset: requested.lastOffset,
+    preVote: requested.preVote,
   })
   if (reply === null) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] }
-  const partition = { partitionIndex: 0, ...standing(reply), voteGranted: reply.granted }
+  const partition = { partitionIndex: 0, ...errorAndLeader(reply), voteGranted: reply.granted }
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
-function standing(reply: RaftReply): { errorCode: number; leaderId: number; leaderEpoch: number } {
+function errorAndLeader(reply: RaftReply): { errorCode: number; leaderId: number; leaderEpoch: number } {
   return { errorCode: ErrorCode[reply.error], leaderId: reply.leaderId, leaderEpoch: reply.epoch }
 }
 
@@ -96,30 +96,35 @@ async function beginQuorumEpoch(
 ): Promise<ResponseDraftOf<'beginQuorumEpoch'>> {
   const errorCode = clusterError(node, request.clusterId)
   if (errorCode !== ErrorCode.NONE) return { errorCode, topics: [] }
-  const asked = onlyPartition(request.topics, (it) => it.partitionIndex)
-  if (asked === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
-  const voter = { id: request.voterId, directoryId: asked.voterDirectoryId }
-  const reply = await ask(node, 'beginQuorumEpoch', { kind: 'beginQuorumEpoch', epoch: asked.leaderEpoch, leaderId: asked.leaderId, voter })
+  const requested = onlyPartition(request.topics, (it) => it.partitionIndex)
+  if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
+  const voter = { id: request.voterId, directoryId: requested.voterDirectoryId }
+  const reply = await dispatch(node, 'beginQuorumEpoch', {
+    kind: 'beginQuorumEpoch',
+    epoch: requested.leaderEpoch,
+    leaderId: requested.leaderId,
+    voter,
+  })
   if (reply === null) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] }
-  const partition = { partitionIndex: 0, ...standing(reply) }
+  const partition = { partitionIndex: 0, ...errorAndLeader(reply) }
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
 async function endQuorumEpoch(node: MetadataLogServer, request: RequestOf<'endQuorumEpoch'>): Promise<ResponseDraftOf<'endQuorumEpoch'>> {
   const errorCode = clusterError(node, request.clusterId)
   if (errorCode !== ErrorCode.NONE) return { errorCode, topics: [] }
-  const asked = onlyPartition(request.topics, (it) => it.partitionIndex)
-  if (asked === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
-  const named = asked.preferredCandidates.map((it) => ({ id: it.candidateId, directoryId: it.candidateDirectoryId }))
-  const preferredCandidates = named.length > 0 ? named : asked.preferredSuccessors.map((id) => ({ id, directoryId: NO_UUID }))
-  const reply = await ask(node, 'endQuorumEpoch', {
+  const requested = onlyPartition(request.topics, (it) => it.partitionIndex)
+  if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
+  const named = requested.preferredCandidates.map((it) => ({ id: it.candidateId, directoryId: it.candidateDirectoryId }))
+  const preferredCandidates = named.length > 0 ? named : requested.preferredSuccessors.map((id) => ({ id, directoryId: NO_UUID }))
+  const reply = await dispatch(node, 'endQuorumEpoch', {
     kind: 'endQuorumEpoch',
-    epoch: asked.leaderEpoch,
-    leaderId: asked.leaderId,
+    epoch: requested.leaderEpoch,
+    leaderId: requested.leaderId,
     preferredCandidates,
   })
   if (reply === null) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] }
-  const partition = { partitionIndex: 0, ...standing(reply) }
+  const partition = { partitionIndex: 0, ...errorAndLeader(reply) }
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
@@ -135,25 +140,30 @@ function fetchedPartition(request: RequestOf<'fetch'>, version: number) {
 async function fetch(node: MetadataLogServer, request: RequestOf<'fetch'>, version: number): Promise<ResponseDraftOf<'fetch'>> {
   const errorCode = clusterError(node, request.clusterId)
   if (errorCode !== ErrorCode.NONE) return { errorCode, responses: [] }
-  const asked = fetchedPartition(request, version)
-  if (asked === null) return { errorCode: ErrorCode.INVALID_REQUEST, responses: [] }
-  const { reply, records } = await node.ask(
+  const requested = fetchedPartition(request, version)
+  if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, responses: [] }
+  const { reply, records } = await node.handleRequest(
     {
       kind: 'fetch',
-      epoch: asked.currentLeaderEpoch,
-      replica: { id: version >= 15 ? request.replicaState.replicaId : request.replicaId, directoryId: asked.replicaDirectoryId },
-      fetchOffset: asked.fetchOffset,
-      lastFetchedEpoch: asked.lastFetchedEpoch,
-      highWatermark: asked.highWatermark,
+      epoch: requested.currentLeaderEpoch,
+      replica: { id: version >= 15 ? request.replicaState.replicaId : request.replicaId, directoryId: requested.replicaDirectoryId },
+      fetchOffset: requested.fetchOffset,
+      lastFetchedEpoch: requested.lastFetchedEpoch,
+      highWatermark: requested.highWatermark,
       maxWaitMs: request.maxWaitMs,
     },
-    Math.min(request.maxBytes, asked.partitionMaxBytes),
+    Math.min(request.maxBytes, requested.partitionMaxBytes),
   )
   if (reply.kind !== 'fetch') return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, responses: [] }
-  return fetched(node, version, reply, records)
+  return fetchResponse(node, version, reply, records)
 }
 
-function fetched(node: MetadataLogServer, version: number, reply: Reply<'fetch'>, records: readonly Buffer[]): ResponseDraftOf<'fetch'> {
+function fetchResponse(
+  node: MetadataLogServer,
+  version: number,
+  reply: Reply<'fetch'>,
+  records: readonly Buffer[],
+): ResponseDraftOf<'fetch'> {
   const { diverging, snapshotId } = reply
   const partition = {
     partitionIndex: 0,
@@ -179,23 +189,23 @@ async function fetchSnapshot(node: MetadataLogServer, request: RequestOf<'fetchS
   const errorCode = clusterError(node, request.clusterId)
   if (errorCode !== ErrorCode.NONE) return { throttleTimeMs: 0, errorCode, topics: [] }
   const topics = request.topics.map(({ name, partitions }) => ({ topicName: name, partitions }))
-  const asked = onlyPartition(topics, (it) => it.partition)
-  if (asked === null) return { throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
-  const snapshotId = { offset: asked.snapshotId.endOffset, epoch: asked.snapshotId.epoch }
-  const replica = { id: request.replicaId, directoryId: asked.replicaDirectoryId }
-  const { position } = asked
-  const { reply, piece } = await node.ask(
-    { kind: 'fetchSnapshot', epoch: asked.currentLeaderEpoch, replica, snapshotId, position },
+  const requested = onlyPartition(topics, (it) => it.partition)
+  if (requested === null) return { throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
+  const snapshotId = { offset: requested.snapshotId.endOffset, epoch: requested.snapshotId.epoch }
+  const replica = { id: request.replicaId, directoryId: requested.replicaDirectoryId }
+  const { position } = requested
+  const { reply, chunk } = await node.handleRequest(
+    { kind: 'fetchSnapshot', epoch: requested.currentLeaderEpoch, replica, snapshotId, position },
     request.maxBytes,
   )
   const partition = {
     index: 0,
     errorCode: ErrorCode[reply.error],
-    snapshotId: asked.snapshotId,
+    snapshotId: requested.snapshotId,
     currentLeader: { leaderId: reply.leaderId, leaderEpoch: reply.epoch },
-    size: piece?.size ?? 0,
+    size: chunk?.size ?? 0,
     position,
-    unalignedRecords: piece?.bytes ?? noBytes,
+    unalignedRecords: chunk?.bytes ?? noBytes,
   }
   return { throttleTimeMs: 0, errorCode, topics: [{ name: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
@@ -206,7 +216,7 @@ function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuo
     return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, topics: [] }
   }
   const found = node.describeQuorum()
-  if (found === null) return describedElsewhere()
+  if (found === null) return notLeaderResponse()
   const described = (it: DescribedReplica) => ({
     replicaId: it.id,
     replicaDirectoryId: version >= 2 ? it.directoryId : NO_UUID,
@@ -231,7 +241,7 @@ function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuo
 }
 
 /** Only the leader can describe the quorum. The client finds it through a broker's Metadata response, or tries the next controller. */
-function describedElsewhere(): ResponseDraftOf<'describeQuorum'> {
+function notLeaderResponse(): ResponseDraftOf<'describeQuorum'> {
   const partition = {
     partitionIndex: 0,
     errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,

@@ -57,10 +57,10 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
 }
 
 /** The response to a peer's request: the machine's reply, with the records or the snapshot chunk. */
-export interface RaftOutcome {
+export interface OutboundResponse {
   readonly reply: RaftReply
   readonly records: readonly Buffer[]
-  readonly piece: { readonly size: number; readonly bytes: Buffer } | null
+  readonly chunk: { readonly size: number; readonly bytes: Buffer } | null
 }
 
 export interface QuorumDescription {

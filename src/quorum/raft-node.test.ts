@@ -133,10 +133,10 @@ test('a voter that is far behind and a new observer both fetch a snapshot and th
   const world = new QuorumWorld(3, 7)
   await startAll(world, [1, 2, 3])
   const leader = await elected(world)
-  const away = [1, 2, 3].find((id) => id !== leader.id) ?? 0
+  const lagging = [1, 2, 3].find((id) => id !== leader.id) ?? 0
   append(world, 'value 0')
   await world.until(everyoneHas(world, 1), 500)
-  world.kill(away, true)
+  world.kill(lagging, true)
   for (let round = 0; round < 3; round += 1) {
     for (let i = 0; i < 50; i += 1) append(world, `round ${round} value ${i}`)
     await world.until(() => leader.witness.endOffset === leader.node.logEndOffset, 500)
@@ -147,12 +147,12 @@ test('a voter that is far behind and a new observer both fetch a snapshot and th
     assert.equal(leader.node.bytesSinceSnapshot, 0)
   }
   append(world, 'last')
-  const back = await world.start(away)
+  const restarted = await world.start(lagging)
   const observer = await world.start(9)
-  await world.until(() => back.witness.values.length === 152 && observer.witness.values.length === 152, 2_000)
-  assert.equal(back.witness.snapshots, 1)
+  await world.until(() => restarted.witness.values.length === 152 && observer.witness.values.length === 152, 2_000)
+  assert.equal(restarted.witness.snapshots, 1)
   assert.equal(observer.witness.snapshots, 1)
-  assert.deepEqual(back.witness.values, leader.witness.values)
+  assert.deepEqual(restarted.witness.values, leader.witness.values)
   leader.node.redeliver()
   assert.equal(leader.witness.values.length, 152)
 })
@@ -198,14 +198,14 @@ test('slow disks cause no election, and a commit waits only for the disks of a m
     await startAll(world, [1, 2, 3])
     const leader = await elected(world)
     await world.clock.advance(1_000)
-    const told = world.lines.length
+    const linesBefore = world.lines.length
     for (const afterLeader of slow) world.slowDown(((leader.id - 1 + afterLeader) % 3) + 1, () => syncMs)
     append(world, 'a')
     const took = await world.until(() => leader.witness.values.length === 1, syncMs + 50)
     assert.ok(slow.length === 1 ? took < 50 : took >= syncMs, `${took} ms with ${slow.join()}`)
     append(world, 'b')
     await world.until(everyoneHas(world, 2), 3 * syncMs)
-    assert.deepEqual(world.lines.slice(told), [])
+    assert.deepEqual(world.lines.slice(linesBefore), [])
   }
 })
 

@@ -5,26 +5,26 @@ import { Prng } from '../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../base/units.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
-import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaStanding } from '../raft/messages.ts'
+import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState } from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
 import { VoterSet } from '../raft/voters.ts'
-import { cutIntoBatches } from './metadata-batch.ts'
+import { splitIntoBatches } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { QuorumEndpoint, QuorumLeader, QuorumListener } from './metadata-quorum.ts'
 import { QuorumDelivery } from './quorum-delivery.ts'
 import { QuorumStorage } from './quorum-storage.ts'
-import { RaftAnswers } from './raft-answers.ts'
+import { PendingRaftRequests } from './pending-raft-requests.ts'
 import {
   type DescribedReplica,
   type QuorumDescription,
   type RaftNodeOptions,
-  type RaftOutcome,
+  type OutboundResponse,
   type RaftVoter,
   timingOf,
 } from './raft-node-options.ts'
 import { RaftPeers } from './raft-peers.ts'
-import type { RaftAnswer } from './raft-wire.ts'
+import type { InboundResponse } from './raft-wire.ts'
 import { writeSnapshotFile } from './snapshot-file.ts'
 
 /** Limits the uncommitted records, so that a leader without followers does not run out of memory. */
@@ -39,14 +39,14 @@ const noBytes = Buffer.alloc(0)
  * last, after the machine's step has finished.
  */
 export class RaftNode implements ControllerQuorum {
-  readonly votes = true
+  readonly usesVoting = true
   readonly partitionsPerTopicMax = Infinity
   readonly brokerSessions = null
   private readonly ports: Ports
   private readonly options: RaftNodeOptions
   private readonly peers: RaftPeers
   private readonly storage: QuorumStorage
-  private readonly answers: RaftAnswers
+  private readonly pendingRequests: PendingRaftRequests
   private readonly delivery: QuorumDelivery
   private machine: Raft | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
@@ -55,7 +55,7 @@ export class RaftNode implements ControllerQuorum {
   /** The values of the proposal that the machine is processing. */
   private proposed: readonly Buffer[] = []
   /** The response that the machine is processing. */
-  private answer: RaftAnswer | null = null
+  private inbound: InboundResponse | null = null
   private snapshotting = false
   private status: 'new' | 'running' | 'stopping' | 'stopped' = 'new'
   private stopping: Promise<void> | null = null
@@ -69,17 +69,17 @@ export class RaftNode implements ControllerQuorum {
       onError: (error) => this.onError(error),
     })
     this.delivery = new QuorumDelivery(() => this.log, this.isVoter)
-    this.answers = new RaftAnswers({
+    this.pendingRequests = new PendingRaftRequests({
       leads: (epoch) => this.machine?.leaderEpoch() === epoch,
       onError: (error) => this.onError(error),
     })
     const endpoint = this.isVoter ? this.endpointOf(options.nodeId) : null
-    const speaker = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint }
-    this.peers = new RaftPeers(ports, speaker, `raft-client-${options.nodeId}`, options.voters, {
-      onAnswer: (call, answer) => {
-        this.answer = answer
-        this.input({ kind: 'response', call, response: answer.response })
-        this.answer = null
+    const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint }
+    this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, options.voters, {
+      onResponse: (call, inbound) => {
+        this.inbound = inbound
+        this.input({ kind: 'response', call, response: inbound.response })
+        this.inbound = null
       },
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
@@ -132,14 +132,14 @@ export class RaftNode implements ControllerQuorum {
     assert(this.status === 'new', 'a node starts once')
     this.delivery.listen(listener)
     const outline = await this.storage.open()
-    this.machine = this.makeMachine(outline)
+    this.machine = this.createMachine(outline)
     this.status = 'running'
     const snapshot = this.log.latestSnapshot
-    if (snapshot !== null) this.delivery.tellSnapshot(snapshot)
+    if (snapshot !== null) this.delivery.enqueueSnapshot(snapshot)
     this.input({ kind: 'start' })
   }
 
-  private makeMachine(log: LogOutline): Raft {
+  private createMachine(log: LogOutline): Raft {
     const { nodeId, directoryId, voters } = this.options
     const set = new VoterSet(voters.map((voter) => ({ id: voter.id, directoryId: NO_UUID })))
     // A broker that shares its id with a voter must not be mistaken for that voter. It fetches without a replica id, as in Kafka's combined
@@ -158,11 +158,11 @@ export class RaftNode implements ControllerQuorum {
   }
 
   stop(): Promise<void> {
-    this.stopping ??= this.handOver()
+    this.stopping ??= this.shutDown()
     return this.stopping
   }
 
-  private async handOver(): Promise<void> {
+  private async shutDown(): Promise<void> {
     if (this.status !== 'running') return this.close()
     this.status = 'stopping'
     const done = new Promise<void>((resolve) => (this.onShutdown = resolve))
@@ -188,13 +188,13 @@ export class RaftNode implements ControllerQuorum {
     this.timer?.cancel()
     this.storage.stop()
     this.peers.close()
-    this.answers.settleAll(this.gone())
+    this.pendingRequests.completeAll(this.unavailableReply())
     this.onShutdown?.()
   }
 
-  private gone(): RaftReply {
-    const standing = { error: 'BROKER_NOT_AVAILABLE' as const, epoch: this.known.epoch, leaderId: NO_NODE }
-    return { kind: 'fetch', ...standing, highWatermark: -1, logStartOffset: -1, diverging: null, snapshotId: null, range: null }
+  private unavailableReply(): RaftReply {
+    const header = { error: 'BROKER_NOT_AVAILABLE' as const, epoch: this.known.epoch, leaderId: NO_NODE }
+    return { kind: 'fetch', ...header, highWatermark: -1, logStartOffset: -1, diverging: null, snapshotId: null, range: null }
   }
 
   // --- MetadataQuorum ---
@@ -204,7 +204,7 @@ export class RaftNode implements ControllerQuorum {
     const { machine } = this
     if (machine === null || !this.leads(epoch)) return null
     if (this.log.bytesBetween(machine.highWatermark, machine.logEndOffset) > uncommittedBytesMax) return null
-    for (const list of cutIntoBatches(values)) {
+    for (const list of splitIntoBatches(values)) {
       this.proposed = list
       this.input({ kind: 'propose', epoch, count: list.length })
     }
@@ -244,8 +244,8 @@ export class RaftNode implements ControllerQuorum {
   private onSnapshotWritten(id: OffsetAndEpoch): void {
     if (this.status !== 'running') return
     if (id.offset <= (this.log.latestSnapshot?.offset ?? 0)) return this.ports.disk.remove(this.log.pathOf(id))
-    this.log.onSnapshotMade(id)
-    this.delivery.onSnapshotMade(id.offset)
+    this.log.onSnapshotCreated(id)
+    this.delivery.onSnapshotCreated(id.offset)
     this.input({ kind: 'snapshotCreated', snapshotId: id })
   }
 
@@ -257,19 +257,19 @@ export class RaftNode implements ControllerQuorum {
   // --- for the request handlers ---
 
   /** A leader keeps serving requests during shutdown, because it needs the followers' fetches to commit its last records. */
-  ask(request: RaftRequest, maxBytes: number): Promise<RaftOutcome> {
-    if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.gone(), records: [], piece: null })
-    return this.answers.ask(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
+  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
+    if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.unavailableReply(), records: [], chunk: null })
+    return this.pendingRequests.register(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
   }
 
   /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null {
     const now = this.ports.clock.mono()
-    const found = this.machine?.standings(now) ?? null
+    const found = this.machine?.replicaStates(now) ?? null
     if (found === null) return null
     const wall = this.ports.clock.wall()
     const at = (time: Millis): Timestamp => (time < 0 ? -1 : Math.floor(wall - (now - time)))
-    const described = (it: ReplicaStanding): DescribedReplica => ({
+    const described = (it: ReplicaState): DescribedReplica => ({
       ...it.replica,
       logEndOffset: it.logEndOffset,
       lastFetchAt: at(it.lastFetchAt),
@@ -294,11 +294,11 @@ export class RaftNode implements ControllerQuorum {
     this.drive((machine, now) => machine.step(now, input))
   }
 
-  private drive(turn: (machine: Raft, now: Millis) => readonly RaftEffect[]): void {
+  private drive(step: (machine: Raft, now: Millis) => readonly RaftEffect[]): void {
     const { machine } = this
     if (machine === null || this.isStopped()) return
     try {
-      for (const effect of turn(machine, this.ports.clock.mono())) this.perform(effect)
+      for (const effect of step(machine, this.ports.clock.mono())) this.perform(effect)
       this.arm(machine.wakeAt())
     } catch (error) {
       this.onError(error)
@@ -337,28 +337,28 @@ export class RaftNode implements ControllerQuorum {
       case 'send':
         return this.peers.send(effect.call, effect.to, effect.request, effect.timeoutMs)
       case 'reply':
-        return this.answers.reply(this.log, effect.ticket, effect.reply)
+        return this.pendingRequests.reply(this.log, effect.ticket, effect.reply)
       case 'persistState':
       case 'append':
       case 'appendLeaderChange':
       case 'appendFetched':
       case 'truncate':
-        return this.storage.write(effect, this.proposed, this.answer)
+        return this.storage.write(effect, this.proposed, this.inbound)
       case 'installSnapshot':
-        this.storage.write(effect, this.proposed, this.answer)
-        return this.delivery.tellSnapshot(effect.snapshotId)
+        this.storage.write(effect, this.proposed, this.inbound)
+        return this.delivery.enqueueSnapshot(effect.snapshotId)
       case 'snapshotChunk':
-        return this.log.receive(effect.snapshotId, effect.position, this.answer?.piece ?? noBytes)
+        return this.log.receive(effect.snapshotId, effect.position, this.inbound?.chunk ?? noBytes)
       case 'deletePrefix':
         return this.log.deletePrefix(effect.start)
       case 'highWatermark':
-        return this.delivery.tellCommitted(effect.offset)
+        return this.delivery.enqueueCommitted(effect.offset)
       case 'leaderChange':
         return this.onLeaderChange(effect.leaderId, effect.epoch)
       case 'leading':
-        return this.delivery.tell((listener) => listener.onLeader(effect.epoch))
+        return this.delivery.enqueue((listener) => listener.onLeader(effect.epoch))
       case 'resigned':
-        return this.delivery.tell((listener) => listener.onResigned(effect.epoch))
+        return this.delivery.enqueue((listener) => listener.onResigned(effect.epoch))
       case 'restored':
         return this.storage.restored()
       case 'shutdownComplete':
@@ -371,6 +371,6 @@ export class RaftNode implements ControllerQuorum {
     this.known = leader
     const text = id === NO_NODE ? `Quorum epoch ${epoch} has no known leader` : `Node ${id} is the quorum leader in epoch ${epoch}`
     this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: id, epoch })
-    this.delivery.tell((listener) => listener.onLeaderChange(leader))
+    this.delivery.enqueue((listener) => listener.onLeaderChange(leader))
   }
 }

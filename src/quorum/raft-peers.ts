@@ -5,7 +5,7 @@ import type { Millis, NodeId } from '../base/units.ts'
 import { Peer, PeerError } from '../client/peer.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import type { CallId, RaftRequest } from '../raft/messages.ts'
-import { ask, type RaftAnswer, RaftRefusedError, type RaftSpeaker } from './raft-wire.ts'
+import { sendRaftRequest, type InboundResponse, RaftRejectedError, type RaftSender } from './raft-wire.ts'
 
 export interface VoterAddress {
   readonly id: NodeId
@@ -21,7 +21,7 @@ export interface PeerPorts {
 }
 
 export interface RaftPeerEvents {
-  onAnswer(call: CallId, answer: RaftAnswer): void
+  onResponse(call: CallId, inbound: InboundResponse): void
   /** `refused` means that the connection was refused, so no process listens at that address. */
   onFailed(call: CallId, refused: boolean): void
 }
@@ -32,7 +32,7 @@ const reconnectBackoffMaxMs = 100
 /** The connections to the other voters. Each voter gets two, so that a vote never waits behind a long-polling fetch. */
 export class RaftPeers {
   private readonly ports: PeerPorts
-  private readonly speaker: RaftSpeaker
+  private readonly sender: RaftSender
   private readonly events: RaftPeerEvents
   private readonly voters: ReadonlyMap<NodeId, VoterAddress>
   private readonly peers = new Map<string, Peer>()
@@ -41,9 +41,9 @@ export class RaftPeers {
   private readonly clientId: string
   private closed = false
 
-  constructor(ports: PeerPorts, speaker: RaftSpeaker, clientId: string, voters: readonly VoterAddress[], events: RaftPeerEvents) {
+  constructor(ports: PeerPorts, sender: RaftSender, clientId: string, voters: readonly VoterAddress[], events: RaftPeerEvents) {
     this.ports = ports
-    this.speaker = speaker
+    this.sender = sender
     this.clientId = clientId
     this.voters = new Map(voters.map((voter) => [voter.id, voter]))
     this.events = events
@@ -51,10 +51,10 @@ export class RaftPeers {
 
   send(call: CallId, to: NodeId, request: RaftRequest, timeoutMs: Millis): void {
     if (this.closed) return
-    ask(this.peerFor(to, request), this.speaker, request, timeoutMs).then(
-      (answer) => {
+    sendRaftRequest(this.peerFor(to, request), this.sender, request, timeoutMs).then(
+      (inbound) => {
         this.unavailable.delete(to)
-        if (!this.closed) this.events.onAnswer(call, answer)
+        if (!this.closed) this.events.onResponse(call, inbound)
       },
       (error: unknown) => this.closed || this.onError(call, to, error),
     )
@@ -66,15 +66,15 @@ export class RaftPeers {
   }
 
   private onError(call: CallId, to: NodeId, error: unknown): void {
-    if (error instanceof RaftRefusedError && error.error === 'BROKER_NOT_AVAILABLE') this.onUnavailable(to, error)
-    else if (error instanceof RaftRefusedError || error instanceof MalformedError) {
+    if (error instanceof RaftRejectedError && error.error === 'BROKER_NOT_AVAILABLE') this.onUnavailable(to, error)
+    else if (error instanceof RaftRejectedError || error instanceof MalformedError) {
       this.ports.log.write('warn', 'raft-peer-refuses', `A request to controller ${to} failed: ${error.message}`, { peer: to })
     } else if (error instanceof PeerError) this.unavailable.delete(to)
     else throw error
     this.events.onFailed(call, error instanceof PeerError && error.code === 'ECONNREFUSED')
   }
 
-  private onUnavailable(to: NodeId, error: RaftRefusedError): void {
+  private onUnavailable(to: NodeId, error: RaftRejectedError): void {
     const failure = this.unavailable.get(to) ?? new LastingFailure(this.ports.clock)
     this.unavailable.set(to, failure)
     const message = `A request to controller ${to} failed: ${error.message}. It has not finished starting or stopping; check its log and its disk.`

@@ -21,23 +21,23 @@ import { metadataTopic } from './metadata-log.ts'
 
 /** Converts between the Raft machine's messages and Kafka's wire requests, in the latest versions that Kafka 4.3.1 supports. */
 
-export interface RaftSpeaker {
+export interface RaftSender {
   readonly clusterId: string
   readonly listenerName: string
   /** This node's controller listener; null for an observer. */
   readonly endpoint: { readonly host: string; readonly port: number } | null
 }
 
-export interface RaftAnswer {
+export interface InboundResponse {
   readonly response: RaftResponse
   /** The batches of a Fetch response. */
   readonly batches: readonly MetadataBatch[]
   /** The snapshot chunk of a FetchSnapshot response. */
-  readonly piece: Buffer | null
+  readonly chunk: Buffer | null
 }
 
 /** The response has a top-level error, such as a wrong cluster id or an invalid request. */
-export class RaftRefusedError extends Error {
+export class RaftRejectedError extends Error {
   override readonly name = 'RaftRefusedError'
   readonly error: RaftError
   constructor(error: RaftError, api: string) {
@@ -68,18 +68,18 @@ function errorOf(code: number): RaftError {
 }
 
 /** Rejects with PeerError, RaftRefusedError, MalformedError. */
-export function ask(peer: Peer, speaker: RaftSpeaker, request: RaftRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+export function sendRaftRequest(peer: Peer, sender: RaftSender, request: RaftRequest, timeoutMs: Millis): Promise<InboundResponse> {
   switch (request.kind) {
     case 'vote':
-      return askVote(peer, speaker, request, timeoutMs)
+      return sendVote(peer, sender, request, timeoutMs)
     case 'beginQuorumEpoch':
-      return askBegin(peer, speaker, request, timeoutMs)
+      return sendBeginQuorumEpoch(peer, sender, request, timeoutMs)
     case 'endQuorumEpoch':
-      return askEnd(peer, speaker, request, timeoutMs)
+      return sendEndQuorumEpoch(peer, sender, request, timeoutMs)
     case 'fetch':
-      return askFetch(peer, speaker, request, timeoutMs)
+      return sendFetch(peer, sender, request, timeoutMs)
     case 'fetchSnapshot':
-      return askFetchSnapshot(peer, speaker, request, timeoutMs)
+      return sendFetchSnapshot(peer, sender, request, timeoutMs)
   }
 }
 
@@ -89,25 +89,25 @@ interface Topics<P> {
 }
 
 function partitionOf<P>(body: Topics<P>, api: string): P {
-  if (body.errorCode !== ErrorCode.NONE) throw new RaftRefusedError(errorOf(body.errorCode), api)
+  if (body.errorCode !== ErrorCode.NONE) throw new RaftRejectedError(errorOf(body.errorCode), api)
   const partition = body.topics[0]?.partitions[0]
   if (partition === undefined) throw new MalformedError(`the ${api} response has no partition`)
   return partition
 }
 
-function standingOf(partition: { readonly errorCode: number; readonly leaderId: number; readonly leaderEpoch: number }) {
+function replyHeaderOf(partition: { readonly errorCode: number; readonly leaderId: number; readonly leaderEpoch: number }) {
   return { error: errorOf(partition.errorCode), epoch: partition.leaderEpoch, leaderId: partition.leaderId }
 }
 
-function bare(response: RaftResponse): RaftAnswer {
-  return { response, batches: [], piece: null }
+function withoutData(response: RaftResponse): InboundResponse {
+  return { response, batches: [], chunk: null }
 }
 
-function endpointsOf(speaker: RaftSpeaker) {
-  return speaker.endpoint === null ? [] : [{ name: speaker.listenerName, ...speaker.endpoint }]
+function endpointsOf(sender: RaftSender) {
+  return sender.endpoint === null ? [] : [{ name: sender.listenerName, ...sender.endpoint }]
 }
 
-async function askVote(peer: Peer, speaker: RaftSpeaker, request: VoteRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+async function sendVote(peer: Peer, sender: RaftSender, request: VoteRequest, timeoutMs: Millis): Promise<InboundResponse> {
   const partition = {
     partitionIndex: 0,
     replicaEpoch: request.epoch,
@@ -119,30 +119,40 @@ async function askVote(peer: Peer, speaker: RaftSpeaker, request: VoteRequest, t
     preVote: request.preVote,
   }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
-  const body = await peer.request(apis.vote, 2, { clusterId: speaker.clusterId, voterId: request.voter.id, topics }, { timeoutMs })
+  const body = await peer.request(apis.vote, 2, { clusterId: sender.clusterId, voterId: request.voter.id, topics }, { timeoutMs })
   const found = partitionOf(body, 'Vote')
-  return bare({ kind: 'vote', ...standingOf(found), granted: found.voteGranted })
+  return withoutData({ kind: 'vote', ...replyHeaderOf(found), granted: found.voteGranted })
 }
 
-async function askBegin(peer: Peer, speaker: RaftSpeaker, request: BeginQuorumEpochRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+async function sendBeginQuorumEpoch(
+  peer: Peer,
+  sender: RaftSender,
+  request: BeginQuorumEpochRequest,
+  timeoutMs: Millis,
+): Promise<InboundResponse> {
   const { voter, leaderId, epoch } = request
   const partition = { partitionIndex: 0, voterDirectoryId: voter.directoryId, leaderId, leaderEpoch: epoch }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
-  const draft = { clusterId: speaker.clusterId, voterId: voter.id, topics, leaderEndpoints: endpointsOf(speaker) }
+  const draft = { clusterId: sender.clusterId, voterId: voter.id, topics, leaderEndpoints: endpointsOf(sender) }
   const body = await peer.request(apis.beginQuorumEpoch, 1, draft, { timeoutMs })
-  return bare({ kind: 'beginQuorumEpoch', ...standingOf(partitionOf(body, 'BeginQuorumEpoch')) })
+  return withoutData({ kind: 'beginQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'BeginQuorumEpoch')) })
 }
 
-async function askEnd(peer: Peer, speaker: RaftSpeaker, request: EndQuorumEpochRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+async function sendEndQuorumEpoch(
+  peer: Peer,
+  sender: RaftSender,
+  request: EndQuorumEpochRequest,
+  timeoutMs: Millis,
+): Promise<InboundResponse> {
   const preferredCandidates = request.preferredCandidates.map((it) => ({ candidateId: it.id, candidateDirectoryId: it.directoryId }))
   const partition = { partitionIndex: 0, leaderId: request.leaderId, leaderEpoch: request.epoch, preferredCandidates }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
-  const draft = { clusterId: speaker.clusterId, topics, leaderEndpoints: endpointsOf(speaker) }
+  const draft = { clusterId: sender.clusterId, topics, leaderEndpoints: endpointsOf(sender) }
   const body = await peer.request(apis.endQuorumEpoch, 1, draft, { timeoutMs })
-  return bare({ kind: 'endQuorumEpoch', ...standingOf(partitionOf(body, 'EndQuorumEpoch')) })
+  return withoutData({ kind: 'endQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'EndQuorumEpoch')) })
 }
 
-async function askFetch(peer: Peer, speaker: RaftSpeaker, request: FetchRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, timeoutMs: Millis): Promise<InboundResponse> {
   const partition = {
     partition: 0,
     currentLeaderEpoch: request.epoch,
@@ -153,7 +163,7 @@ async function askFetch(peer: Peer, speaker: RaftSpeaker, request: FetchRequest,
     highWatermark: request.highWatermark,
   }
   const draft = {
-    clusterId: speaker.clusterId,
+    clusterId: sender.clusterId,
     replicaState: { replicaId: request.replica.id, replicaEpoch: -1 },
     maxWaitMs: request.maxWaitMs,
     minBytes: 0,
@@ -163,7 +173,7 @@ async function askFetch(peer: Peer, speaker: RaftSpeaker, request: FetchRequest,
   return readFetch(await peer.request(apis.fetch, 18, draft, { timeoutMs }))
 }
 
-function readFetch(body: FetchBody): RaftAnswer {
+function readFetch(body: FetchBody): InboundResponse {
   const found = partitionOf({ errorCode: body.errorCode, topics: body.responses }, 'Fetch')
   const { leaderId, leaderEpoch } = found.currentLeader
   const { divergingEpoch, snapshotId } = found
@@ -178,14 +188,19 @@ function readFetch(body: FetchBody): RaftAnswer {
     snapshotId: snapshotId.endOffset < 0 ? null : { offset: snapshotId.endOffset, epoch: snapshotId.epoch },
     batches: batches.map(spanOf),
   }
-  return { response, batches, piece: null }
+  return { response, batches, chunk: null }
 }
 
 function spanOf({ header }: MetadataBatch): BatchSpan {
   return { epoch: header.leaderEpoch, baseOffset: header.baseOffset, endOffset: header.lastOffset + 1 }
 }
 
-async function askFetchSnapshot(peer: Peer, speaker: RaftSpeaker, request: FetchSnapshotRequest, timeoutMs: Millis): Promise<RaftAnswer> {
+async function sendFetchSnapshot(
+  peer: Peer,
+  sender: RaftSender,
+  request: FetchSnapshotRequest,
+  timeoutMs: Millis,
+): Promise<InboundResponse> {
   const partition = {
     partition: 0,
     currentLeaderEpoch: request.epoch,
@@ -194,7 +209,7 @@ async function askFetchSnapshot(peer: Peer, speaker: RaftSpeaker, request: Fetch
     replicaDirectoryId: request.replica.directoryId,
   }
   const draft = {
-    clusterId: speaker.clusterId,
+    clusterId: sender.clusterId,
     replicaId: request.replica.id,
     maxBytes: metadataBatchBytesMax,
     topics: [{ name: metadataTopic, partitions: [partition] }],
@@ -202,10 +217,10 @@ async function askFetchSnapshot(peer: Peer, speaker: RaftSpeaker, request: Fetch
   return readFetchSnapshot(await peer.request(apis.fetchSnapshot, 1, draft, { timeoutMs }))
 }
 
-function readFetchSnapshot(body: FetchSnapshotBody): RaftAnswer {
+function readFetchSnapshot(body: FetchSnapshotBody): InboundResponse {
   const found = partitionOf(body, 'FetchSnapshot')
   const { leaderId, leaderEpoch } = found.currentLeader
-  const piece = found.unalignedRecords
+  const chunk = found.unalignedRecords
   const response: RaftResponse = {
     kind: 'fetchSnapshot',
     error: errorOf(found.errorCode),
@@ -214,7 +229,7 @@ function readFetchSnapshot(body: FetchSnapshotBody): RaftAnswer {
     snapshotId: { offset: found.snapshotId.endOffset, epoch: found.snapshotId.epoch },
     size: found.size,
     position: found.position,
-    length: piece.length,
+    length: chunk.length,
   }
-  return { response, batches: [], piece }
+  return { response, batches: [], chunk }
 }

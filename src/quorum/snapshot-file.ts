@@ -9,7 +9,7 @@ import {
   batchesIn,
   controlRecordsOf,
   controlType,
-  cutIntoBatches,
+  splitIntoBatches,
   dataBatch,
   metadataBatchBytesMax,
   snapshotFooterBatch,
@@ -96,14 +96,14 @@ interface SnapshotPorts {
 }
 
 /** Lists the snapshots, skipping corrupt ones at the end. An older snapshot plus the log can replace a corrupt one. Throws DiskError. */
-export function soundSnapshots(ports: SnapshotPorts, directory: string): OffsetAndEpoch[] {
+export function validSnapshots(ports: SnapshotPorts, directory: string): OffsetAndEpoch[] {
   const found = listSnapshots(ports.disk, directory)
-  for (let latest = found.at(-1); latest !== undefined && !isSound(ports, directory, latest); latest = found.at(-1)) found.pop()
+  for (let latest = found.at(-1); latest !== undefined && !verifySnapshot(ports, directory, latest); latest = found.at(-1)) found.pop()
   return found
 }
 
 /** Verifies the whole snapshot, and renames the file if it is corrupt. Throws DiskError. */
-export function isSound({ disk, log }: SnapshotPorts, directory: string, id: OffsetAndEpoch): boolean {
+export function verifySnapshot({ disk, log }: SnapshotPorts, directory: string, id: OffsetAndEpoch): boolean {
   const path = `${directory}/${snapshotFileName(id)}`
   const problem = snapshotProblem(disk, path, id)
   if (problem === null) return true
@@ -153,7 +153,7 @@ export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
   yield snapshotHeaderBatch(stamp(), content.lastContainedTimestamp)
   baseOffset += 1
   for (const values of content.batches) {
-    for (const list of cutIntoBatches(values)) {
+    for (const list of splitIntoBatches(values)) {
       yield dataBatch(stamp(), list)
       baseOffset += list.length
     }
@@ -162,7 +162,7 @@ export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
 }
 
 /** Bytes to write before yielding to the event loop, so that a large snapshot does not delay votes and fetches. */
-const bytesPerTurn = 1024 * 1024
+const bytesPerSlice = 1024 * 1024
 
 export interface SnapshotWriting {
   /** Awaited after every `bytesPerSlice` bytes. */
@@ -179,12 +179,12 @@ export async function writeSnapshotFile(disk: Disk, directory: string, content: 
   const file = disk.open(part, { create: true })
   try {
     let position = 0
-    let yieldAt = bytesPerTurn
+    let yieldAt = bytesPerSlice
     for (const batch of encodeSnapshot(content)) {
       file.write(position, [batch])
       position += batch.length
       if (position < yieldAt) continue
-      yieldAt = position + bytesPerTurn
+      yieldAt = position + bytesPerSlice
       await writing.yieldTurn()
     }
     await synced(file.sync(), writing)

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../base/units.ts'
 import { LogShape } from './log-shape.ts'
-import type { CallId, DurableState, LogLoss, RaftEffect, RaftError, RaftReply, RaftRequest, Standing } from './messages.ts'
+import type { CallId, DurableState, LogLoss, RaftEffect, RaftError, RaftReply, RaftRequest, ReplyHeader } from './messages.ts'
 import { type Call, earliest, type Follower, type Leader, type RaftOptions, type RaftTiming, type Role, unattached } from './roles.ts'
 import type { ReplicaKey, VoterSet } from './voters.ts'
 import { Writes } from './writes.ts'
@@ -36,11 +36,11 @@ export class RaftCore {
   /** The voter that an observer last probed for the leader. */
   lastProbed: NodeId = NO_NODE
   /** A leader that this observer timed out on. A response from another voter that names it does not make the observer follow it again. */
-  silentLeader: { readonly id: NodeId; readonly epoch: Epoch; asking: CallId | null } | null = null
+  silentLeader: { readonly id: NodeId; readonly epoch: Epoch; probeCall: CallId | null } | null = null
   private readonly random: { below(limit: number): number }
   private effects: RaftEffect[] = []
   private held: RaftEffect[] = []
-  private callsMade = 0
+  private lastCallId = 0
 
   constructor(options: RaftOptions) {
     this.local = options.local
@@ -62,7 +62,7 @@ export class RaftCore {
   }
 
   /** Whether this node may ask for votes. */
-  get mayStand(): boolean {
+  get canBeCandidate(): boolean {
     return this.isVoter && !this.stopping && this.loss === null
   }
 
@@ -75,7 +75,7 @@ export class RaftCore {
   }
 
   /** Whether this node finds the leader by probing the voters, instead of starting elections. */
-  get asksAround(): boolean {
+  get probesForLeader(): boolean {
     return !this.isVoter || this.loss !== null
   }
 
@@ -86,18 +86,18 @@ export class RaftCore {
   }
 
   /** Holds a message until the epoch and vote that it carries are durable. */
-  private say(effect: RaftEffect): void {
+  private emitWhenDurable(effect: RaftEffect): void {
     if (this.writes.stateIsDurable) this.effects.push(effect)
     else this.held.push(effect)
   }
 
   send(now: Millis, to: NodeId, request: RaftRequest): CallId {
     assert(to !== this.local.id || !this.isVoter, 'a node sends no request to itself')
-    this.callsMade += 1
-    const id = this.callsMade
+    this.lastCallId += 1
+    const id = this.lastCallId
     const timeoutMs = this.timeoutOf(request)
     this.calls.set(id, { id, to, request, deadline: now + timeoutMs })
-    this.say({ kind: 'send', call: id, to, request, timeoutMs })
+    this.emitWhenDurable({ kind: 'send', call: id, to, request, timeoutMs })
     return id
   }
 
@@ -112,10 +112,10 @@ export class RaftCore {
 
   reply(ticket: number, reply: RaftReply): void {
     assert(reply.kind !== 'fetch' || reply.range === null || this.writes.stateIsDurable, 'a leader was elected with durable votes')
-    this.say({ kind: 'reply', ticket, reply })
+    this.emitWhenDurable({ kind: 'reply', ticket, reply })
   }
 
-  standing(error: RaftError): Standing {
+  replyHeader(error: RaftError): ReplyHeader {
     return { error, epoch: this.epoch, leaderId: this.leaderEnded ? NO_NODE : this.leaderId }
   }
 
@@ -184,7 +184,15 @@ export class RaftCore {
   }
 
   noRecords(error: RaftError): RaftReply {
-    return { kind: 'fetch', ...this.standing(error), highWatermark: -1, logStartOffset: -1, diverging: null, snapshotId: null, range: null }
+    return {
+      kind: 'fetch',
+      ...this.replyHeader(error),
+      highWatermark: -1,
+      logStartOffset: -1,
+      diverging: null,
+      snapshotId: null,
+      range: null,
+    }
   }
 
   /** Epochs only increase (RAFT-2). The caller persists the state and enters a role. */
@@ -207,7 +215,7 @@ export class RaftCore {
   }
 
   becomeUnattached(electionAt: Millis, probeAt: Millis): void {
-    this.enter(unattached(this.mayStand ? electionAt : NEVER, this.asksAround ? probeAt : NEVER))
+    this.enter(unattached(this.canBeCandidate ? electionAt : NEVER, this.probesForLeader ? probeAt : NEVER))
   }
 
   becomeFollower(now: Millis, leaderId: NodeId, electionAt: Millis): Follower {
@@ -215,9 +223,9 @@ export class RaftCore {
     const role: Follower = {
       kind: 'follower',
       leaderId,
-      lastHeardAt: now,
+      lastContactAt: now,
       leaderRefused: false,
-      electionAt: this.mayStand ? electionAt : NEVER,
+      electionAt: this.canBeCandidate ? electionAt : NEVER,
       fetching: null,
       fetchAt: now,
       failures: 0,

@@ -3,7 +3,7 @@ import type { Ticket } from '../base/machine.ts'
 import { type Epoch, type Millis, NO_NODE, NO_UUID, type NodeId } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
 import { becomeLeader } from './leader.ts'
-import type { BeginQuorumEpochRequest, EndQuorumEpochRequest, Standing, VoteReply, VoteRequest } from './messages.ts'
+import type { BeginQuorumEpochRequest, EndQuorumEpochRequest, ReplyHeader, VoteReply, VoteRequest } from './messages.ts'
 import type { Call, Candidate, Follower, Prospective } from './roles.ts'
 import { type ReplicaKey, sameReplica } from './voters.ts'
 
@@ -48,8 +48,8 @@ function electionDelay(core: RaftCore): Millis {
   return core.between(core.timing.electionTimeoutMs, 2 * core.timing.electionTimeoutMs)
 }
 
-export function followerElectionAt(core: RaftCore, lastHeardAt: Millis): Millis {
-  return lastHeardAt + core.timing.fetchTimeoutMs + core.between(0, electionJitterMs)
+export function followerElectionAt(core: RaftCore, lastContactAt: Millis): Millis {
+  return lastContactAt + core.timing.fetchTimeoutMs + core.between(0, electionJitterMs)
 }
 
 function follow(core: RaftCore, now: Millis): void {
@@ -67,26 +67,26 @@ export function onLeaderEnded(core: RaftCore, electionAt: Millis, now: Millis): 
 // --- requesting votes ---
 
 export function becomeProspective(core: RaftCore, now: Millis): void {
-  assert(core.mayStand, 'only an eligible voter becomes prospective')
+  assert(core.canBeCandidate, 'only an eligible voter becomes prospective')
   if (core.voters.majority === 1) return becomeCandidate(core, now)
   const left = core.role.kind === 'follower' ? core.role : null
   // The current leader will not vote for its own replacement, so do not wait for its response.
   const refused = new Set(left === null ? [] : [left.leaderId])
   core.enter({ kind: 'prospective', granted: new Set([core.local.id]), refused, deadline: core.electionRoundEnds(now), left })
-  askForVotes(core, now, true)
+  requestVotes(core, now, true)
 }
 
 export function becomeCandidate(core: RaftCore, now: Millis): void {
-  assert(core.mayStand, 'only an eligible voter becomes a candidate')
+  assert(core.canBeCandidate, 'only an eligible voter becomes a candidate')
   core.moveToEpoch(core.epoch + 1, NO_NODE)
   core.voted = core.local
   const ownVote = core.persistState()
   core.enter({ kind: 'candidate', granted: new Set(), refused: new Set(), deadline: core.electionRoundEnds(now), ownVote })
   core.announceLeader()
-  askForVotes(core, now, false)
+  requestVotes(core, now, false)
 }
 
-function askForVotes(core: RaftCore, now: Millis, preVote: boolean): void {
+function requestVotes(core: RaftCore, now: Millis, preVote: boolean): void {
   for (const voter of core.voters.others(core.local.id)) {
     core.send(now, voter.id, {
       kind: 'vote',
@@ -146,38 +146,38 @@ function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): 
 export function onElectionLost(core: RaftCore, now: Millis): void {
   const electionAt = now + core.electionPause()
   core.lostElections += 1
-  if (core.role.kind === 'prospective') askAgain(core, now, core.role, electionAt)
+  if (core.role.kind === 'prospective') retryElectionAt(core, now, core.role, electionAt)
   else core.becomeUnattached(electionAt, now)
 }
 
 /** Returns to Follower if there was a leader, or else to Unattached, until `electionAt`. */
-function askAgain(core: RaftCore, now: Millis, prospective: Prospective, electionAt: Millis): void {
+function retryElectionAt(core: RaftCore, now: Millis, prospective: Prospective, electionAt: Millis): void {
   const { left } = prospective
   if (left === null) return core.becomeUnattached(electionAt, now)
   const role = core.becomeFollower(now, left.leaderId, electionAt)
-  role.lastHeardAt = left.lastHeardAt
+  role.lastContactAt = left.lastContactAt
   role.leaderRefused = left.leaderRefused
 }
 
 // --- handling requests ---
 
 export function onVoteRequest(core: RaftCore, now: Millis, ticket: Ticket, request: VoteRequest): void {
-  const refusal = voterRefusal(core, request.epoch, request.voter)
-  if (refusal !== null) return core.reply(ticket, { kind: 'vote', ...core.standing(refusal), granted: false })
+  const error = voterError(core, request.epoch, request.voter)
+  if (error !== null) return core.reply(ticket, { kind: 'vote', ...core.replyHeader(error), granted: false })
   learn(core, now, request.epoch, NO_NODE)
   const granted = core.mayGrant && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))
   if (granted && !request.preVote) vote(core, now, request.candidate)
-  core.reply(ticket, { kind: 'vote', ...core.standing('NONE'), granted })
-  if (!granted) maybeHurry(core, now, request)
+  core.reply(ticket, { kind: 'vote', ...core.replyHeader('NONE'), granted })
+  if (!granted) maybeElectSooner(core, now, request)
 }
 
-function voterRefusal(core: RaftCore, epoch: Epoch, meant: ReplicaKey): Standing['error'] | null {
-  if (meant.id !== NO_NODE && (meant.id !== core.local.id || !isLocal(core, meant))) return 'INVALID_VOTER_KEY'
+function voterError(core: RaftCore, epoch: Epoch, recipient: ReplicaKey): ReplyHeader['error'] | null {
+  if (recipient.id !== NO_NODE && (recipient.id !== core.local.id || !isLocal(core, recipient))) return 'INVALID_VOTER_KEY'
   return epoch < core.epoch ? 'FENCED_LEADER_EPOCH' : null
 }
 
-function isLocal(core: RaftCore, meant: ReplicaKey): boolean {
-  return meant.directoryId === NO_UUID || core.local.directoryId === NO_UUID || meant.directoryId === core.local.directoryId
+function isLocal(core: RaftCore, recipient: ReplicaKey): boolean {
+  return recipient.directoryId === NO_UUID || core.local.directoryId === NO_UUID || recipient.directoryId === core.local.directoryId
 }
 
 function isUpToDate(core: RaftCore, request: VoteRequest): boolean {
@@ -192,7 +192,7 @@ function isUpToDate(core: RaftCore, request: VoteRequest): boolean {
 function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
   const role = core.role
   if (role.kind === 'leader' || !core.voters.has(request.candidate)) return false
-  if (role.kind === 'follower' && !missesLeader(core, now, role)) return false
+  if (role.kind === 'follower' && !hasLostLeader(core, now, role)) return false
   return isUpToDate(core, request)
 }
 
@@ -217,31 +217,31 @@ function vote(core: RaftCore, now: Millis, candidate: ReplicaKey): void {
  * A candidate whose log is behind cannot win, but this node can, and now knows that a peer has lost the leader too. Start an election
  * sooner.
  */
-function maybeHurry(core: RaftCore, now: Millis, request: VoteRequest): void {
-  if (!core.mayStand || isUpToDate(core, request)) return
+function maybeElectSooner(core: RaftCore, now: Millis, request: VoteRequest): void {
+  if (!core.canBeCandidate || isUpToDate(core, request)) return
   const { role } = core
   const soon = now + core.between(0, core.timing.firstElectionMs)
-  if (role.kind === 'prospective') askAgain(core, now, role, soon)
+  if (role.kind === 'prospective') retryElectionAt(core, now, role, soon)
   else if (role.kind === 'unattached' && core.voted === null) role.electionAt = Math.min(role.electionAt, soon)
-  else if (role.kind === 'follower' && missesLeader(core, now, role)) role.electionAt = Math.min(role.electionAt, soon)
+  else if (role.kind === 'follower' && hasLostLeader(core, now, role)) role.electionAt = Math.min(role.electionAt, soon)
 }
 
-function missesLeader(core: RaftCore, now: Millis, role: Follower): boolean {
-  return role.leaderRefused || now - role.lastHeardAt >= core.timing.fetchTimeoutMs
+function hasLostLeader(core: RaftCore, now: Millis, role: Follower): boolean {
+  return role.leaderRefused || now - role.lastContactAt >= core.timing.fetchTimeoutMs
 }
 
 export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: BeginQuorumEpochRequest): void {
-  const refusal = voterRefusal(core, request.epoch, request.voter) ?? leaderRefusal(core, request.epoch, request.leaderId)
-  if (refusal === null) {
+  const error = voterError(core, request.epoch, request.voter) ?? leaderError(core, request.epoch, request.leaderId)
+  if (error === null) {
     learn(core, now, request.epoch, request.leaderId)
-    if (core.role.kind === 'follower') heard(core, core.role, now)
+    if (core.role.kind === 'follower') onLeaderContact(core, core.role, now)
     else if (!core.leaderEnded && core.leaderId === request.leaderId) follow(core, now)
   }
-  core.reply(ticket, { kind: 'beginQuorumEpoch', ...core.standing(refusal ?? 'NONE') })
+  core.reply(ticket, { kind: 'beginQuorumEpoch', ...core.replyHeader(error ?? 'NONE') })
 }
 
 /** An epoch has one leader, and that leader is a voter. Any other claim comes from a faulty peer and is rejected. */
-function leaderRefusal(core: RaftCore, epoch: Epoch, leaderId: NodeId): Standing['error'] | null {
+function leaderError(core: RaftCore, epoch: Epoch, leaderId: NodeId): ReplyHeader['error'] | null {
   if (!canLead(core, leaderId)) return 'INVALID_REQUEST'
   if (epoch === core.epoch && core.leaderId !== NO_NODE && core.leaderId !== leaderId) return 'INVALID_REQUEST'
   return null
@@ -253,29 +253,29 @@ function leaderRefusal(core: RaftCore, epoch: Epoch, leaderId: NodeId): Standing
  */
 export function onEndQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: EndQuorumEpochRequest): void {
   const past = request.epoch < core.epoch
-  const refusal = past ? 'FENCED_LEADER_EPOCH' : leaderRefusal(core, request.epoch, request.leaderId)
-  if (refusal === null) {
+  const error = past ? 'FENCED_LEADER_EPOCH' : leaderError(core, request.epoch, request.leaderId)
+  if (error === null) {
     learn(core, now, request.epoch, request.leaderId)
-    if (core.leaderId === request.leaderId && !core.leaderEnded) succeed(core, now, request.preferredCandidates)
+    if (core.leaderId === request.leaderId && !core.leaderEnded) onLeaderResigned(core, now, request.preferredCandidates)
   }
-  core.reply(ticket, { kind: 'endQuorumEpoch', ...core.standing(refusal ?? 'NONE') })
+  core.reply(ticket, { kind: 'endQuorumEpoch', ...core.replyHeader(error ?? 'NONE') })
 }
 
-function succeed(core: RaftCore, now: Millis, preferred: readonly ReplicaKey[]): void {
+function onLeaderResigned(core: RaftCore, now: Millis, preferred: readonly ReplicaKey[]): void {
   const place = preferred.findIndex((candidate) => candidate.id === core.local.id)
   const rank = place < 0 ? preferred.length : place
   onLeaderEnded(core, now + rank * core.timing.refusedPauseMaxMs + core.between(0, core.timing.refusedPauseMinMs), now)
-  if (place === 0 && core.mayStand) becomeCandidate(core, now)
+  if (place === 0 && core.canBeCandidate) becomeCandidate(core, now)
 }
 
 // --- leader liveness ---
 
-export function heard(core: RaftCore, role: RaftCore['role'], now: Millis): void {
+export function onLeaderContact(core: RaftCore, role: RaftCore['role'], now: Millis): void {
   if (role.kind !== 'follower') return
   core.lostElections = 0
-  role.lastHeardAt = now
+  role.lastContactAt = now
   role.leaderRefused = false
-  if (core.mayStand) role.electionAt = followerElectionAt(core, now)
+  if (core.canBeCandidate) role.electionAt = followerElectionAt(core, now)
 }
 
 /** The leader refused a connection, so start an election soon instead of after the fetch timeout. Pre-vote makes a false alarm harmless. */
@@ -284,7 +284,7 @@ export function onLeaderRefused(core: RaftCore, now: Millis): void {
   if (role.kind !== 'follower') return
   role.leaderRefused = true
   const soon = now + core.between(core.timing.refusedPauseMinMs, core.timing.refusedPauseMaxMs)
-  if (core.mayStand) role.electionAt = Math.min(role.electionAt, soon)
+  if (core.canBeCandidate) role.electionAt = Math.min(role.electionAt, soon)
 }
 
 export function onElectionTimer(core: RaftCore, now: Millis): void {

@@ -1,28 +1,28 @@
 import { assert } from '../base/assert.ts'
 import { type Millis, NEVER, NO_NODE, type Offset } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
-import { heard, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
+import { onLeaderContact, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
 import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages.ts'
 import { type Call, earliest, type Follower } from './roles.ts'
 
 /** The follower: one fetch at a time from the end of its durable log, truncation, and snapshot transfer. */
 
 export function onFollowerTimer(core: RaftCore, now: Millis, role: Follower): void {
-  if (core.asksAround && now >= observerGivesUpAt(core, role)) {
-    core.silentLeader = { id: role.leaderId, epoch: core.epoch, asking: null }
+  if (core.probesForLeader && now >= observerGivesUpAt(core, role)) {
+    core.silentLeader = { id: role.leaderId, epoch: core.epoch, probeCall: null }
     core.becomeUnattached(now, now)
   } else maybeFetch(core, now, role)
 }
 
 export function followerWakeAt(core: RaftCore, role: Follower): Millis {
-  return earliest(role.electionAt, nextFetchAt(core, role), core.asksAround ? observerGivesUpAt(core, role) : NEVER)
+  return earliest(role.electionAt, nextFetchAt(core, role), core.probesForLeader ? observerGivesUpAt(core, role) : NEVER)
 }
 
 /**
  * An observer gives up sooner than a voter, because giving up causes no election: it probes the voters and learns the leader immediately.
  */
 function observerGivesUpAt(core: RaftCore, role: Follower): Millis {
-  return role.lastHeardAt + core.timing.fetchMaxWaitMs + core.timing.fetchTimeoutMs / 4
+  return role.lastContactAt + core.timing.fetchMaxWaitMs + core.timing.fetchTimeoutMs / 4
 }
 
 /**
@@ -63,7 +63,7 @@ function sendFetchSnapshot(core: RaftCore, now: Millis, role: Follower): number 
 }
 
 export function onFetchResponse(core: RaftCore, now: Millis, call: Call, response: FetchResponse): void {
-  const role = beginAnswer(core, now, call, response.error, response)
+  const role = onResponseHeader(core, now, call, response.error, response)
   if (role === null) return
   const wasRepeated = call.request.kind === 'fetch' && call.request.fetchOffset < core.log.endOffset
   if (wasRepeated) return maybeFetch(core, now, role)
@@ -87,43 +87,43 @@ function maybeRestore(core: RaftCore, now: Millis, role: Follower, highWatermark
   if (core.epoch <= loss.epoch && log.endOffset < loss.endOffset) return
   core.loss = null
   core.emit({ kind: 'restored' })
-  heard(core, role, now)
+  onLeaderContact(core, role, now)
 }
 
 /** Processes the epoch and leader that every fetch response carries. Returns the role only for a successful response from the leader. */
-function beginAnswer(
+function onResponseHeader(
   core: RaftCore,
   now: Millis,
   call: Call,
   error: FetchResponse['error'],
-  standing: { readonly epoch: number; readonly leaderId: number },
+  header: { readonly epoch: number; readonly leaderId: number },
 ): Follower | null {
   const role = core.role
   endCall(core, call)
-  if (isHearsayOfSilentLeader(core, call, standing)) {
+  if (namesSilentLeader(core, call, header)) {
     if (role.kind === 'unattached') role.probeAt = now + core.timing.retryBackoffMs * 2
     return null
   }
   core.silentLeader = null
-  learn(core, now, standing.epoch, standing.leaderId)
+  learn(core, now, header.epoch, header.leaderId)
   if (core.role !== role) return null
   if (role.kind === 'unattached') {
     role.probeAt = now + core.timing.retryBackoffMs * 2
     return null
   }
-  if (role.kind !== 'follower' || standing.epoch !== core.epoch) return retryLater(core, now)
-  if (error === 'NOT_LEADER_OR_FOLLOWER' || error === 'BROKER_NOT_AVAILABLE') return endedBySelf(core, now)
+  if (role.kind !== 'follower' || header.epoch !== core.epoch) return retryLater(core, now)
+  if (error === 'NOT_LEADER_OR_FOLLOWER' || error === 'BROKER_NOT_AVAILABLE') return onLeaderSteppedDown(core, now)
   if (error !== 'NONE') return retryLater(core, now)
-  heard(core, role, now)
+  onLeaderContact(core, role, now)
   role.failures = 0
   role.fetchAt = now
   return role
 }
 
-function isHearsayOfSilentLeader(core: RaftCore, call: Call, standing: { readonly epoch: number; readonly leaderId: number }): boolean {
+function namesSilentLeader(core: RaftCore, call: Call, header: { readonly epoch: number; readonly leaderId: number }): boolean {
   const silent = core.silentLeader
   if (silent === null || call.to === silent.id || core.role.kind !== 'unattached') return false
-  return standing.epoch <= silent.epoch && (standing.leaderId === silent.id || standing.leaderId === NO_NODE)
+  return header.epoch <= silent.epoch && (header.leaderId === silent.id || header.leaderId === NO_NODE)
 }
 
 function endCall(core: RaftCore, call: Call): void {
@@ -138,7 +138,7 @@ function retryLater(core: RaftCore, now: Millis): null {
 }
 
 /** The leader of this epoch responded that it is not the leader. It will not lead again in this epoch. */
-function endedBySelf(core: RaftCore, now: Millis): null {
+function onLeaderSteppedDown(core: RaftCore, now: Millis): null {
   onLeaderEnded(core, now + core.between(0, core.timing.firstElectionMs), now + core.timing.retryBackoffMs)
   return null
 }
@@ -152,7 +152,7 @@ export function onFetchFailed(core: RaftCore, now: Millis, call: Call, refused: 
   role.failures += 1
   role.fetchAt = now + Math.min(core.timing.retryBackoffMs, 2 ** Math.min(role.failures, 10))
   if (!refused) return
-  if (!core.asksAround) onLeaderRefused(core, now)
+  if (!core.probesForLeader) onLeaderRefused(core, now)
   else core.becomeUnattached(now, now + core.timing.retryBackoffMs * 2)
 }
 
@@ -206,7 +206,7 @@ function beginDownload(core: RaftCore, now: Millis, role: Follower, response: Fe
 }
 
 export function onFetchSnapshotResponse(core: RaftCore, now: Millis, call: Call, response: FetchSnapshotResponse): void {
-  const role = beginAnswer(core, now, call, response.error, response)
+  const role = onResponseHeader(core, now, call, response.error, response)
   const current = core.role
   if (role === null) {
     // The leader has replaced or lost the snapshot. The next fetch finds out which.
@@ -246,17 +246,18 @@ function install(core: RaftCore, role: Follower): void {
  */
 export function onProbeTimer(core: RaftCore, now: Millis): void {
   const role = core.role
-  if (role.kind !== 'unattached' || !core.asksAround || role.probing !== null || now < role.probeAt || core.stopping) return
+  if (role.kind !== 'unattached' || !core.probesForLeader || role.probing !== null || now < role.probeAt || core.stopping) return
   if (!core.writes.allDurable) return
   const silent = core.silentLeader
-  if (silent !== null && (silent.asking === null || !core.calls.has(silent.asking))) silent.asking = sendFetch(core, now, silent.id, 0)
+  if (silent !== null && (silent.probeCall === null || !core.calls.has(silent.probeCall)))
+    silent.probeCall = sendFetch(core, now, silent.id, 0)
   const voters = core.isVoter ? core.voters.others(core.local.id) : core.voters.voters
-  const willing = voters.filter((voter) => voter.id !== silent?.id)
-  const others = willing.filter((voter) => voter.id !== core.lastProbed)
-  if (willing.length === 0) {
-    role.probing = silent?.asking ?? null
+  const reachable = voters.filter((voter) => voter.id !== silent?.id)
+  const others = reachable.filter((voter) => voter.id !== core.lastProbed)
+  if (reachable.length === 0) {
+    role.probing = silent?.probeCall ?? null
     return
   }
-  core.lastProbed = core.pick(others.length > 0 ? others : willing).id
+  core.lastProbed = core.pick(others.length > 0 ? others : reachable).id
   role.probing = sendFetch(core, now, core.lastProbed, 0)
 }

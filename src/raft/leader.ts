@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import type { Ticket } from '../base/machine.ts'
 import { type Millis, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
-import type { FetchReply, FetchRequest, FetchSnapshotRequest, RaftError, ReplicaStanding } from './messages.ts'
+import type { FetchReply, FetchRequest, FetchSnapshotRequest, RaftError, ReplicaState } from './messages.ts'
 import { type Call, checkQuorumFactor, earliest, type Leader, type Progress, type Resigned } from './roles.ts'
 import type { ReplicaKey } from './voters.ts'
 
@@ -29,14 +29,14 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
     observers: new Map(),
     parked: [],
     established: false,
-    leavesAt: NEVER,
+    resignsAt: NEVER,
   }
   core.enter(role)
   core.log.append(core.epoch, offset + 1)
   const write = core.writes.append(offset + 1)
   core.emit({ kind: 'appendLeaderChange', write, epoch: core.epoch, offset, voters: core.voters.voters, granting })
   core.announceLeader()
-  tellVoters(core, now, role)
+  sendBeginQuorumEpoch(core, now, role)
 }
 
 export function propose(core: RaftCore, now: Millis, role: Leader, count: number): void {
@@ -46,13 +46,13 @@ export function propose(core: RaftCore, now: Millis, role: Leader, count: number
   core.log.append(core.epoch, endOffset)
   const write = core.writes.append(endOffset)
   core.emit({ kind: 'append', write, epoch: core.epoch, baseOffset, endOffset })
-  answerParked(core, now, role)
+  respondToParked(core, now, role)
 }
 
 // --- BeginQuorumEpoch ---
 
 /** Sends BeginQuorumEpoch repeatedly to each voter that is not fetching. */
-function tellVoters(core: RaftCore, now: Millis, role: Leader): void {
+function sendBeginQuorumEpoch(core: RaftCore, now: Millis, role: Leader): void {
   for (const voter of role.voters.values()) {
     if (voter.beginning !== null || now < voter.beginAt) continue
     voter.beginning = core.send(now, voter.replica.id, {
@@ -64,7 +64,7 @@ function tellVoters(core: RaftCore, now: Millis, role: Leader): void {
   }
 }
 
-export function onBeginAnswered(core: RaftCore, now: Millis, call: Call, succeeded: boolean): void {
+export function onBeginQuorumEpochResult(core: RaftCore, now: Millis, call: Call, succeeded: boolean): void {
   if (core.role.kind !== 'leader') return
   const voter = core.role.voters.get(call.to)
   if (voter?.beginning !== call.id) return
@@ -83,8 +83,8 @@ function leaderOnlyError(core: RaftCore, epoch: number): RaftError | null {
 }
 
 export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, request: FetchRequest): void {
-  const sane = request.fetchOffset >= 0 && request.lastFetchedEpoch >= 0 && request.epoch >= 0 && request.maxWaitMs >= 0
-  const error = sane ? leaderOnlyError(core, request.epoch) : 'INVALID_REQUEST'
+  const isValid = request.fetchOffset >= 0 && request.lastFetchedEpoch >= 0 && request.epoch >= 0 && request.maxWaitMs >= 0
+  const error = isValid ? leaderOnlyError(core, request.epoch) : 'INVALID_REQUEST'
   if (error !== null) return core.reply(ticket, core.noRecords(error))
   assert(core.role.kind === 'leader', 'only a leader gets past leaderOnlyError')
   const role = core.role
@@ -96,13 +96,13 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, request: Fe
   if (position.kind === 'snapshot') return core.reply(ticket, { ...fetchReply(core), snapshotId: position.id })
   if (progress !== null) onReached(core, now, role, progress, request.fetchOffset, fetchedBeforeAt)
   if (core.role !== role) return core.reply(ticket, core.noRecords('BROKER_NOT_AVAILABLE'))
-  answerOrPark(core, now, role, ticket, request)
+  respondOrPark(core, now, role, ticket, request)
 }
 
 function fetchReply(core: RaftCore): FetchReply {
   return {
     kind: 'fetch',
-    ...core.standing('NONE'),
+    ...core.replyHeader('NONE'),
     highWatermark: core.highWatermark,
     logStartOffset: core.log.startOffset,
     diverging: null,
@@ -137,17 +137,17 @@ function onReached(core: RaftCore, now: Millis, role: Leader, progress: Progress
   // Fetches may be reordered, but a replica's durable offset never decreases within an epoch.
   progress.endOffset = Math.max(progress.endOffset, offset)
   maybeCommit(core, now, role)
-  maybeLeave(core, now, role)
+  maybeResign(core, now, role)
 }
 
-function answerOrPark(core: RaftCore, now: Millis, role: Leader, ticket: Ticket, request: FetchRequest): void {
+function respondOrPark(core: RaftCore, now: Millis, role: Leader, ticket: Ticket, request: FetchRequest): void {
   const { fetchOffset, highWatermark } = request
   const waitMs = Math.min(request.maxWaitMs, maxWaitMs(core))
   const deadline = now + waitMs
   const parked = { ticket, replicaId: request.replica.id, fetchOffset, highWatermark, nearlyDueAt: deadline - waitMs / 4, deadline }
   const waits = request.maxWaitMs > 0 && role.parked.length < core.timing.parkedFetchesMax
-  if (waits && !hasNews(core, parked)) role.parked.push(parked)
-  else answer(core, ticket, fetchOffset)
+  if (waits && !hasUpdates(core, parked)) role.parked.push(parked)
+  else respondToFetch(core, ticket, fetchOffset)
 }
 
 /** Caps a fetch's wait well below the check-quorum timeout, because a longer wait would look like a dead follower. */
@@ -156,20 +156,20 @@ function maxWaitMs(core: RaftCore): Millis {
 }
 
 /** Whether there are new records, or a high watermark that the replica does not have yet (KIP-1166). */
-function hasNews(core: RaftCore, fetch: { readonly fetchOffset: Offset; readonly highWatermark: Offset }): boolean {
+function hasUpdates(core: RaftCore, fetch: { readonly fetchOffset: Offset; readonly highWatermark: Offset }): boolean {
   return fetch.fetchOffset < core.log.endOffset || fetch.highWatermark < core.highWatermark
 }
 
-function answer(core: RaftCore, ticket: Ticket, from: Offset): void {
+function respondToFetch(core: RaftCore, ticket: Ticket, from: Offset): void {
   const to = core.log.endOffset
   core.reply(ticket, { ...fetchReply(core), range: from < to ? { from, to } : null })
 }
 
-function answerParked(core: RaftCore, now: Millis, role: Leader): void {
-  const due = role.parked.filter((fetch) => now >= fetch.nearlyDueAt || hasNews(core, fetch))
+function respondToParked(core: RaftCore, now: Millis, role: Leader): void {
+  const due = role.parked.filter((fetch) => now >= fetch.nearlyDueAt || hasUpdates(core, fetch))
   if (due.length === 0) return
   role.parked = role.parked.filter((fetch) => !due.includes(fetch))
-  for (const fetch of due) answer(core, fetch.ticket, fetch.fetchOffset)
+  for (const fetch of due) respondToFetch(core, fetch.ticket, fetch.fetchOffset)
 }
 
 export function onFetchSnapshot(core: RaftCore, now: Millis, ticket: Ticket, request: FetchSnapshotRequest): void {
@@ -179,7 +179,7 @@ export function onFetchSnapshot(core: RaftCore, now: Millis, ticket: Ticket, req
     const progress = progressOf(core, now, core.role, request.replica)
     if (progress !== null) progress.lastFetchAt = now
   }
-  core.reply(ticket, { kind: 'fetchSnapshot', ...core.standing(error ?? 'NONE'), snapshotId, position })
+  core.reply(ticket, { kind: 'fetchSnapshot', ...core.replyHeader(error ?? 'NONE'), snapshotId, position })
 }
 
 // --- the high watermark ---
@@ -195,7 +195,7 @@ export function maybeCommit(core: RaftCore, now: Millis, role: Leader): void {
     role.established = true
     core.emit({ kind: 'leading', epoch: core.epoch })
   }
-  answerParked(core, now, role)
+  respondToParked(core, now, role)
 }
 
 function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
@@ -206,17 +206,17 @@ function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
 
 function checkQuorumAt(core: RaftCore, role: Leader): Millis {
   if (core.voters.majority === 1) return NEVER
-  const heardAt = core.voters.reachedByMajority((id) => (id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1)))
-  return heardAt + checkQuorumFactor * core.timing.fetchTimeoutMs
+  const majorityFetchAt = core.voters.reachedByMajority((id) => (id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1)))
+  return majorityFetchAt + checkQuorumFactor * core.timing.fetchTimeoutMs
 }
 
 export function leaderWakeAt(core: RaftCore, role: Leader): Millis {
   const begins = [...role.voters.values()].filter((voter) => voter.beginning === null).map((voter) => voter.beginAt)
-  return earliest(checkQuorumAt(core, role), role.leavesAt, ...begins, ...role.parked.map((fetch) => fetch.deadline))
+  return earliest(checkQuorumAt(core, role), role.resignsAt, ...begins, ...role.parked.map((fetch) => fetch.deadline))
 }
 
 export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
-  if (now >= checkQuorumAt(core, role) || now >= role.leavesAt) return becomeResigned(core, now)
+  if (now >= checkQuorumAt(core, role) || now >= role.resignsAt) return becomeResigned(core, now)
   for (const voter of role.voters.values()) {
     const knows = voter.lastFetchEnd >= 0 || voter.endOffset >= 0
     if (knows) voter.beginAt = Math.max(voter.beginAt, voter.lastFetchAt + core.timing.fetchTimeoutMs / 2)
@@ -224,8 +224,8 @@ export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
   for (const [key, observer] of role.observers) {
     if (now - observer.lastFetchAt > core.timing.observerSessionMs) role.observers.delete(key)
   }
-  tellVoters(core, now, role)
-  answerParked(core, now, role)
+  sendBeginQuorumEpoch(core, now, role)
+  respondToParked(core, now, role)
 }
 
 // --- resigning ---
@@ -234,24 +234,24 @@ export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
  * Starts a leadership transfer. A successor with a shorter log than another voter would lose its election, so the leader stops appending,
  * and prefers the first voter that catches up.
  */
-export function leave(core: RaftCore, now: Millis, role: Leader): void {
-  role.leavesAt = Math.min(role.leavesAt, now + core.timing.handOverMs)
-  maybeLeave(core, now, role)
+export function beginLeadershipTransfer(core: RaftCore, now: Millis, role: Leader): void {
+  role.resignsAt = Math.min(role.resignsAt, now + core.timing.leadershipTransferMs)
+  maybeResign(core, now, role)
 }
 
-function maybeLeave(core: RaftCore, now: Millis, role: Leader): void {
-  if (role.leavesAt === NEVER || core.role !== role) return
-  const someoneHasAll = [...role.voters.values()].some((voter) => voter.endOffset >= core.log.endOffset)
-  if (someoneHasAll || role.voters.size === 0) becomeResigned(core, now)
+function maybeResign(core: RaftCore, now: Millis, role: Leader): void {
+  if (role.resignsAt === NEVER || core.role !== role) return
+  const hasCaughtUpVoter = [...role.voters.values()].some((voter) => voter.endOffset >= core.log.endOffset)
+  if (hasCaughtUpVoter || role.voters.size === 0) becomeResigned(core, now)
 }
 
 /** Resigns after a failed check-quorum or on request. EndQuorumEpoch lists the voters as successors, longest log first. */
 export function becomeResigned(core: RaftCore, now: Millis): void {
   assert(core.role.kind === 'leader', 'only a leader resigns')
   const voters = [...core.role.voters.values()].sort((a, b) => b.endOffset - a.endOffset)
-  const untold = new Map(voters.map((voter) => [voter.replica.id, { tellAt: now, telling: null }]))
+  const unacknowledged = new Map(voters.map((voter) => [voter.replica.id, { sendAt: now, inFlight: null }]))
   core.leaderEnded = true
-  core.enter({ kind: 'resigned', deadline: core.electionRoundEnds(now), preferred: voters.map((voter) => voter.replica), untold })
+  core.enter({ kind: 'resigned', deadline: core.electionRoundEnds(now), preferred: voters.map((voter) => voter.replica), unacknowledged })
   core.announceLeader()
   onResignedTimer(core, now)
 }
@@ -259,11 +259,11 @@ export function becomeResigned(core: RaftCore, now: Millis): void {
 export function onResignedTimer(core: RaftCore, now: Millis): void {
   const role = core.role
   if (role.kind !== 'resigned') return
-  if (role.untold.size === 0 || now >= role.deadline) return leaveResigned(core, now, role)
-  for (const [id, telling] of role.untold) {
-    if (telling.telling !== null || now < telling.tellAt) continue
+  if (role.unacknowledged.size === 0 || now >= role.deadline) return leaveResigned(core, now, role)
+  for (const [id, inFlight] of role.unacknowledged) {
+    if (inFlight.inFlight !== null || now < inFlight.sendAt) continue
     const request = { kind: 'endQuorumEpoch' as const, epoch: core.epoch, leaderId: core.local.id, preferredCandidates: role.preferred }
-    telling.telling = core.send(now, id, request)
+    inFlight.inFlight = core.send(now, id, request)
   }
 }
 
@@ -274,19 +274,19 @@ function leaveResigned(core: RaftCore, now: Millis, role: Resigned): void {
 export function resignedWakeAt(role: Resigned): Millis {
   return earliest(
     role.deadline,
-    ...[...role.untold.values()].filter((telling) => telling.telling === null).map((telling) => telling.tellAt),
+    ...[...role.unacknowledged.values()].filter((inFlight) => inFlight.inFlight === null).map((inFlight) => inFlight.sendAt),
   )
 }
 
-export function onEndAnswered(core: RaftCore, now: Millis, call: Call, told: boolean): void {
+export function onEndQuorumEpochResult(core: RaftCore, now: Millis, call: Call, acknowledged: boolean): void {
   if (core.role.kind !== 'resigned') return
-  const telling = core.role.untold.get(call.to)
-  if (telling?.telling !== call.id) return
+  const inFlight = core.role.unacknowledged.get(call.to)
+  if (inFlight?.inFlight !== call.id) return
   // During shutdown there is no retry: an unreachable voter will notice that this node refuses connections.
-  if (told || core.stopping) core.role.untold.delete(call.to)
+  if (acknowledged || core.stopping) core.role.unacknowledged.delete(call.to)
   else {
-    telling.telling = null
-    telling.tellAt = now + core.timing.retryBackoffMs * 5
+    inFlight.inFlight = null
+    inFlight.sendAt = now + core.timing.retryBackoffMs * 5
   }
   onResignedTimer(core, now)
 }
@@ -296,8 +296,8 @@ export function finishShutdown(core: RaftCore): void {
   core.emit({ kind: 'shutdownComplete' })
 }
 
-export function standings(core: RaftCore, now: Millis, role: Leader): { voters: ReplicaStanding[]; observers: ReplicaStanding[] } {
-  const standing = (progress: Progress): ReplicaStanding => ({
+export function replicaStates(core: RaftCore, now: Millis, role: Leader): { voters: ReplicaState[]; observers: ReplicaState[] } {
+  const stateOf = (progress: Progress): ReplicaState => ({
     replica: progress.replica,
     logEndOffset: progress.endOffset,
     lastFetchAt: progress.lastFetchEnd < 0 ? -1 : progress.lastFetchAt,
@@ -306,7 +306,7 @@ export function standings(core: RaftCore, now: Millis, role: Leader): { voters: 
   const self = { replica: core.local, logEndOffset: core.log.endOffset, lastFetchAt: now, lastCaughtUpAt: now }
   const voters = core.voters.voters.map((voter) => {
     const progress = role.voters.get(voter.id)
-    return progress === undefined ? self : standing(progress)
+    return progress === undefined ? self : stateOf(progress)
   })
-  return { voters, observers: [...role.observers.values()].map(standing) }
+  return { voters, observers: [...role.observers.values()].map(stateOf) }
 }

@@ -93,11 +93,11 @@ export class LogShape {
   }
 
   /** Registers a snapshot that this node wrote. Returns the new log start, or null if it is unchanged. */
-  onSnapshot(made: OffsetAndEpoch): OffsetAndEpoch | null {
-    assert(made.offset <= this.end, 'a snapshot ends within the log')
+  onSnapshot(created: OffsetAndEpoch): OffsetAndEpoch | null {
+    assert(created.offset <= this.end, 'a snapshot ends within the log')
     const previous = this.snapshot
-    if (previous !== null && previous.offset >= made.offset) return null
-    this.snapshot = made
+    if (previous !== null && previous.offset >= created.offset) return null
+    this.snapshot = created
     if (previous === null || previous.offset <= this.base.offset) return null
     this.advanceStart(previous)
     return previous

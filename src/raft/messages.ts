@@ -72,26 +72,26 @@ export interface FetchSnapshotRequest {
 export type RaftRequest = VoteRequest | BeginQuorumEpochRequest | EndQuorumEpochRequest | FetchRequest | FetchSnapshotRequest
 
 /** The fields of every response: an error code, the responder's epoch, and the leader if known. */
-export interface Standing {
+export interface ReplyHeader {
   readonly error: RaftError
   readonly epoch: Epoch
   readonly leaderId: NodeId
 }
 
-export interface VoteReply extends Standing {
+export interface VoteReply extends ReplyHeader {
   readonly kind: 'vote'
   readonly granted: boolean
 }
 
-export interface BeginQuorumEpochReply extends Standing {
+export interface BeginQuorumEpochReply extends ReplyHeader {
   readonly kind: 'beginQuorumEpoch'
 }
 
-export interface EndQuorumEpochReply extends Standing {
+export interface EndQuorumEpochReply extends ReplyHeader {
   readonly kind: 'endQuorumEpoch'
 }
 
-export interface FetchReply extends Standing {
+export interface FetchReply extends ReplyHeader {
   readonly kind: 'fetch'
   /** -1 when this node is not the leader. */
   readonly highWatermark: Offset
@@ -102,7 +102,7 @@ export interface FetchReply extends Standing {
   readonly range: { readonly from: Offset; readonly to: Offset } | null
 }
 
-export interface FetchSnapshotReply extends Standing {
+export interface FetchSnapshotReply extends ReplyHeader {
   readonly kind: 'fetchSnapshot'
   readonly snapshotId: OffsetAndEpoch
   /**
@@ -121,7 +121,7 @@ export interface BatchSpan {
   readonly endOffset: Offset
 }
 
-export interface FetchResponse extends Standing {
+export interface FetchResponse extends ReplyHeader {
   readonly kind: 'fetch'
   readonly highWatermark: Offset
   readonly diverging: OffsetAndEpoch | null
@@ -129,7 +129,7 @@ export interface FetchResponse extends Standing {
   readonly batches: readonly BatchSpan[]
 }
 
-export interface FetchSnapshotResponse extends Standing {
+export interface FetchSnapshotResponse extends ReplyHeader {
   readonly kind: 'fetchSnapshot'
   readonly snapshotId: OffsetAndEpoch
   /** The size of the whole snapshot in bytes. */
@@ -222,7 +222,7 @@ export type RaftEffect =
   | { readonly kind: 'shutdownComplete' }
 
 /** One replica's state for DescribeQuorum. Times are on the machine's clock; -1 when unknown. */
-export interface ReplicaStanding {
+export interface ReplicaState {
   readonly replica: ReplicaKey
   readonly logEndOffset: Offset
   readonly lastFetchAt: Millis

@@ -12,10 +12,10 @@ import { Writes } from './writes.ts'
 const key = (id: number) => ({ id, directoryId: NO_UUID })
 
 /** One Raft machine with a manual clock. Collects the effects until the test takes them. */
-class Bench {
+class Fixture {
   now = 1_000
   readonly raft: Raft
-  private said: RaftEffect[] = []
+  private emitted: RaftEffect[] = []
   private lastWrite = 0
   private ticket = 0
 
@@ -58,27 +58,27 @@ class Bench {
 
   private take(effects: readonly RaftEffect[]): void {
     for (const effect of effects) if ('write' in effect) this.lastWrite = effect.write
-    this.said.push(...effects)
+    this.emitted.push(...effects)
   }
 
   persist(): void {
     this.step({ kind: 'persisted', write: this.lastWrite })
   }
 
-  heard<K extends RaftEffect['kind']>(kind: K): Extract<RaftEffect, { kind: K }>[] {
-    const matches = this.said.filter((effect): effect is Extract<RaftEffect, { kind: K }> => effect.kind === kind)
-    this.said = this.said.filter((effect) => effect.kind !== kind)
+  takeEffects<K extends RaftEffect['kind']>(kind: K): Extract<RaftEffect, { kind: K }>[] {
+    const matches = this.emitted.filter((effect): effect is Extract<RaftEffect, { kind: K }> => effect.kind === kind)
+    this.emitted = this.emitted.filter((effect) => effect.kind !== kind)
     return matches
   }
 
-  ask(request: FetchRequest | VoteRequest | Extract<RaftInput, { kind: 'request' }>['request']): RaftReply | null {
+  request(request: FetchRequest | VoteRequest | Extract<RaftInput, { kind: 'request' }>['request']): RaftReply | null {
     this.ticket += 1
     this.step({ kind: 'request', ticket: this.ticket, request })
     return this.replyTo(this.ticket)
   }
 
   replyTo(ticket: number): RaftReply | null {
-    const found = this.said.find((effect) => effect.kind === 'reply' && effect.ticket === ticket)
+    const found = this.emitted.find((effect) => effect.kind === 'reply' && effect.ticket === ticket)
     return found?.kind === 'reply' ? found.reply : null
   }
 
@@ -87,24 +87,24 @@ class Bench {
   }
 
   /** Responds to the latest request of this kind that was sent to node `to`. */
-  answer(to: number, kind: RaftResponse['kind'], response: Partial<RaftResponse>): void {
-    const sent = this.said.filter((effect) => effect.kind === 'send' && effect.to === to && effect.request.kind === kind).at(-1)
+  respond(to: number, kind: RaftResponse['kind'], response: Partial<RaftResponse>): void {
+    const sent = this.emitted.filter((effect) => effect.kind === 'send' && effect.to === to && effect.request.kind === kind).at(-1)
     assert.ok(sent?.kind === 'send', `${kind} was sent to ${to}`)
-    const bare = { kind, error: 'NONE', epoch: this.raft.epoch, leaderId: this.raft.leaderId, granted: false, highWatermark: -1 }
-    const full = { ...bare, diverging: null, snapshotId: null, batches: [], ...response } as unknown as RaftResponse
+    const defaults = { kind, error: 'NONE', epoch: this.raft.epoch, leaderId: this.raft.leaderId, granted: false, highWatermark: -1 }
+    const full = { ...defaults, diverging: null, snapshotId: null, batches: [], ...response } as unknown as RaftResponse
     this.step({ kind: 'response', call: sent.call, response: full })
   }
 
   elect(): void {
     while (this.raft.role !== 'prospective') this.wake(Infinity)
-    this.answer(2, 'vote', { granted: true })
+    this.respond(2, 'vote', { granted: true })
     this.persist()
-    this.answer(2, 'vote', { granted: true })
+    this.respond(2, 'vote', { granted: true })
     assert.equal(this.raft.role, 'leader')
   }
 
   follow(leaderId: number, epoch: number): void {
-    this.ask({ kind: 'beginQuorumEpoch', epoch, leaderId, voter: key(1) })
+    this.request({ kind: 'beginQuorumEpoch', epoch, leaderId, voter: key(1) })
     this.persist()
     assert.equal(this.raft.role, 'follower')
   }
@@ -130,18 +130,18 @@ const longLog: LogOutline = {
 }
 
 test('a vote is sent only once it is durable', () => {
-  const bench = new Bench()
-  assert.equal(bench.ask(voteRequest()), null)
-  bench.persist()
-  const reply = bench.replyTo(bench.lastTicket)
+  const fixture = new Fixture()
+  assert.equal(fixture.request(voteRequest()), null)
+  fixture.persist()
+  const reply = fixture.replyTo(fixture.lastTicket)
   assert.ok(reply?.kind === 'vote' && reply.granted && reply.epoch === 1)
 })
 
 test('one vote per epoch, also after a restart', () => {
-  const bench = new Bench({ state: { epoch: 3, leaderId: -1, voted: key(2) } })
-  const other = bench.ask(voteRequest({ epoch: 3, candidate: key(3) }))
+  const fixture = new Fixture({ state: { epoch: 3, leaderId: -1, voted: key(2) } })
+  const other = fixture.request(voteRequest({ epoch: 3, candidate: key(3) }))
   assert.ok(other?.kind === 'vote' && !other.granted)
-  const same = bench.ask(voteRequest({ epoch: 3, candidate: key(2) }))
+  const same = fixture.request(voteRequest({ epoch: 3, candidate: key(2) }))
   assert.ok(same?.kind === 'vote' && same.granted)
 })
 
@@ -151,120 +151,120 @@ test('a candidate with a shorter log, an older last epoch, or an id outside the 
     { lastEpoch: 1, lastOffset: 99 },
     { lastEpoch: 3, lastOffset: 10, candidate: key(8) },
   ]) {
-    const bench = new Bench({ log: longLog, state: { epoch: 2, leaderId: -1, voted: null } })
-    bench.ask(voteRequest({ epoch: 3, ...candidate }))
-    bench.persist()
-    const reply = bench.replyTo(bench.lastTicket)
+    const fixture = new Fixture({ log: longLog, state: { epoch: 2, leaderId: -1, voted: null } })
+    fixture.request(voteRequest({ epoch: 3, ...candidate }))
+    fixture.persist()
+    const reply = fixture.replyTo(fixture.lastTicket)
     assert.ok(reply?.kind === 'vote' && !reply.granted, JSON.stringify(candidate))
   }
 })
 
 test('requests for another voter or with an invalid epoch, leader or offset get the matching error', () => {
-  const bench = new Bench({ state: { epoch: 5, leaderId: -1, voted: null } })
-  assert.equal(bench.ask(voteRequest({ epoch: 6, voter: key(3) }))?.error, 'INVALID_VOTER_KEY')
-  assert.equal(bench.ask(voteRequest({ epoch: 4 }))?.error, 'FENCED_LEADER_EPOCH')
-  assert.equal(bench.ask({ kind: 'beginQuorumEpoch', epoch: 5, leaderId: 9, voter: key(1) })?.error, 'INVALID_REQUEST')
-  assert.equal(bench.ask(fetchRequest({ epoch: 4 }))?.error, 'FENCED_LEADER_EPOCH')
-  assert.equal(bench.ask(fetchRequest({ epoch: 6 }))?.error, 'UNKNOWN_LEADER_EPOCH')
-  assert.equal(bench.ask(fetchRequest({ epoch: 5 }))?.error, 'NOT_LEADER_OR_FOLLOWER')
-  assert.equal(bench.ask(fetchRequest({ epoch: 5, fetchOffset: -1 }))?.error, 'INVALID_REQUEST')
-  assert.equal(bench.raft.epoch, 5)
+  const fixture = new Fixture({ state: { epoch: 5, leaderId: -1, voted: null } })
+  assert.equal(fixture.request(voteRequest({ epoch: 6, voter: key(3) }))?.error, 'INVALID_VOTER_KEY')
+  assert.equal(fixture.request(voteRequest({ epoch: 4 }))?.error, 'FENCED_LEADER_EPOCH')
+  assert.equal(fixture.request({ kind: 'beginQuorumEpoch', epoch: 5, leaderId: 9, voter: key(1) })?.error, 'INVALID_REQUEST')
+  assert.equal(fixture.request(fetchRequest({ epoch: 4 }))?.error, 'FENCED_LEADER_EPOCH')
+  assert.equal(fixture.request(fetchRequest({ epoch: 6 }))?.error, 'UNKNOWN_LEADER_EPOCH')
+  assert.equal(fixture.request(fetchRequest({ epoch: 5 }))?.error, 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(fixture.request(fetchRequest({ epoch: 5, fetchOffset: -1 }))?.error, 'INVALID_REQUEST')
+  assert.equal(fixture.raft.epoch, 5)
 })
 
 test('a single voter becomes leader when its vote is durable, and commits when its record is durable', () => {
-  const bench = new Bench({ voterCount: 1 })
-  assert.equal(bench.raft.role, 'candidate')
-  assert.equal(bench.heard('appendLeaderChange').length, 0)
-  bench.persist()
-  assert.equal(bench.raft.role, 'leader')
-  assert.equal(bench.raft.highWatermark, 0)
-  assert.equal(bench.heard('leading').length, 0)
-  bench.persist()
-  assert.equal(bench.raft.highWatermark, 1)
-  assert.equal(bench.heard('leading').length, 1)
+  const fixture = new Fixture({ voterCount: 1 })
+  assert.equal(fixture.raft.role, 'candidate')
+  assert.equal(fixture.takeEffects('appendLeaderChange').length, 0)
+  fixture.persist()
+  assert.equal(fixture.raft.role, 'leader')
+  assert.equal(fixture.raft.highWatermark, 0)
+  assert.equal(fixture.takeEffects('leading').length, 0)
+  fixture.persist()
+  assert.equal(fixture.raft.highWatermark, 1)
+  assert.equal(fixture.takeEffects('leading').length, 1)
 })
 
 test('records of earlier epochs commit only together with a record of the current epoch (Raft §5.4.2, figure 8)', () => {
-  const bench = new Bench({ log: longLog, state: { epoch: 3, leaderId: -1, voted: null } })
-  bench.elect()
-  bench.persist()
-  bench.ask(fetchRequest({ epoch: 4, fetchOffset: 10, lastFetchedEpoch: 2 }))
-  assert.equal(bench.raft.highWatermark, 0)
-  bench.ask(fetchRequest({ epoch: 4, fetchOffset: 11, lastFetchedEpoch: 4 }))
-  assert.equal(bench.raft.highWatermark, 11)
+  const fixture = new Fixture({ log: longLog, state: { epoch: 3, leaderId: -1, voted: null } })
+  fixture.elect()
+  fixture.persist()
+  fixture.request(fetchRequest({ epoch: 4, fetchOffset: 10, lastFetchedEpoch: 2 }))
+  assert.equal(fixture.raft.highWatermark, 0)
+  fixture.request(fetchRequest({ epoch: 4, fetchOffset: 11, lastFetchedEpoch: 4 }))
+  assert.equal(fixture.raft.highWatermark, 11)
 })
 
 test('a leader counts only its durable records towards the high watermark', () => {
-  const bench = new Bench({ voterCount: 3 })
-  bench.elect()
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
-  assert.equal(bench.raft.highWatermark, 0)
-  bench.persist()
-  assert.equal(bench.raft.highWatermark, 1)
+  const fixture = new Fixture({ voterCount: 3 })
+  fixture.elect()
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
+  assert.equal(fixture.raft.highWatermark, 0)
+  fixture.persist()
+  assert.equal(fixture.raft.highWatermark, 1)
 })
 
 test('two followers commit records that are not yet durable on the leader', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3) }))
-  assert.equal(bench.raft.highWatermark, 1)
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 }))
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3) }))
+  assert.equal(fixture.raft.highWatermark, 1)
 })
 
 test('a fetch waits for a new record or a new high watermark (KIP-1166)', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.persist()
-  assert.equal(bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3), highWatermark: 0 }))?.kind, 'fetch')
-  assert.equal(bench.raft.highWatermark, 1)
-  const idle = bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3), highWatermark: 1 }))
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.persist()
+  assert.equal(fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3), highWatermark: 0 }))?.kind, 'fetch')
+  assert.equal(fixture.raft.highWatermark, 1)
+  const idle = fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, replica: key(3), highWatermark: 1 }))
   assert.equal(idle, null)
-  const waiting = bench.lastTicket
-  bench.step({ kind: 'propose', epoch: 1, count: 3 })
-  const reply = bench.replyTo(waiting)
+  const waiting = fixture.lastTicket
+  fixture.step({ kind: 'propose', epoch: 1, count: 3 })
+  const reply = fixture.replyTo(waiting)
   assert.ok(reply?.kind === 'fetch')
   assert.deepEqual(reply.range, { from: 1, to: 4 })
-  assert.equal(bench.ask(fetchRequest({ fetchOffset: 4, lastFetchedEpoch: 1, highWatermark: 1, maxWaitMs: 100 })), null)
-  bench.pass(100)
-  const empty = bench.replyTo(bench.lastTicket)
+  assert.equal(fixture.request(fetchRequest({ fetchOffset: 4, lastFetchedEpoch: 1, highWatermark: 1, maxWaitMs: 100 })), null)
+  fixture.pass(100)
+  const empty = fixture.replyTo(fixture.lastTicket)
   assert.ok(empty?.kind === 'fetch' && empty.range === null && empty.error === 'NONE')
 })
 
 test('a deposed leader responds to parked fetches only once the new epoch is durable', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.persist()
-  assert.equal(bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 })), null)
-  const waiting = bench.lastTicket
-  bench.ask(voteRequest({ epoch: 2, candidate: key(3) }))
-  assert.equal(bench.replyTo(waiting), null)
-  bench.persist()
-  assert.equal(bench.replyTo(waiting)?.epoch, 2)
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.persist()
+  assert.equal(fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1 })), null)
+  const waiting = fixture.lastTicket
+  fixture.request(voteRequest({ epoch: 2, candidate: key(3) }))
+  assert.equal(fixture.replyTo(waiting), null)
+  fixture.persist()
+  assert.equal(fixture.replyTo(waiting)?.epoch, 2)
 })
 
 test('a pre-vote changes no state, and a follower grants it only after losing contact with its leader', () => {
-  const bench = new Bench()
-  bench.follow(2, 1)
-  const ask = () => bench.ask(voteRequest({ preVote: true, candidate: key(3) }))
-  const whileHeard = ask()
-  assert.ok(whileHeard?.kind === 'vote' && !whileHeard.granted && whileHeard.leaderId === 2)
-  bench.step({ kind: 'peerRefused', id: 3 })
-  const otherRefused = ask()
+  const fixture = new Fixture()
+  fixture.follow(2, 1)
+  const request = () => fixture.request(voteRequest({ preVote: true, candidate: key(3) }))
+  const whileInContact = request()
+  assert.ok(whileInContact?.kind === 'vote' && !whileInContact.granted && whileInContact.leaderId === 2)
+  fixture.step({ kind: 'peerRefused', id: 3 })
+  const otherRefused = request()
   assert.ok(otherRefused?.kind === 'vote' && !otherRefused.granted)
-  bench.step({ kind: 'peerRefused', id: 2 })
-  const refused = ask()
+  fixture.step({ kind: 'peerRefused', id: 2 })
+  const refused = request()
   assert.ok(refused?.kind === 'vote' && refused.granted)
-  assert.equal(bench.raft.describe(), 'follower epoch 1 leader 2 vote none hw 0 log [0,0) last epoch 0 durable 0')
+  assert.equal(fixture.raft.describe(), 'follower epoch 1 leader 2 vote none hw 0 log [0,0) last epoch 0 durable 0')
 })
 
 test('a follower starts an election 20 to 100 ms after its leader refuses a connection, otherwise after the fetch timeout', () => {
-  const refused = new Bench()
+  const refused = new Fixture()
   refused.follow(2, 1)
   refused.step({ kind: 'peerRefused', id: 2 })
   const from = refused.now
   while (refused.raft.role === 'follower') refused.wake(Infinity)
   assert.ok(refused.now - from >= 20 && refused.now - from <= 100, `${refused.now - from} ms`)
-  const silent = new Bench()
+  const silent = new Fixture()
   silent.follow(2, 1)
   const start = silent.now
   while (silent.raft.role === 'follower') silent.wake(Infinity)
@@ -273,69 +273,69 @@ test('a follower starts an election 20 to 100 ms after its leader refuses a conn
 })
 
 test('a prospective returns to following when its leader responds', () => {
-  const bench = new Bench()
-  bench.follow(2, 1)
-  while (bench.raft.role === 'follower') bench.wake(Infinity)
-  bench.answer(2, 'vote', { leaderId: 2 })
-  assert.equal(bench.raft.role, 'follower')
-  assert.equal(bench.raft.leaderId, 2)
+  const fixture = new Fixture()
+  fixture.follow(2, 1)
+  while (fixture.raft.role === 'follower') fixture.wake(Infinity)
+  fixture.respond(2, 'vote', { leaderId: 2 })
+  assert.equal(fixture.raft.role, 'follower')
+  assert.equal(fixture.raft.leaderId, 2)
 })
 
 test('a follower truncates at the diverging epoch, and fetches again only when its writes are durable', () => {
-  const bench = new Bench({ log: longLog, state: { epoch: 2, leaderId: -1, voted: null } })
-  bench.follow(2, 3)
-  bench.pass(0)
-  bench.answer(2, 'fetch', { diverging: { offset: 8, epoch: 2 } })
+  const fixture = new Fixture({ log: longLog, state: { epoch: 2, leaderId: -1, voted: null } })
+  fixture.follow(2, 3)
+  fixture.pass(0)
+  fixture.respond(2, 'fetch', { diverging: { offset: 8, epoch: 2 } })
   assert.deepEqual(
-    bench.heard('truncate').map((effect) => effect.endOffset),
+    fixture.takeEffects('truncate').map((effect) => effect.endOffset),
     [8],
   )
-  assert.equal(bench.heard('send').filter((effect) => effect.request.kind === 'fetch').length, 1)
-  bench.pass(5)
-  assert.equal(bench.heard('send').length, 0)
-  bench.persist()
-  bench.pass(0)
-  const again = bench.raft.outline()
+  assert.equal(fixture.takeEffects('send').filter((effect) => effect.request.kind === 'fetch').length, 1)
+  fixture.pass(5)
+  assert.equal(fixture.takeEffects('send').length, 0)
+  fixture.persist()
+  fixture.pass(0)
+  const again = fixture.raft.outline()
   assert.equal(again.endOffset, 8)
-  bench.answer(2, 'fetch', { batches: [{ epoch: 3, baseOffset: 8, endOffset: 12 }], highWatermark: 20 })
-  assert.equal(bench.raft.highWatermark, 12)
-  assert.equal(bench.heard('send').filter((effect) => effect.request.kind === 'fetch').length, 1)
-  bench.persist()
-  const next = bench.heard('send').at(-1)
+  fixture.respond(2, 'fetch', { batches: [{ epoch: 3, baseOffset: 8, endOffset: 12 }], highWatermark: 20 })
+  assert.equal(fixture.raft.highWatermark, 12)
+  assert.equal(fixture.takeEffects('send').filter((effect) => effect.request.kind === 'fetch').length, 1)
+  fixture.persist()
+  const next = fixture.takeEffects('send').at(-1)
   assert.ok(next?.request.kind === 'fetch' && next.request.fetchOffset === 12 && next.request.lastFetchedEpoch === 3)
 })
 
 test('a follower ignores batches that leave a gap or belong to a later epoch', () => {
-  const bench = new Bench()
-  bench.follow(2, 3)
-  bench.pass(0)
-  bench.answer(2, 'fetch', { batches: [{ epoch: 3, baseOffset: 5, endOffset: 6 }] })
-  assert.equal(bench.raft.logEndOffset, 0)
-  bench.pass(30)
+  const fixture = new Fixture()
+  fixture.follow(2, 3)
+  fixture.pass(0)
+  fixture.respond(2, 'fetch', { batches: [{ epoch: 3, baseOffset: 5, endOffset: 6 }] })
+  assert.equal(fixture.raft.logEndOffset, 0)
+  fixture.pass(30)
   const later = [
     { epoch: 2, baseOffset: 0, endOffset: 2 },
     { epoch: 4, baseOffset: 2, endOffset: 3 },
   ]
-  bench.answer(2, 'fetch', { batches: later })
-  assert.equal(bench.raft.logEndOffset, 2)
+  fixture.respond(2, 'fetch', { batches: later })
+  assert.equal(fixture.raft.logEndOffset, 2)
 })
 
 test('a snapshot is fetched in chunks and replaces the log, and fetching resumes at its end offset', () => {
-  const bench = new Bench()
-  bench.follow(2, 3)
-  bench.pass(0)
+  const fixture = new Fixture()
+  fixture.follow(2, 3)
+  fixture.pass(0)
   const snapshotId = { offset: 40, epoch: 2 }
-  bench.answer(2, 'fetch', { snapshotId })
-  bench.answer(2, 'fetchSnapshot', { snapshotId, size: 10, position: 0, length: 6 })
-  bench.answer(2, 'fetchSnapshot', { snapshotId, size: 10, position: 6, length: 4 })
+  fixture.respond(2, 'fetch', { snapshotId })
+  fixture.respond(2, 'fetchSnapshot', { snapshotId, size: 10, position: 0, length: 6 })
+  fixture.respond(2, 'fetchSnapshot', { snapshotId, size: 10, position: 6, length: 4 })
   assert.deepEqual(
-    bench.heard('snapshotChunk').map((effect) => effect.position),
+    fixture.takeEffects('snapshotChunk').map((effect) => effect.position),
     [0, 6],
   )
-  assert.equal(bench.heard('installSnapshot').length, 1)
-  assert.equal(bench.raft.highWatermark, 40)
-  bench.persist()
-  const next = bench.heard('send').at(-1)
+  assert.equal(fixture.takeEffects('installSnapshot').length, 1)
+  assert.equal(fixture.raft.highWatermark, 40)
+  fixture.persist()
+  const next = fixture.takeEffects('send').at(-1)
   assert.ok(next?.request.kind === 'fetch' && next.request.fetchOffset === 40 && next.request.lastFetchedEpoch === 2)
 })
 
@@ -346,13 +346,13 @@ test('after EndQuorumEpoch the first successor becomes a candidate immediately, 
     leaderId: 2,
     preferredCandidates: candidates.map(key),
   })
-  const first = new Bench()
+  const first = new Fixture()
   first.follow(2, 1)
-  first.ask(end([1, 3]))
+  first.request(end([1, 3]))
   assert.equal(first.raft.role, 'candidate')
-  const second = new Bench()
+  const second = new Fixture()
   second.follow(2, 1)
-  second.ask(end([3, 1]))
+  second.request(end([3, 1]))
   assert.equal(second.raft.role, 'unattached')
   const from = second.now
   while (second.raft.role === 'unattached') second.wake(Infinity)
@@ -361,77 +361,77 @@ test('after EndQuorumEpoch the first successor becomes a candidate immediately, 
 })
 
 test('a leader without fetches from a majority resigns after 1.5 fetch timeouts and sends EndQuorumEpoch', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.persist()
-  bench.pass(500)
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, maxWaitMs: 0 }))
-  assert.equal(bench.heard('leading').length, 1)
-  bench.pass(1499)
-  assert.equal(bench.raft.role, 'leader')
-  bench.pass(2)
-  assert.equal(bench.raft.role, 'resigned')
-  assert.deepEqual(bench.heard('resigned'), [{ kind: 'resigned', epoch: 1 }])
-  const told = bench.heard('send').filter((effect) => effect.request.kind === 'endQuorumEpoch')
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.persist()
+  fixture.pass(500)
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, maxWaitMs: 0 }))
+  assert.equal(fixture.takeEffects('leading').length, 1)
+  fixture.pass(1499)
+  assert.equal(fixture.raft.role, 'leader')
+  fixture.pass(2)
+  assert.equal(fixture.raft.role, 'resigned')
+  assert.deepEqual(fixture.takeEffects('resigned'), [{ kind: 'resigned', epoch: 1 }])
+  const sent = fixture.takeEffects('send').filter((effect) => effect.request.kind === 'endQuorumEpoch')
   assert.deepEqual(
-    told.map((effect) => effect.to),
+    sent.map((effect) => effect.to),
     [2, 3],
   )
 })
 
 test('a leader that shuts down stops appending, waits for a voter to catch up, and names it as the first successor', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.persist()
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, maxWaitMs: 0 }))
-  bench.step({ kind: 'propose', epoch: 1, count: 1 })
-  bench.step({ kind: 'shutdown' })
-  assert.equal(bench.raft.leaderEpoch(), null)
-  assert.equal(bench.raft.role, 'leader')
-  const last = bench.ask(fetchRequest({ fetchOffset: 2, lastFetchedEpoch: 1, replica: key(3) }))
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.persist()
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, maxWaitMs: 0 }))
+  fixture.step({ kind: 'propose', epoch: 1, count: 1 })
+  fixture.step({ kind: 'shutdown' })
+  assert.equal(fixture.raft.leaderEpoch(), null)
+  assert.equal(fixture.raft.role, 'leader')
+  const last = fixture.request(fetchRequest({ fetchOffset: 2, lastFetchedEpoch: 1, replica: key(3) }))
   assert.equal(last?.error, 'BROKER_NOT_AVAILABLE')
-  const told = bench.heard('send').filter((effect) => effect.request.kind === 'endQuorumEpoch')
+  const sent = fixture.takeEffects('send').filter((effect) => effect.request.kind === 'endQuorumEpoch')
   assert.deepEqual(
-    told.map(({ request }) => request.kind === 'endQuorumEpoch' && request.preferredCandidates.map((it) => it.id)),
+    sent.map(({ request }) => request.kind === 'endQuorumEpoch' && request.preferredCandidates.map((it) => it.id)),
     [
       [3, 2],
       [3, 2],
     ],
   )
-  const nobody = new Bench()
-  nobody.elect()
-  nobody.step({ kind: 'shutdown' })
-  nobody.pass(101)
-  assert.equal(nobody.raft.role, 'resigned')
+  const noneCaughtUp = new Fixture()
+  noneCaughtUp.elect()
+  noneCaughtUp.step({ kind: 'shutdown' })
+  noneCaughtUp.pass(101)
+  assert.equal(noneCaughtUp.raft.role, 'resigned')
 })
 
 test('a leader that sees a higher epoch steps down and responds to its parked fetches', () => {
-  const bench = new Bench()
-  bench.elect()
-  bench.persist()
-  bench.ask(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, highWatermark: 1 }))
-  const waiting = bench.lastTicket
-  bench.ask({ kind: 'beginQuorumEpoch', epoch: 2, leaderId: 3, voter: key(1) })
-  bench.persist()
-  assert.equal(bench.replyTo(waiting)?.error, 'NOT_LEADER_OR_FOLLOWER')
-  assert.equal(bench.raft.leaderEpoch(), null)
-  assert.equal(bench.raft.leaderId, 3)
+  const fixture = new Fixture()
+  fixture.elect()
+  fixture.persist()
+  fixture.request(fetchRequest({ fetchOffset: 1, lastFetchedEpoch: 1, highWatermark: 1 }))
+  const waiting = fixture.lastTicket
+  fixture.request({ kind: 'beginQuorumEpoch', epoch: 2, leaderId: 3, voter: key(1) })
+  fixture.persist()
+  assert.equal(fixture.replyTo(waiting)?.error, 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(fixture.raft.leaderEpoch(), null)
+  assert.equal(fixture.raft.leaderId, 3)
 })
 
 test('a new snapshot deletes the log before the previous snapshot, and a fetch below the log start gets the new one', () => {
-  const bench = new Bench({ voterCount: 1 })
-  bench.persist()
-  bench.step({ kind: 'propose', epoch: 1, count: 20 })
-  bench.persist()
-  bench.persist()
-  bench.step({ kind: 'snapshotCreated', snapshotId: { offset: 5, epoch: 1 } })
-  assert.equal(bench.heard('deletePrefix').length, 0)
-  bench.step({ kind: 'snapshotCreated', snapshotId: { offset: 15, epoch: 1 } })
+  const fixture = new Fixture({ voterCount: 1 })
+  fixture.persist()
+  fixture.step({ kind: 'propose', epoch: 1, count: 20 })
+  fixture.persist()
+  fixture.persist()
+  fixture.step({ kind: 'snapshotCreated', snapshotId: { offset: 5, epoch: 1 } })
+  assert.equal(fixture.takeEffects('deletePrefix').length, 0)
+  fixture.step({ kind: 'snapshotCreated', snapshotId: { offset: 15, epoch: 1 } })
   assert.deepEqual(
-    bench.heard('deletePrefix').map((effect) => effect.start.offset),
+    fixture.takeEffects('deletePrefix').map((effect) => effect.start.offset),
     [5],
   )
-  const reply = bench.ask(fetchRequest({ replica: key(-1), fetchOffset: 3, lastFetchedEpoch: 1 }))
+  const reply = fixture.request(fetchRequest({ replica: key(-1), fetchOffset: 3, lastFetchedEpoch: 1 }))
   assert.ok(reply?.kind === 'fetch')
   assert.deepEqual(reply.snapshotId, { offset: 15, epoch: 1 })
 })
@@ -482,47 +482,47 @@ test('a fetch position is validated against the epochs of the log', () => {
 
 test('an observer that timed out on its leader probes it again immediately, even if another voter is down', () => {
   for (let seed = 1; seed <= 20; seed += 1) {
-    const bench = new Bench({ local: key(-1), observer: true, random: new Prng(seed) })
-    observe(bench, 2)
-    while (bench.raft.role === 'follower') bench.wake(Infinity)
+    const fixture = new Fixture({ local: key(-1), observer: true, random: new Prng(seed) })
+    observe(fixture, 2)
+    while (fixture.raft.role === 'follower') fixture.wake(Infinity)
     // Voter 3 is down. Voter 1 keeps naming the leader, but only the leader's own response counts.
-    const silentAt = bench.now
-    while (bench.raft.role === 'unattached' && bench.wake(silentAt + 10_000)) {
-      for (const { call, to } of bench.heard('send'))
+    const silentAt = fixture.now
+    while (fixture.raft.role === 'unattached' && fixture.wake(silentAt + 10_000)) {
+      for (const { call, to } of fixture.takeEffects('send'))
         if (to !== 3)
-          bench.step({ kind: 'response', call, response: fetched({ leaderId: 2, error: to === 2 ? 'NONE' : 'NOT_LEADER_OR_FOLLOWER' }) })
+          fixture.step({ kind: 'response', call, response: fetched({ leaderId: 2, error: to === 2 ? 'NONE' : 'NOT_LEADER_OR_FOLLOWER' }) })
     }
-    assert.equal(bench.raft.role, 'follower')
-    assert.ok(bench.now - silentAt <= defaultTiming.retryBackoffMs * 2, `seed ${seed}: found again after ${bench.now - silentAt} ms`)
+    assert.equal(fixture.raft.role, 'follower')
+    assert.ok(fixture.now - silentAt <= defaultTiming.retryBackoffMs * 2, `seed ${seed}: found again after ${fixture.now - silentAt} ms`)
   }
 })
 
 test('an observer whose leader is down learns the next leader as soon as a voter names it', () => {
-  const bench = new Bench({ local: key(-1), observer: true })
-  observe(bench, 2)
-  while (bench.raft.role === 'follower') bench.wake(Infinity)
-  const electedAt = bench.now + 900
-  while (bench.raft.epoch === 1 && bench.wake(electedAt + 10_000)) {
-    const news = bench.now >= electedAt ? { epoch: 2, leaderId: 3 } : { leaderId: 2 }
-    for (const { call, to } of bench.heard('send'))
-      if (to !== 2) bench.step({ kind: 'response', call, response: fetched({ ...news, error: 'NOT_LEADER_OR_FOLLOWER' }) })
+  const fixture = new Fixture({ local: key(-1), observer: true })
+  observe(fixture, 2)
+  while (fixture.raft.role === 'follower') fixture.wake(Infinity)
+  const electedAt = fixture.now + 900
+  while (fixture.raft.epoch === 1 && fixture.wake(electedAt + 10_000)) {
+    const leaderInfo = fixture.now >= electedAt ? { epoch: 2, leaderId: 3 } : { leaderId: 2 }
+    for (const { call, to } of fixture.takeEffects('send'))
+      if (to !== 2) fixture.step({ kind: 'response', call, response: fetched({ ...leaderInfo, error: 'NOT_LEADER_OR_FOLLOWER' }) })
   }
-  assert.equal(bench.raft.leaderId, 3)
-  assert.ok(bench.now - electedAt <= defaultTiming.retryBackoffMs * 2, `${bench.now - electedAt} ms after the election`)
+  assert.equal(fixture.raft.leaderId, 3)
+  assert.ok(fixture.now - electedAt <= defaultTiming.retryBackoffMs * 2, `${fixture.now - electedAt} ms after the election`)
 })
 
 /** Makes an observer probe the voters and follow `leaderId`. */
-function observe(bench: Bench, leaderId: number): void {
-  bench.wake(Infinity)
-  const [first] = bench.heard('send')
+function observe(fixture: Fixture, leaderId: number): void {
+  fixture.wake(Infinity)
+  const [first] = fixture.takeEffects('send')
   assert.ok(first !== undefined)
-  bench.step({ kind: 'response', call: first.call, response: fetched({ leaderId }) })
-  bench.persist()
-  assert.equal(bench.raft.role, 'follower')
-  bench.heard('send')
+  fixture.step({ kind: 'response', call: first.call, response: fetched({ leaderId }) })
+  fixture.persist()
+  assert.equal(fixture.raft.role, 'follower')
+  fixture.takeEffects('send')
 }
 
 function fetched(changes: Partial<Extract<RaftResponse, { kind: 'fetch' }>>): RaftResponse {
-  const bare = { kind: 'fetch', error: 'NONE', epoch: 1, leaderId: -1, highWatermark: 0, logStartOffset: 0 } as const
-  return { ...bare, diverging: null, snapshotId: null, batches: [], ...changes }
+  const defaults = { kind: 'fetch', error: 'NONE', epoch: 1, leaderId: -1, highWatermark: 0, logStartOffset: 0 } as const
+  return { ...defaults, diverging: null, snapshotId: null, batches: [], ...changes }
 }

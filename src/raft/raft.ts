@@ -27,20 +27,20 @@ import {
   becomeResigned,
   finishShutdown,
   leaderWakeAt,
-  leave,
+  beginLeadershipTransfer,
   maybeCommit,
-  onBeginAnswered,
-  onEndAnswered,
+  onBeginQuorumEpochResult,
+  onEndQuorumEpochResult,
   onFetch,
   onFetchSnapshot,
   onLeaderTimer,
   onResignedTimer,
   propose,
   resignedWakeAt,
-  standings,
+  replicaStates,
 } from './leader.ts'
 import type { LogOutline } from './log-shape.ts'
-import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaStanding } from './messages.ts'
+import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaState } from './messages.ts'
 import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
 
 /**
@@ -82,15 +82,15 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   step(now: Millis, input: RaftInput): readonly RaftEffect[] {
     assert(this.started !== (input.kind === 'start'), 'start is the first input and occurs once')
     if (this.finished) return []
-    this.take(now, input)
-    return this.settle(now)
+    this.handleInput(now, input)
+    return this.finishStep(now)
   }
 
   wake(now: Millis): readonly RaftEffect[] {
     if (now < this.wakeAt()) return []
     for (const call of this.core.calls.values()) if (now >= call.deadline) this.onFailed(now, call.id, false)
     this.onTimer(now)
-    return this.settle(now)
+    return this.finishStep(now)
   }
 
   wakeAt(): Millis {
@@ -101,7 +101,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   /** The epoch in which this node accepts proposals, or null. */
   leaderEpoch(): Epoch | null {
     const { role } = this.core
-    return role.kind === 'leader' && role.leavesAt === NEVER ? role.epoch : null
+    return role.kind === 'leader' && role.resignsAt === NEVER ? role.epoch : null
   }
 
   get role(): Role['kind'] {
@@ -133,8 +133,8 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   }
 
   /** The replicas' state for DescribeQuorum; null when this node is not the leader. */
-  standings(now: Millis): { readonly voters: readonly ReplicaStanding[]; readonly observers: readonly ReplicaStanding[] } | null {
-    return this.core.role.kind === 'leader' ? standings(this.core, now, this.core.role) : null
+  replicaStates(now: Millis): { readonly voters: readonly ReplicaState[]; readonly observers: readonly ReplicaState[] } | null {
+    return this.core.role.kind === 'leader' ? replicaStates(this.core, now, this.core.role) : null
   }
 
   /** A one-line summary for debugging and golden tests. */
@@ -146,7 +146,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return `${core.role.kind} epoch ${core.epoch} leader ${leader} vote ${vote} hw ${core.highWatermark} ${log}`
   }
 
-  private settle(now: Millis): readonly RaftEffect[] {
+  private finishStep(now: Millis): readonly RaftEffect[] {
     const { core } = this
     if (core.stopping && !this.finished && core.role.kind !== 'resigned' && core.role.kind !== 'leader') finishShutdown(core)
     const effects = core.takeEffects()
@@ -155,7 +155,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return effects
   }
 
-  private take(now: Millis, input: RaftInput): void {
+  private handleInput(now: Millis, input: RaftInput): void {
     const { core } = this
     switch (input.kind) {
       case 'start':
@@ -181,7 +181,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         return
       case 'shutdown':
         core.stopping = true
-        if (core.role.kind === 'leader') leave(core, now, core.role)
+        if (core.role.kind === 'leader') beginLeadershipTransfer(core, now, core.role)
         return
       default:
         return unreachable(input)
@@ -225,11 +225,11 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
       case 'fetchSnapshot':
         return onFetchSnapshotResponse(core, now, call, response)
       case 'beginQuorumEpoch':
-        onBeginAnswered(core, now, call, response.error === 'NONE')
+        onBeginQuorumEpochResult(core, now, call, response.error === 'NONE')
         learn(core, now, response.epoch, response.leaderId)
         return
       case 'endQuorumEpoch':
-        onEndAnswered(core, now, call, true)
+        onEndQuorumEpochResult(core, now, call, true)
         learn(core, now, response.epoch, response.leaderId)
         return
       default:
@@ -258,9 +258,9 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
       case 'fetchSnapshot':
         return onFetchFailed(core, now, call, refused)
       case 'beginQuorumEpoch':
-        return onBeginAnswered(core, now, call, false)
+        return onBeginQuorumEpochResult(core, now, call, false)
       case 'endQuorumEpoch':
-        return onEndAnswered(core, now, call, false)
+        return onEndQuorumEpochResult(core, now, call, false)
       default:
         return unreachable(call.request)
     }
@@ -276,10 +276,10 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     else onProbeTimer(core, now)
   }
 
-  private onSnapshotCreated(made: { readonly offset: Offset; readonly epoch: Epoch }): void {
+  private onSnapshotCreated(created: { readonly offset: Offset; readonly epoch: Epoch }): void {
     const { core } = this
-    assert(made.offset <= core.highWatermark, 'a snapshot contains only committed records')
-    const start = core.log.onSnapshot(made)
+    assert(created.offset <= core.highWatermark, 'a snapshot contains only committed records')
+    const start = core.log.onSnapshot(created)
     if (start !== null) core.emit({ kind: 'deletePrefix', start })
   }
 

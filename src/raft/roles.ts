@@ -21,7 +21,7 @@ export interface RaftTiming {
   /** The maximum delay before that pre-vote. */
   readonly refusedPauseMaxMs: Millis
   /** How long a leader that shuts down waits for a voter to catch up. */
-  readonly handOverMs: Millis
+  readonly leadershipTransferMs: Millis
   readonly requestTimeoutMs: Millis
   readonly retryBackoffMs: Millis
   /** Fetches beyond this number get an immediate response instead of being parked. */
@@ -43,7 +43,7 @@ export const defaultTiming: RaftTiming = {
   electionBackoffMaxMs: 500,
   refusedPauseMinMs: 20,
   refusedPauseMaxMs: 100,
-  handOverMs: 100,
+  leadershipTransferMs: 100,
   requestTimeoutMs: 2000,
   retryBackoffMs: 20,
   parkedFetchesMax: 1000,
@@ -137,7 +137,7 @@ export interface Leader {
    * The deadline of a leadership transfer, or NEVER. During the transfer the leader accepts no proposals, and resigns as soon as a voter
    * catches up.
    */
-  leavesAt: Millis
+  resignsAt: Millis
 }
 
 export interface SnapshotDownload {
@@ -149,7 +149,7 @@ export interface Follower {
   readonly kind: 'follower'
   readonly leaderId: NodeId
   /** The time of the leader's last response, or the time at which the leader became known. */
-  lastHeardAt: Millis
+  lastContactAt: Millis
   /** The leader refused a connection and has not responded since. */
   leaderRefused: boolean
   /** When a voter starts the next election; NEVER for an observer. */
@@ -168,7 +168,7 @@ export interface Resigned {
   readonly deadline: Millis
   readonly preferred: readonly ReplicaKey[]
   /** The voters that have not acknowledged EndQuorumEpoch, and when to send it to each. */
-  readonly untold: Map<NodeId, { tellAt: Millis; telling: CallId | null }>
+  readonly unacknowledged: Map<NodeId, { sendAt: Millis; inFlight: CallId | null }>
 }
 
 export type Role = Unattached | Prospective | Candidate | Leader | Follower | Resigned

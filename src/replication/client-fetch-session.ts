@@ -11,16 +11,16 @@ type SessionPart = Pick<FetchRequestDraft, 'sessionId' | 'sessionEpoch' | 'topic
 type TopicDraft = FetchRequestDraft['topics'][number]
 type ForgottenTopic = NonNullable<FetchRequestDraft['forgottenTopicsData']>[number]
 
-interface UnderWay {
+interface InFlightRequest {
   readonly number: number
   readonly isFull: boolean
   readonly partitions: number
   /** The session was abandoned after this request was sent, so its response is ignored. */
-  isVoid: boolean
+  isAbandoned: boolean
 }
 
 /** One request that may be waiting at the leader, and one that carries changes. */
-const requestsUnderWayMax = 2
+const requestsInFlightMax = 2
 
 /**
  * The client's side of a fetch session (org.apache.kafka.clients.FetchSessionHandler).
@@ -36,21 +36,21 @@ export class ClientFetchSession {
   private changed = new Set<FetchedPartition>()
   private readonly forgotten = new Map<string, FetchedPartition>()
   private readonly known = new Set<string>()
-  private readonly underWay: UnderWay[] = []
+  private readonly inFlight: InFlightRequest[] = []
   private requests = 0
 
   /** Whether any partition has changes that have not been sent to the leader. */
-  get hasNews(): boolean {
+  get hasChanges(): boolean {
     return this.changed.size > 0
   }
 
   get isWaiting(): boolean {
-    return this.underWay.length > 0
+    return this.inFlight.length > 0
   }
 
   /** A second request may be in flight only in an open session, because its epoch must be known. */
-  get mayHaveAnother(): boolean {
-    return this.underWay.length === 0 || (this.underWay.length < requestsUnderWayMax && this.epoch !== initialSessionEpoch)
+  get canSend(): boolean {
+    return this.inFlight.length === 0 || (this.inFlight.length < requestsInFlightMax && this.epoch !== initialSessionEpoch)
   }
 
   /** Includes the partition in the next request. */
@@ -66,7 +66,7 @@ export class ClientFetchSession {
   }
 
   next(now: Millis, ready: () => Iterable<FetchedPartition>, partitionMaxBytes: number): SessionPart {
-    assert(this.mayHaveAnother, 'too many fetch requests in flight')
+    assert(this.canSend, 'too many fetch requests in flight')
     const isFull = this.epoch === initialSessionEpoch
     if (isFull) this.known.clear()
     this.requests += 1
@@ -76,11 +76,11 @@ export class ClientFetchSession {
       topics: this.topicsOf(now, isFull ? ready() : this.changed, partitionMaxBytes),
       forgottenTopicsData: isFull ? [] : this.forgottenTopics(),
     }
-    this.underWay.push({
+    this.inFlight.push({
       number: this.requests,
       isFull,
       partitions: part.topics.reduce((sum, topic) => sum + topic.partitions.length, 0),
-      isVoid: false,
+      isAbandoned: false,
     })
     if (!isFull) this.epoch = nextSessionEpoch(this.epoch)
     // A new Set is cheaper than `clear()` on every fetch; see TurnoverMap.
@@ -93,35 +93,35 @@ export class ClientFetchSession {
    * Returns the number of the request that this response belongs to. Returns `stale` if its session has been abandoned, and `refused` for a
    * top-level error, after which the next request is a full one.
    */
-  answered(response: Borrowed<FetchResponse>): number | 'refused' | 'stale' {
-    const request = this.underWay.shift()
+  onResponse(response: Borrowed<FetchResponse>): number | 'refused' | 'stale' {
+    const request = this.inFlight.shift()
     assert(request !== undefined, 'a fetch response without a request')
-    if (request.isVoid) return 'stale'
+    if (request.isAbandoned) return 'stale'
     if (response.errorCode !== ErrorCode.NONE) {
-      this.giveUp(response.errorCode === ErrorCode.FETCH_SESSION_ID_NOT_FOUND ? noSessionId : this.id)
+      this.abandon(response.errorCode === ErrorCode.FETCH_SESSION_ID_NOT_FOUND ? noSessionId : this.id)
       return 'refused'
     }
     if (request.isFull) this.opened(request, response)
-    else if (response.sessionId !== this.id) this.giveUp(noSessionId)
+    else if (response.sessionId !== this.id) this.abandon(noSessionId)
     return request.number
   }
 
   /** Abandons the session and all requests in flight. */
   reset(): void {
-    this.giveUp(this.id)
-    this.underWay.length = 0
+    this.abandon(this.id)
+    this.inFlight.length = 0
   }
 
   /** If the response omits a partition, the leader's session lacks it too, so the next request is a full one again. */
-  private opened(request: UnderWay, response: Borrowed<FetchResponse>): void {
-    const answered = response.responses.reduce((sum, topic) => sum + topic.partitions.length, 0)
+  private opened(request: InFlightRequest, response: Borrowed<FetchResponse>): void {
+    const onResponse = response.responses.reduce((sum, topic) => sum + topic.partitions.length, 0)
     this.id = response.sessionId
     this.epoch =
-      response.sessionId !== noSessionId && answered === request.partitions ? nextSessionEpoch(initialSessionEpoch) : initialSessionEpoch
+      response.sessionId !== noSessionId && onResponse === request.partitions ? nextSessionEpoch(initialSessionEpoch) : initialSessionEpoch
   }
 
-  private giveUp(id: number): void {
-    for (const request of this.underWay) request.isVoid = true
+  private abandon(id: number): void {
+    for (const request of this.inFlight) request.isAbandoned = true
     this.id = id
     this.epoch = initialSessionEpoch
     this.known.clear()

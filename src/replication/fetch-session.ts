@@ -5,7 +5,7 @@ import type { FetchRequest } from '../protocol/messages/fetch.ts'
 import type { FetchInterest } from './fetch-interest.ts'
 import type { FetchWaiter, PartitionData, PartitionResult, TopicNames, TouchKind } from './fetch-sessions.ts'
 import { initialSessionEpoch, noSessionId } from './session-epochs.ts'
-import { UntoldWatermarks } from './untold-watermarks.ts'
+import { DeferredWatermarks } from './deferred-watermarks.ts'
 
 type RequestedTopic = FetchRequest['topics'][number]
 type RequestedPartition = RequestedTopic['partitions'][number]
@@ -26,8 +26,8 @@ export class SessionPartition {
   logStartOffset: Offset = -1
   partitionMaxBytes = 0
   private readonly session: FetchSession
-  private toldHighWatermark: Offset = -1
-  private toldLogStartOffset: Offset = -1
+  private sentHighWatermark: Offset = -1
+  private sentLogStartOffset: Offset = -1
 
   constructor(session: FetchSession, topic: string, topicId: Uuid, partition: number) {
     this.session = session
@@ -37,8 +37,8 @@ export class SessionPartition {
   }
 
   /** A follower that has moved to another leader epoch may have discarded the offsets it received, so they are sent again. */
-  asked(request: RequestedPartition): void {
-    if (request.currentLeaderEpoch !== this.currentLeaderEpoch) this.toldNothing()
+  updateRequest(request: RequestedPartition): void {
+    if (request.currentLeaderEpoch !== this.currentLeaderEpoch) this.resetSentOffsets()
     this.fetchOffset = request.fetchOffset
     this.currentLeaderEpoch = request.currentLeaderEpoch
     this.lastFetchedEpoch = request.lastFetchedEpoch
@@ -48,12 +48,12 @@ export class SessionPartition {
 
   /** Whether no offsets have been sent in the client's current leader epoch. */
   get wasToldNothing(): boolean {
-    return this.toldHighWatermark < 0
+    return this.sentHighWatermark < 0
   }
 
   touched(kind: TouchKind): void {
     const { session } = this
-    if (session.isFollower && session.id !== noSessionId && kind === 'highWatermark') return session.untold.note(this, session.lastUsed)
+    if (session.isFollower && session.id !== noSessionId && kind === 'highWatermark') return session.deferred.add(this, session.lastUsed)
     if (kind === 'appended' && !session.isFollower) return
     session.markDirty(this)
     session.waiter?.onTouched()
@@ -63,24 +63,24 @@ export class SessionPartition {
    * Whether the response must include this partition: it has records, an error, a diverging epoch, a preferred read replica or changed
    * offsets.
    */
-  isNews(data: PartitionData): boolean {
+  mustInclude(data: PartitionData): boolean {
     if (hasRecords(data) || data.errorCode !== ErrorCode.NONE) return true
-    if ((data.logStartOffset ?? -1) !== this.toldLogStartOffset) return true
-    if (data.highWatermark !== this.toldHighWatermark && !this.session.untold.has(this)) return true
+    if ((data.logStartOffset ?? -1) !== this.sentLogStartOffset) return true
+    if (data.highWatermark !== this.sentHighWatermark && !this.session.deferred.has(this)) return true
     return (data.preferredReadReplica ?? -1) >= 0 || (data.divergingEpoch?.epoch ?? -1) >= 0
   }
 
   /** Records what was sent. A client ignores the offsets in a response with an error or a diverging epoch, so they must be sent again. */
-  told(data: PartitionData): void {
-    this.session.untold.forget(this)
-    if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return this.toldNothing()
-    this.toldHighWatermark = data.highWatermark
-    this.toldLogStartOffset = data.logStartOffset ?? -1
+  markSent(data: PartitionData): void {
+    this.session.deferred.forget(this)
+    if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return this.resetSentOffsets()
+    this.sentHighWatermark = data.highWatermark
+    this.sentLogStartOffset = data.logStartOffset ?? -1
   }
 
-  private toldNothing(): void {
-    this.toldHighWatermark = -1
-    this.toldLogStartOffset = -1
+  private resetSentOffsets(): void {
+    this.sentHighWatermark = -1
+    this.sentLogStartOffset = -1
   }
 }
 
@@ -106,7 +106,7 @@ export class FetchSession {
   /** In the order in which they will be read. */
   private dirty = new Set<SessionPartition>()
   /** Used only for followers. */
-  readonly untold = new UntoldWatermarks<SessionPartition>()
+  readonly deferred = new DeferredWatermarks<SessionPartition>()
   private maxWaitMs: Millis = 0
 
   constructor(usesTopicIds: boolean, isFollower: boolean, now: Millis) {
@@ -138,13 +138,13 @@ export class FetchSession {
 
   /** Takes the partitions whose deferred high watermark must be sent now. */
   takeOverdue(now: Millis): readonly SessionPartition[] {
-    return this.untold.takeUntil(now - this.maxWaitMs)
+    return this.deferred.takeUntil(now - this.maxWaitMs)
   }
 
   /** Applies the request's added, changed and forgotten partitions. */
   update(request: FetchRequest, names: TopicNames, interest: FetchInterest): void {
     this.maxWaitMs = request.maxWaitMs
-    for (const topic of request.topics) this.ask(topic, names, interest)
+    for (const topic of request.topics) this.updateTopic(topic, names, interest)
     for (const topic of request.forgottenTopicsData) {
       for (const partition of topic.partitions) this.forget(this.keyOf(topic), partition, interest)
     }
@@ -168,7 +168,9 @@ export class FetchSession {
     if (taken.length === 0) return
     const read = new Set(results.filter(({ isLeftOut }) => isLeftOut !== true).map(({ partition }) => partition))
     const unread = taken.filter((partition) => !read.has(partition) && this.holds(partition))
-    const more = results.filter(({ partition, data }) => this.holds(partition) && partition.isNews(data)).map(({ partition }) => partition)
+    const more = results
+      .filter(({ partition, data }) => this.holds(partition) && partition.mustInclude(data))
+      .map(({ partition }) => partition)
     this.dirty = new Set([...unread, ...this.dirty, ...more])
   }
 
@@ -180,7 +182,7 @@ export class FetchSession {
     return this.usesTopicIds ? topic.topicId : topic.topic
   }
 
-  private ask(topic: RequestedTopic, names: TopicNames, interest: FetchInterest): void {
+  private updateTopic(topic: RequestedTopic, names: TopicNames, interest: FetchInterest): void {
     const key = this.keyOf(topic)
     let ofTopic = this.topics.get(key)
     if (ofTopic === undefined) this.topics.set(key, (ofTopic = new Map()))
@@ -189,7 +191,7 @@ export class FetchSession {
       if (partition === undefined) {
         partition = this.add(ofTopic, topic, request.partition, names, interest)
       }
-      partition.asked(request)
+      partition.updateRequest(request)
       this.dirty.add(partition)
     }
     if (ofTopic.size === 0) this.topics.delete(key)
@@ -220,7 +222,7 @@ export class FetchSession {
     this.count -= 1
     assert(this.count >= 0, 'a session lost more partitions than it had')
     this.dirty.delete(gone)
-    this.untold.forget(gone)
+    this.deferred.forget(gone)
     interest.remove(gone)
   }
 

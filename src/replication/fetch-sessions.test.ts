@@ -16,7 +16,7 @@ function newSessions(slotsMax = 10, ids = new Map([['a', topicA]])): FetchSessio
   return new FetchSessions({ slotsMax, evictionMs: 120_000, entropy: new Prng(1), topics })
 }
 
-interface Asked {
+interface RequestOptions {
   readonly id?: number
   readonly epoch?: number
   readonly partitions?: readonly (readonly [partition: number, fetchOffset: number])[]
@@ -24,7 +24,7 @@ interface Asked {
   readonly topic?: string
 }
 
-function request({ id = 0, epoch = 0, partitions = [], forgotten = [], topic = '' }: Asked): FetchRequest {
+function request({ id = 0, epoch = 0, partitions = [], forgotten = [], topic = '' }: RequestOptions): FetchRequest {
   const names = topic === '' ? { topicId: topicA } : { topic }
   return toRequest({
     maxWaitMs: 0,
@@ -59,8 +59,8 @@ function read(context: FetchContext, changes: ReadonlyMap<number, Partial<Partit
 const some = (...partitions: number[]): Map<number, Partial<PartitionData>> =>
   new Map(partitions.map((each) => [each, { records: Buffer.from('x') }]))
 const indexes = (context: FetchContext): number[] => context.candidates().map(({ partition }) => partition)
-const answered = (answer: { readonly responses?: readonly { readonly partitions: readonly PartitionData[] }[] }): number[] =>
-  (answer.responses ?? []).flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex))
+const respondedPartitions = (response: { readonly responses?: readonly { readonly partitions: readonly PartitionData[] }[] }): number[] =>
+  (response.responses ?? []).flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex))
 
 /** Opens a session for partitions 0, 1 and 2, none of which has records. */
 function opened(sessions: FetchSessions, isFollower = true, now = 0): number {
@@ -74,9 +74,9 @@ test('the response to a full request has all its partitions and the id of a new 
   const sessions = newSessions()
   const context = sessions.open(request({ partitions: [[0, 5], [1, 6]] }), withIds, false, 0) // prettier-ignore
   assert.equal(context.kind, 'full')
-  const answer = context.respond(read(context), 0)
-  assert.deepEqual(answered(answer), [0, 1])
-  assert.equal(answer.responses?.[0]?.topicId, topicA)
+  const response = context.respond(read(context), 0)
+  assert.deepEqual(respondedPartitions(response), [0, 1])
+  assert.equal(response.responses?.[0]?.topicId, topicA)
   assert.equal(sessions.size, 1)
 })
 
@@ -84,34 +84,34 @@ test('an incremental response has only the partitions that changed', () => {
   const sessions = newSessions()
   const id = opened(sessions)
   const first = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
-  assert.deepEqual(answered(first.respond(read(first), 1)), [])
+  assert.deepEqual(respondedPartitions(first.respond(read(first), 1)), [])
   for (const partition of [0, 1, 2]) sessions.touch(topicA, partition, 'state')
   const second = sessions.open(request({ id, epoch: 2 }), withIds, true, 2)
   const changes = new Map<number, Partial<PartitionData>>([[0, { highWatermark: 8 }], [1, { logStartOffset: 3 }]]) // prettier-ignore
-  assert.deepEqual(answered(second.respond(read(second, changes), 2)), [0, 1])
+  assert.deepEqual(respondedPartitions(second.respond(read(second, changes), 2)), [0, 1])
 })
 
 test('an unchanged partition becomes a candidate again only when it is touched', () => {
   const sessions = newSessions()
   const id = opened(sessions)
-  const settle = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
-  settle.respond(read(settle), 1)
+  const previous = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
+  previous.respond(read(previous), 1)
   sessions.touch(topicA, 1, 'appended')
   sessions.touch(topicB, 2, 'appended')
   const next = sessions.open(request({ id, epoch: 2 }), withIds, true, 2)
   assert.deepEqual(indexes(next), [1])
-  assert.deepEqual(answered(next.respond(read(next, some(1)), 2)), [1])
+  assert.deepEqual(respondedPartitions(next.respond(read(next, some(1)), 2)), [1])
 })
 
 test('a partition that had records or an error stays a candidate until it has nothing new', () => {
   const sessions = newSessions()
   const id = opened(sessions)
-  const settle = sessions.open(request({ id, epoch: 1, partitions: [[0, 5], [2, 5]] }), withIds, true, 1) // prettier-ignore
-  const results = read(settle, new Map<number, Partial<PartitionData>>([[0, { records: Buffer.from('x') }], [2, { errorCode: 3, highWatermark: -1 }]])) // prettier-ignore
-  assert.deepEqual(answered(settle.respond(results, 1)), [0, 2])
+  const previous = sessions.open(request({ id, epoch: 1, partitions: [[0, 5], [2, 5]] }), withIds, true, 1) // prettier-ignore
+  const results = read(previous, new Map<number, Partial<PartitionData>>([[0, { records: Buffer.from('x') }], [2, { errorCode: 3, highWatermark: -1 }]])) // prettier-ignore
+  assert.deepEqual(respondedPartitions(previous.respond(results, 1)), [0, 2])
   const next = sessions.open(request({ id, epoch: 2 }), withIds, true, 2)
   assert.deepEqual(indexes(next), [0, 2])
-  assert.deepEqual(answered(next.respond(read(next), 2)), [2], 'the client is notified when the error clears')
+  assert.deepEqual(respondedPartitions(next.respond(read(next), 2)), [2], 'the client is notified when the error clears')
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 3 }), withIds, true, 3)), [2])
 })
 
@@ -121,7 +121,7 @@ test('partitions that did not fit are read first next time, and those that retur
   const crowded = sessions.open(request({ id, epoch: 1, partitions: [[0, 5], [1, 5], [2, 5]] }), withIds, true, 1) // prettier-ignore
   const [first] = read(crowded, some(0))
   assert(first !== undefined)
-  assert.deepEqual(answered(crowded.respond([first], 1)), [0])
+  assert.deepEqual(respondedPartitions(crowded.respond([first], 1)), [0])
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 2, partitions: [[0, 6]] }), withIds, true, 2)), [1, 2, 0])
 })
 
@@ -173,7 +173,7 @@ test('a follower gets a new high watermark with the next records, or after its m
     const risen = ({ partition }: { readonly partition: number }): PartitionData =>
       data(partition, { highWatermark: partition === 2 ? 7 : 8, ...some(...withRecords).get(partition) })
     const results = context.candidates().map((partition) => ({ partition, data: risen(partition) }))
-    return answered(context.respond(results, now, risen))
+    return respondedPartitions(context.respond(results, now, risen))
   }
   fetchAt(1000)
   sessions.touch(topicA, 0, 'highWatermark')
@@ -195,7 +195,7 @@ test('the offsets are sent again after a diverging epoch or a change of the lead
     assert(topic !== undefined)
     const topics = [{ ...topic, partitions: topic.partitions.map((it) => ({ ...it, currentLeaderEpoch: leaderEpoch })) }]
     const context = sessions.open({ ...request({ id, epoch: (epoch += 1) }), topics }, withIds, true, 1)
-    return answered(context.respond(read(context, new Map([[0, changes]])), 1))
+    return respondedPartitions(context.respond(read(context, new Map([[0, changes]])), 1))
   }
   fetchAt(3)
   assert.deepEqual(fetchAt(3), [])
@@ -245,12 +245,15 @@ test('the next request of a session supersedes a waiting one, and the responses 
   const id = opened(sessions)
   const first = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
   first.settle(read(first))
-  const answers: (readonly number[])[] = []
-  const waiter: FetchWaiter = { onTouched: () => assert.fail(), onSuperseded: () => answers.push(answered(first.respond([], 2))) }
+  const responses: (readonly number[])[] = []
+  const waiter: FetchWaiter = {
+    onTouched: () => assert.fail(),
+    onSuperseded: () => responses.push(respondedPartitions(first.respond([], 2))),
+  }
   first.watch(waiter)
   const second = sessions.open(request({ id, epoch: 2, partitions: [[3, 0]] }), withIds, true, 2)
-  assert.deepEqual(answers, [[]])
-  assert.deepEqual(answered(second.respond(read(second, some(3)), 2)), [3])
+  assert.deepEqual(responses, [[]])
+  assert.deepEqual(respondedPartitions(second.respond(read(second, some(3)), 2)), [3])
 })
 
 test("session errors match Kafka's", () => {
@@ -261,8 +264,8 @@ test("session errors match Kafka's", () => {
     [request({ id, epoch: 2 }), withIds, ErrorCode.INVALID_FETCH_SESSION_EPOCH],
     [request({ id, epoch: 1 }), withNames, ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR],
   ]
-  for (const [asked, version, error] of refusals) {
-    const context = sessions.open(asked, version, true, 1)
+  for (const [fetchRequest, version, error] of refusals) {
+    const context = sessions.open(fetchRequest, version, true, 1)
     assert.deepEqual([context.kind, context.errorCode], ['error', error])
     assert.deepEqual(context.respond([], 1), { errorCode: error, sessionId: 0, responses: [] })
   }
@@ -312,8 +315,8 @@ test('an unknown topic name is resolved again by later requests', () => {
     second.candidates().map(({ topicId }) => topicId),
     [topicB],
   )
-  const answer = second.respond(read(second), 1)
-  assert.deepEqual([answer.responses?.[0]?.topic, answered(answer)], ['b', [0]])
+  const response = second.respond(read(second), 1)
+  assert.deepEqual([response.responses?.[0]?.topic, respondedPartitions(response)], ['b', [0]])
   sessions.touch(topicB, 0, 'highWatermark')
   assert.deepEqual(indexes(sessions.open(request({ id, epoch: 2 }), withNames, false, 2)), [0])
 })

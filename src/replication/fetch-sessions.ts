@@ -91,7 +91,7 @@ export class FetchContext {
 
   /** Whether the response to this full request would open a session if it were sent now. */
   opensSession(now: Millis): boolean {
-    return this.kind === 'full' && this.sessions.hasPlaceFor(this.session, now)
+    return this.kind === 'full' && this.sessions.hasSlotFor(this.session, now)
   }
 
   /**
@@ -117,12 +117,12 @@ export class FetchContext {
    * the follower's epoch; that error is reported separately.
    */
   respond(results: readonly PartitionResult[], now: Millis, offsetsOf?: OffsetsOf): FetchAnswer {
-    if (this.errorCode !== ErrorCode.NONE) return emptyAnswer(this.errorCode, noSessionId)
-    const answered = this.kind === 'incremental' ? results.filter(({ partition, data }) => partition.isNews(data)) : [...results]
+    if (this.errorCode !== ErrorCode.NONE) return emptyResponse(this.errorCode, noSessionId)
+    const included = this.kind === 'incremental' ? results.filter(({ partition, data }) => partition.mustInclude(data)) : [...results]
     this.settle(results)
-    for (const { partition, data } of answered) partition.told(data)
-    if (offsetsOf !== undefined) answered.push(...this.overdue(now, offsetsOf))
-    return { errorCode: ErrorCode.NONE, sessionId: this.end(now), responses: byTopic(answered, this.session.usesTopicIds) }
+    for (const { partition, data } of included) partition.markSent(data)
+    if (offsetsOf !== undefined) included.push(...this.overdue(now, offsetsOf))
+    return { errorCode: ErrorCode.NONE, sessionId: this.end(now), responses: byTopic(included, this.session.usesTopicIds) }
   }
 
   private overdue(now: Millis, offsetsOf: OffsetsOf): readonly PartitionResult[] {
@@ -130,7 +130,7 @@ export class FetchContext {
     for (const partition of this.session.takeOverdue(now)) {
       const data = offsetsOf(partition)
       if (data === null) continue
-      partition.told(data)
+      partition.markSent(data)
       results.push({ partition, data })
     }
     return results
@@ -139,7 +139,7 @@ export class FetchContext {
   /** Builds an empty response for a throttled client, and leaves the session unchanged. The caller adds the throttle time. */
   throttled(): FetchAnswer {
     this.abandon()
-    return emptyAnswer(this.errorCode, this.kind === 'incremental' ? this.session.id : noSessionId)
+    return emptyResponse(this.errorCode, this.kind === 'incremental' ? this.session.id : noSessionId)
   }
 
   /** Whether a partition was touched since the candidates were taken. Read it before calling `markRead`. */
@@ -230,7 +230,7 @@ export class FetchSessions {
   /** Caches the session of a full request if there is a slot for it. Returns its id, or 0. */
   keep(session: FetchSession, now: Millis): number {
     assert(session.id === noSessionId, 'a session is cached twice')
-    if (!this.hasPlaceFor(session, now)) {
+    if (!this.hasSlotFor(session, now)) {
       this.discard(session)
       return noSessionId
     }
@@ -242,7 +242,7 @@ export class FetchSessions {
     return session.id
   }
 
-  hasPlaceFor(session: FetchSession, now: Millis): boolean {
+  hasSlotFor(session: FetchSession, now: Millis): boolean {
     return session.size > 0 && (!this.isFull || this.victimFor(session, now) !== null)
   }
 
@@ -268,9 +268,9 @@ export class FetchSessions {
 
   private openIncremental(request: FetchRequest, usesTopicIds: boolean, isFollower: boolean, now: Millis): FetchContext {
     const session = this.cache.get(request.sessionId)
-    if (session === undefined) return this.refused(ErrorCode.FETCH_SESSION_ID_NOT_FOUND, now)
-    if (session.epoch !== request.sessionEpoch) return this.refused(ErrorCode.INVALID_FETCH_SESSION_EPOCH, now)
-    if (session.usesTopicIds !== usesTopicIds) return this.refused(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR, now)
+    if (session === undefined) return this.errorContext(ErrorCode.FETCH_SESSION_ID_NOT_FOUND, now)
+    if (session.epoch !== request.sessionEpoch) return this.errorContext(ErrorCode.INVALID_FETCH_SESSION_EPOCH, now)
+    if (session.usesTopicIds !== usesTopicIds) return this.errorContext(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR, now)
     session.waiter?.onSuperseded()
     session.update(request, this.options.topics, this.interest)
     if (session.size === 0) {
@@ -281,7 +281,7 @@ export class FetchSessions {
     return new FetchContext('incremental', ErrorCode.NONE, this, session)
   }
 
-  private refused(error: ErrorCode, now: Millis): FetchContext {
+  private errorContext(error: ErrorCode, now: Millis): FetchContext {
     return new FetchContext('error', error, this, new FetchSession(true, false, now))
   }
 
@@ -323,10 +323,10 @@ export class FetchSessions {
     for (const session of this.cache.values()) {
       const isOld = session.lastUsed - session.created > this.options.evictionMs
       if (!isOld && !(newcomer.isFollower && !session.isFollower)) continue
-      if (least === null || worth(session, least) < 0) least = session
+      if (least === null || comparePriority(session, least) < 0) least = session
     }
     assert(least === null || now >= least.created, "a session's creation time is in the future")
-    return least !== null && worth(newcomer, least) >= 0 ? least : null
+    return least !== null && comparePriority(newcomer, least) >= 0 ? least : null
   }
 
   private newId(): number {
@@ -341,11 +341,11 @@ const firstVersionWithTopicIds = 13
 /** Ids are positive int32. */
 const sessionIdMask = 0x7fff_ffff
 
-function worth(a: FetchSession, b: FetchSession): number {
+function comparePriority(a: FetchSession, b: FetchSession): number {
   return Number(a.isFollower) - Number(b.isFollower) || a.size - b.size
 }
 
-function emptyAnswer(errorCode: ErrorCode, sessionId: number): FetchAnswer {
+function emptyResponse(errorCode: ErrorCode, sessionId: number): FetchAnswer {
   return { errorCode, sessionId, responses: [] }
 }
 

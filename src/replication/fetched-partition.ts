@@ -47,8 +47,8 @@ export class FetchedPartition {
   /**
    * Whether the current position was sent at or before `time`, and that request has completed. `completed` is the last completed request.
    */
-  isQuietSince(time: Millis, answered: number): boolean {
-    return this.state === 'ready' && this.isSent && this.lastRequest <= answered && this.sentAt <= time
+  isQuietSince(time: Millis, completed: number): boolean {
+    return this.state === 'ready' && this.isSent && this.lastRequest <= completed && this.sentAt <= time
   }
 
   /** Whether the response to this request refers to the current position. The response to a superseded request does not. */

@@ -36,13 +36,13 @@ interface Proposal {
   readonly isr: readonly NodeId[]
   readonly resendAt: Millis
   /** When the last attempt ended with an unknown outcome; -Infinity if none did. The controller may still execute that attempt. */
-  readonly unansweredAt: Millis
+  readonly unknownOutcomeAt: Millis
 }
 
 /** How the leader handles an AlterPartition error (kafka.cluster.Partition.handleAlterPartitionError). */
-type AfterRefusal = 'withdraw' | 'wait for metadata' | 'ask again'
+type ErrorAction = 'withdraw' | 'wait for metadata' | 'ask again'
 
-function afterRefusal(error: ErrorCode): AfterRefusal {
+function actionForError(error: ErrorCode): ErrorAction {
   switch (error) {
     // The partition epoch is current, and neither this controller nor an earlier one wrote a change.
     case ErrorCode.INELIGIBLE_REPLICA:
@@ -85,7 +85,7 @@ export class Leadership {
   partitionEpoch: Epoch
   isr: readonly NodeId[]
   logEndOffset: Offset
-  settledOffset: Offset
+  durableOffset: Offset
   logStartOffset: Offset
   highWatermark: Offset
   lowWatermark: Offset = -1
@@ -98,7 +98,7 @@ export class Leadership {
   private followers: readonly FollowerProgress[]
   private proposal: Proposal | null = null
   /** After a rejection, no ISR change is proposed before this time. NEVER if there was no rejection. */
-  private lookAgainAt: Millis = NEVER
+  private backOffUntil: Millis = NEVER
   /** The time until which a replica that is about to join the ISR holds the high watermark back. */
   private heldBackUntil: Millis = NEVER
 
@@ -110,7 +110,7 @@ export class Leadership {
     this.partitionEpoch = assignment.partitionEpoch
     this.isr = assignment.isr
     this.logEndOffset = assignment.logEndOffset
-    this.settledOffset = assignment.settledOffset ?? assignment.logEndOffset
+    this.durableOffset = assignment.settledOffset ?? assignment.logEndOffset
     this.logStartOffset = assignment.logStartOffset
     this.highWatermark = highWatermark
     this.minInsyncReplicas = assignment.minInsyncReplicas
@@ -144,7 +144,7 @@ export class Leadership {
     assert(assignment.leaderEpoch === this.epoch, 'the assignment has another leader epoch')
     this.partitionEpoch = assignment.partitionEpoch
     this.minInsyncReplicas = assignment.minInsyncReplicas
-    this.lookAgainAt = NEVER
+    this.backOffUntil = NEVER
     for (const follower of this.followers) if (this.hasLeft(follower, assignment)) follower.left()
     this.followers = this.followersOf(now, assignment, this.followers)
     this.commitIsr(now, assignment.isr)
@@ -173,17 +173,17 @@ export class Leadership {
     this.updateLowWatermark()
   }
 
-  appended(now: Millis, logEndOffset: Offset, settledOffset: Offset): void {
+  appended(now: Millis, logEndOffset: Offset, durableOffset: Offset): void {
     assert(logEndOffset >= this.logEndOffset, 'a leader does not truncate its log')
     if (logEndOffset === this.logEndOffset) return
     for (const follower of this.followers) follower.leaderAppends(now, this.logEndOffset)
     this.logEndOffset = logEndOffset
-    this.settled(now, settledOffset)
+    this.onDurable(now, durableOffset)
   }
 
-  settled(now: Millis, settledOffset: Offset): void {
-    assert(settledOffset <= this.logEndOffset, 'the durable offset is beyond the end of the log')
-    this.settledOffset = settledOffset
+  onDurable(now: Millis, durableOffset: Offset): void {
+    assert(durableOffset <= this.logEndOffset, 'the durable offset is beyond the end of the log')
+    this.durableOffset = durableOffset
     this.advance(now)
   }
 
@@ -216,11 +216,11 @@ export class Leadership {
     return brokerEpoch < follower.brokerEpoch || brokerEpoch < this.options.brokers.brokerEpoch(follower.brokerId)
   }
 
-  isrAnswered(now: Millis, number: number, answer: IsrAnswer): void {
+  onIsrResponse(now: Millis, number: number, response: IsrAnswer): void {
     const proposal = this.proposal
     if (proposal === null || proposal.number !== number || proposal.resendAt !== NEVER) return
-    if (answer.error === ErrorCode.NONE) this.proposalAccepted(now, answer)
-    else this.proposalRefused(now, proposal, answer.error)
+    if (response.error === ErrorCode.NONE) this.proposalAccepted(now, response)
+    else this.proposalRejected(now, proposal, response.error)
   }
 
   wakeAt(): Millis {
@@ -229,7 +229,7 @@ export class Leadership {
 
   wake(now: Millis): void {
     this.parked.expire(now, (ticket) => this.produceDone(ticket, ErrorCode.REQUEST_TIMED_OUT))
-    if (this.proposal !== null) this.maybeAskAgain(now, this.proposal)
+    if (this.proposal !== null) this.maybeResend(now, this.proposal)
     else if (now >= this.nextProposalAt()) this.proposeAnything(now)
     if (now >= this.heldBackUntil) this.advance(now)
   }
@@ -269,7 +269,7 @@ export class Leadership {
   }
 
   private committedUpTo(now: Millis): Offset {
-    let least = this.settledOffset
+    let least = this.durableOffset
     for (const follower of this.followers) {
       if (follower.logEndOffset < least && (follower.inMaximalIsr || this.isAboutToJoin(now, follower))) least = follower.logEndOffset
     }
@@ -293,17 +293,17 @@ export class Leadership {
   }
 
   private nextProposalAt(): Millis {
-    return this.lookAgainAt === NEVER ? this.nextLag() : this.lookAgainAt
+    return this.backOffUntil === NEVER ? this.nextLag() : this.backOffUntil
   }
 
   private proposeAnything(now: Millis): void {
-    this.lookAgainAt = NEVER
+    this.backOffUntil = NEVER
     this.proposeExpansion(now)
     if (this.proposal === null) this.proposeShrink(now)
   }
 
-  private maybeAskAgain(now: Millis, proposal: Proposal): void {
-    if (now >= proposal.resendAt) this.propose(proposal.isr, proposal.unansweredAt)
+  private maybeResend(now: Millis, proposal: Proposal): void {
+    if (now >= proposal.resendAt) this.propose(proposal.isr, proposal.unknownOutcomeAt)
   }
 
   /** The earliest time at which an ISR member exceeds the maximum lag. A member at the log end has no deadline. */
@@ -328,7 +328,7 @@ export class Leadership {
    * be registered, unfenced and not shutting down. It must also still be fetching, or it would flap in and out of the ISR.
    */
   private proposeExpansion(now: Millis): void {
-    if (this.proposal !== null || this.lookAgainAt !== NEVER) return
+    if (this.proposal !== null || this.backOffUntil !== NEVER) return
     const joining = this.followers.filter((follower) => !follower.inIsr && this.mayJoin(now, follower))
     if (joining.length > 0) this.propose([...this.isr, ...joining.map((follower) => follower.brokerId)])
   }
@@ -338,9 +338,9 @@ export class Leadership {
     return follower.isFetching(now, this.logEndOffset, this.options.replicaLagTimeMaxMs) && this.isEligible(follower)
   }
 
-  private propose(isr: readonly NodeId[], unansweredAt = -Infinity): void {
+  private propose(isr: readonly NodeId[], unknownOutcomeAt = -Infinity): void {
     const number = this.host.nextProposal()
-    this.proposal = { number, isr, resendAt: NEVER, unansweredAt }
+    this.proposal = { number, isr, resendAt: NEVER, unknownOutcomeAt }
     for (const follower of this.followers) follower.inMaximalIsr = follower.inIsr || isr.includes(follower.brokerId)
     this.effects.push({
       type: 'proposeIsr',
@@ -358,10 +358,10 @@ export class Leadership {
     return { brokerId, brokerEpoch: brokerId === own ? brokers.brokerEpoch(own) : (this.follower(brokerId)?.brokerEpoch ?? -1) }
   }
 
-  private proposalAccepted(now: Millis, answer: Extract<IsrAnswer, { readonly isr: readonly NodeId[] }>): void {
-    if (answer.leaderEpoch !== this.epoch || answer.partitionEpoch < this.partitionEpoch) return
-    this.partitionEpoch = answer.partitionEpoch
-    this.commitIsr(now, answer.isr)
+  private proposalAccepted(now: Millis, response: Extract<IsrAnswer, { readonly isr: readonly NodeId[] }>): void {
+    if (response.leaderEpoch !== this.epoch || response.partitionEpoch < this.partitionEpoch) return
+    this.partitionEpoch = response.partitionEpoch
+    this.commitIsr(now, response.isr)
   }
 
   /**
@@ -369,17 +369,17 @@ export class Leadership {
    * buffer, and could succeed once the follower is eligible again, because the partition epoch is unchanged. The proposal therefore stays
    * pending until that attempt is too old to arrive.
    */
-  private proposalRefused(now: Millis, proposal: Proposal, error: ErrorCode): void {
-    const after = afterRefusal(error)
+  private proposalRejected(now: Millis, proposal: Proposal, error: ErrorCode): void {
+    const after = actionForError(error)
     const resendAt = now + this.options.isrRetryBackoffMs
     if (after === 'wait for metadata') return
-    if (after === 'ask again') this.proposal = { ...proposal, resendAt, unansweredAt: now }
-    else if (now < proposal.unansweredAt + this.options.replicaLagTimeMaxMs) this.proposal = { ...proposal, resendAt }
+    if (after === 'ask again') this.proposal = { ...proposal, resendAt, unknownOutcomeAt: now }
+    else if (now < proposal.unknownOutcomeAt + this.options.replicaLagTimeMaxMs) this.proposal = { ...proposal, resendAt }
     else this.withdraw(now, resendAt)
   }
 
-  private withdraw(now: Millis, lookAgainAt: Millis): void {
-    this.lookAgainAt = lookAgainAt
+  private withdraw(now: Millis, backOffUntil: Millis): void {
+    this.backOffUntil = backOffUntil
     this.commitIsr(now, this.isr)
   }
 

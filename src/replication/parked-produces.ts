@@ -43,7 +43,7 @@ export class ParkedProduces {
       this.head += 1
       done(ticket)
     }
-    this.dropHanded()
+    this.compact()
   }
 
   /** Completes the requests whose deadline has passed. */
@@ -67,7 +67,7 @@ export class ParkedProduces {
     return parked
   }
 
-  private dropHanded(): void {
+  private compact(): void {
     if (this.head === this.queue.length) {
       if (this.head > 0) this.queue = []
       this.head = 0

@@ -155,7 +155,7 @@ interface Leading {
 type Role = { readonly kind: 'none' } | Leading | Following
 
 const noRole: Role = { kind: 'none' }
-const nobody: readonly NodeId[] = []
+const noReplicas: readonly NodeId[] = []
 
 /**
  * The replication state machine of one partition on this broker.
@@ -196,7 +196,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         this.onTruncated(input.logEndOffset)
         break
       case 'leaderSaid':
-        this.onLeaderSaid(input.leaderEpoch, input.highWatermark)
+        this.onLeaderResponse(input.leaderEpoch, input.highWatermark)
         break
       default:
         if (this.state.kind === 'leader') this.onLeaderInput(now, this.state.leadership, input)
@@ -250,7 +250,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
   /** The latest known committed ISR. */
   get isr(): readonly NodeId[] {
     if (this.state.kind === 'leader') return this.state.leadership.isr
-    return this.state.kind === 'follower' ? this.state.isr : nobody
+    return this.state.kind === 'follower' ? this.state.isr : noReplicas
   }
 
   /** The union of the committed ISR and the proposed ISR. */
@@ -310,10 +310,10 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         leadership.followerFetched(now, input.replica, input.brokerEpoch, input.fetchOffset, input.logStartOffset)
         return
       case 'isrAnswered':
-        leadership.isrAnswered(now, input.proposal, input.answer)
+        leadership.onIsrResponse(now, input.proposal, input.answer)
         return
       case 'settled':
-        leadership.settled(now, input.settledOffset)
+        leadership.onDurable(now, input.settledOffset)
         return
       case 'configured':
         leadership.configure(now, input.minInsyncReplicas)
@@ -378,8 +378,8 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     else this.effects.push({ type: 'produceDone', ticket, error: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   }
 
-  private onAppended(now: Millis, logEndOffset: Offset, settledOffset: Offset): void {
-    if (this.state.kind === 'leader') this.state.leadership.appended(now, logEndOffset, settledOffset)
+  private onAppended(now: Millis, logEndOffset: Offset, durableOffset: Offset): void {
+    if (this.state.kind === 'leader') this.state.leadership.appended(now, logEndOffset, durableOffset)
     else if (this.state.kind === 'follower') this.state.logEndOffset = logEndOffset
   }
 
@@ -392,7 +392,7 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     if (isBelow) this.effects.push({ type: 'highWatermark', offset: logEndOffset })
   }
 
-  private onLeaderSaid(leaderEpoch: Epoch, leaderHighWatermark: Offset): void {
+  private onLeaderResponse(leaderEpoch: Epoch, leaderHighWatermark: Offset): void {
     if (this.state.kind !== 'follower' || leaderEpoch !== this.state.leaderEpoch) return
     const highWatermark = Math.min(leaderHighWatermark, this.state.logEndOffset)
     if (highWatermark <= this.state.highWatermark) return

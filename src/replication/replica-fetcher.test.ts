@@ -11,8 +11,15 @@ const brokerEpoch = 9
 const retryBackoffMs = 100
 
 function newFetcher(...partitions: readonly number[]): ReplicaFetcher {
-  const options = { replicaId: 2, maxWaitMs: 500, restWaitMs: 2000, minBytes: 1, maxBytes: 1000, partitionMaxBytes: 100, retryBackoffMs }
-  const fetcher = new ReplicaFetcher(options)
+  const fetcher = new ReplicaFetcher({
+    replicaId: 2,
+    maxWaitMs: 500,
+    restWaitMs: 2000,
+    minBytes: 1,
+    maxBytes: 1000,
+    partitionMaxBytes: 100,
+    retryBackoffMs,
+  })
   for (const partition of partitions) fetcher.follow(at(partition))
   return fetcher
 }
@@ -30,9 +37,9 @@ const data = (partitionIndex: number, changes: Partial<PartitionData> = {}): Par
   records: Buffer.alloc(0),
   ...changes,
 })
-const answer = (sessionId: number, ...partitions: readonly PartitionData[]): FetchResponse =>
+const response = (sessionId: number, ...partitions: readonly PartitionData[]): FetchResponse =>
   toResponse({ errorCode: 0, sessionId, responses: [{ topicId, partitions }] })
-const refusal = (errorCode: ErrorCode): FetchResponse => toResponse({ errorCode, sessionId: 0, responses: [] })
+const errorResponse = (errorCode: ErrorCode): FetchResponse => toResponse({ errorCode, sessionId: 0, responses: [] })
 const records = (text: string): Partial<PartitionData> => ({ records: Buffer.from(text) })
 
 function sent(fetcher: ReplicaFetcher, now = 0): FetchRequestDraft {
@@ -50,7 +57,7 @@ const types = (actions: readonly FetchAction[]): string[] => actions.map(({ type
 function inSession(...partitions: readonly number[]): ReplicaFetcher {
   const fetcher = newFetcher(...partitions)
   sent(fetcher)
-  fetcher.onResponse(0, answer(77, ...partitions.map((partition) => data(partition))))
+  fetcher.onResponse(0, response(77, ...partitions.map((partition) => data(partition))))
   return fetcher
 }
 
@@ -78,12 +85,12 @@ test("the first request has all partitions and the replica's identity, and later
     logStartOffset: 0,
     partitionMaxBytes: 100,
   })
-  assert.deepEqual(types(fetcher.onResponse(1, answer(77, data(0, records('xyz')), data(1)))), ['append 0', 'advance 1'])
+  assert.deepEqual(types(fetcher.onResponse(1, response(77, data(0, records('xyz')), data(1)))), ['append 0', 'advance 1'])
   assert.equal(fetcher.nextRequest(2, brokerEpoch), null, 'no request is sent before the records are appended')
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 13, logStartOffset: 0, lastEpoch: 3 })
   const second = sent(fetcher, 3)
   assert.deepEqual([second.sessionId, second.sessionEpoch, named(second)], [77, 1, [[0, 13]]])
-  fetcher.onResponse(4, answer(77))
+  fetcher.onResponse(4, response(77))
   const third = sent(fetcher, 5)
   assert.deepEqual([third.sessionEpoch, named(third)], [2, []])
 })
@@ -91,9 +98,9 @@ test("the first request has all partitions and the replica's identity, and later
 test('the next request is a full one if the leader opened no session or omitted a partition', () => {
   const fetcher = newFetcher(0, 1)
   sent(fetcher)
-  fetcher.onResponse(0, answer(0, data(0), data(1)))
+  fetcher.onResponse(0, response(0, data(0), data(1)))
   assert.deepEqual(named(sent(fetcher)), [[0, 10], [1, 10]]) // prettier-ignore
-  fetcher.onResponse(0, answer(77, data(0)))
+  fetcher.onResponse(0, response(77, data(0)))
   const third = sent(fetcher)
   assert.deepEqual([third.sessionId, third.sessionEpoch, named(third).length], [77, 0, 2])
 })
@@ -106,7 +113,7 @@ test('session errors lead to a full request', () => {
   ] as const) {
     const fetcher = inSession(0, 1)
     sent(fetcher)
-    assert.deepEqual(fetcher.onResponse(0, refusal(error)), [])
+    assert.deepEqual(fetcher.onResponse(0, errorResponse(error)), [])
     if (pause > 0) assert.equal(fetcher.nextRequest(pause - 1, brokerEpoch), null)
     const next = sent(fetcher, pause)
     assert.deepEqual([next.sessionId, next.sessionEpoch, named(next).length], [sessionId, 0, 2])
@@ -125,7 +132,7 @@ test('a failure leads to a full request after a backoff, which closes the old se
 test('a diverging epoch is truncated before anything else is fetched', () => {
   const fetcher = inSession(0)
   sent(fetcher)
-  const [action] = fetcher.onResponse(1, answer(77, data(0, { divergingEpoch: { epoch: 1, endOffset: 6 } })))
+  const [action] = fetcher.onResponse(1, response(77, data(0, { divergingEpoch: { epoch: 1, endOffset: 6 } })))
   assert.deepEqual(action, { type: 'truncate', topicId, partition: 0, leaderEpoch: 3, epoch: 1, endOffset: 6 })
   assert.equal(fetcher.wakeAt(), Infinity)
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 6, logStartOffset: 0, lastEpoch: 1 })
@@ -137,14 +144,14 @@ test('a partition with a retriable error leaves the session for a backoff, and a
   sent(fetcher)
   const actions = fetcher.onResponse(
     1,
-    answer(77, data(0, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }), data(1, { errorCode: ErrorCode.FENCED_LEADER_EPOCH })),
+    response(77, data(0, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }), data(1, { errorCode: ErrorCode.FENCED_LEADER_EPOCH })),
   )
   assert.deepEqual(types(actions), ['refused 0', 'refused 1'])
   const next = sent(fetcher, 2)
   assert.deepEqual([named(next), forgotten(next)], [[], [0, 1]])
-  fetcher.onResponse(3, answer(77))
+  fetcher.onResponse(3, response(77))
   assert.deepEqual(named(sent(fetcher, 1 + retryBackoffMs)), [[0, 10]])
-  fetcher.onResponse(200, answer(77))
+  fetcher.onResponse(200, response(77))
   fetcher.follow(at(1, { leaderEpoch: 4 }))
   assert.deepEqual(named(sent(fetcher, 200)), [[1, 10]])
 })
@@ -152,7 +159,7 @@ test('a partition with a retriable error leaves the session for a backoff, and a
 test('when all partitions are delayed, no request is sent until the first is due', () => {
   const fetcher = inSession(0)
   sent(fetcher)
-  fetcher.onResponse(50, answer(77, data(0, { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH })))
+  fetcher.onResponse(50, response(77, data(0, { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH })))
   assert.equal(fetcher.wakeAt(), 50 + retryBackoffMs)
   assert.equal(fetcher.nextRequest(149, brokerEpoch), null)
   const next = sent(fetcher, 150)
@@ -162,9 +169,11 @@ test('when all partitions are delayed, no request is sent until the first is due
 test('after OFFSET_OUT_OF_RANGE the follower uses the log start offset in the response, or asks the leader for its offsets', () => {
   const outOfRange = (logStartOffset: number): PartitionData =>
     data(0, { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE, highWatermark: -1, logStartOffset })
-  const told = inSession(0)
-  sent(told)
-  assert.deepEqual(told.onResponse(1, answer(77, outOfRange(20))), [{ type: 'startAt', topicId, partition: 0, leaderEpoch: 3, offset: 20 }])
+  const withOffset = inSession(0)
+  sent(withOffset)
+  assert.deepEqual(withOffset.onResponse(1, response(77, outOfRange(20))), [
+    { type: 'startAt', topicId, partition: 0, leaderEpoch: 3, offset: 20 },
+  ])
   const offsets: readonly (readonly [number, number, FetchAction['type'] | null])[] = [
     [20, 30, 'startAt'],
     [0, 7, 'truncateTo'],
@@ -173,7 +182,7 @@ test('after OFFSET_OUT_OF_RANGE the follower uses the log start offset in the re
   for (const [logStartOffset, logEndOffset, type] of offsets) {
     const asking = inSession(0)
     sent(asking)
-    assert.deepEqual(types(asking.onResponse(1, answer(77, outOfRange(-1)))), ['askLeaderOffsets 0'])
+    assert.deepEqual(types(asking.onResponse(1, response(77, outOfRange(-1)))), ['askLeaderOffsets 0'])
     const action = asking.leaderOffsets(2, topicId, 0, 3, { logStartOffset, logEndOffset })
     assert.equal(action?.type ?? null, type)
     assert.equal(asking.wakeAt(), type === null ? 2 + retryBackoffMs : Infinity)
@@ -183,7 +192,7 @@ test('after OFFSET_OUT_OF_RANGE the follower uses the log start offset in the re
 test('a failed action is retried after a backoff', () => {
   const fetcher = inSession(0)
   sent(fetcher)
-  fetcher.onResponse(1, answer(77, data(0, records('xyz'))))
+  fetcher.onResponse(1, response(77, data(0, records('xyz'))))
   fetcher.failed(5, topicId, 0, 3)
   assert.deepEqual(named(sent(fetcher, 5 + retryBackoffMs)), [[0, 10]])
 })
@@ -198,7 +207,7 @@ test('partition changes are sent in a second request while the first waits at th
   assert.deepEqual([second.sessionEpoch, named(second), forgotten(second)], [2, [[2, 10]], [1]])
   fetcher.follow(at(3))
   assert.equal(fetcher.nextRequest(3, brokerEpoch), null, 'at most two requests are in flight')
-  assert.deepEqual(types(fetcher.onResponse(4, answer(77, data(0, records('x')), data(1, records('x'))))), ['append 0'])
+  assert.deepEqual(types(fetcher.onResponse(4, response(77, data(0, records('x')), data(1, records('x'))))), ['append 0'])
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 11, logStartOffset: 0, lastEpoch: 3 })
   assert.deepEqual(named(sent(fetcher, 5)), [[3, 10], [0, 11]]) // prettier-ignore
 })
@@ -208,19 +217,19 @@ test('a response to a superseded position delivers only its high watermark', () 
   sent(fetcher)
   fetcher.follow(at(2))
   sent(fetcher)
-  fetcher.onResponse(1, answer(77, data(0, records('x'))))
+  fetcher.onResponse(1, response(77, data(0, records('x'))))
   fetcher.positioned(topicId, 0, 3, { logEndOffset: 11, logStartOffset: 0, lastEpoch: 3 })
   sent(fetcher)
-  const again = fetcher.onResponse(2, answer(77, data(0, { ...records('x'), highWatermark: 11 }), data(2)))
+  const again = fetcher.onResponse(2, response(77, data(0, { ...records('x'), highWatermark: 11 }), data(2)))
   assert.deepEqual(types(again), ['advance 0', 'advance 2'])
-  assert.deepEqual(types(fetcher.onResponse(3, answer(77, data(0, records('y'))))), ['append 0'])
+  assert.deepEqual(types(fetcher.onResponse(3, response(77, data(0, records('y'))))), ['append 0'])
 })
 
 test('a response from an earlier leader epoch of a partition is ignored', () => {
   const fetcher = inSession(0)
   sent(fetcher)
   fetcher.follow(at(0, { leaderEpoch: 4 }))
-  assert.deepEqual(fetcher.onResponse(1, answer(77, data(0, records('x')))), [])
+  assert.deepEqual(fetcher.onResponse(1, response(77, data(0, records('x')))), [])
   assert.deepEqual(named(sent(fetcher)), [[0, 10]])
 })
 
@@ -232,8 +241,8 @@ test("an idle partition's position is resent only after the maximum wait and aft
   assert.deepEqual(named(sent(fetcher, 500)), [[0, 10]])
   fetcher.repeat(1_200, topicId, 0)
   assert.equal(fetcher.nextRequest(1_200, brokerEpoch), null, 'the previous response is still pending')
-  fetcher.onResponse(1_200, answer(77))
-  fetcher.onResponse(1_200, answer(77))
+  fetcher.onResponse(1_200, response(77))
+  fetcher.onResponse(1_200, response(77))
   fetcher.repeat(1_200, topicId, 0)
   assert.deepEqual(named(sent(fetcher, 1_200)), [[0, 10]])
 })
@@ -249,7 +258,7 @@ const after13 = { logEndOffset: 13, logStartOffset: 0, lastEpoch: 3 }
 test('a partition is not acknowledged during its fsync, and leaves the session if the fsync is slow', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
-  fetcher.onResponse(2, answer(77, data(0, records('xyz'))))
+  fetcher.onResponse(2, response(77, data(0, records('xyz'))))
   assert.equal(fetcher.settling(2, topicId, 0, 3), true)
   assert.equal(fetcher.settling(2, topicId, 0, 3), false, 'the partition is already flushing')
   assert.equal(fetcher.nextRequest(2, brokerEpoch), null)
@@ -264,7 +273,7 @@ test('a partition is not acknowledged during its fsync, and leaves the session i
 test('a fast fsync costs no extra request', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
-  fetcher.onResponse(2, answer(77, data(0, records('xyz'))))
+  fetcher.onResponse(2, response(77, data(0, records('xyz'))))
   fetcher.settling(2, topicId, 0, 3)
   fetcher.positioned(topicId, 0, 3, after13)
   const next = sent(fetcher, 3)
@@ -274,7 +283,7 @@ test('a fast fsync costs no extra request', () => {
 test('a partition can change its epoch or be removed during its fsync', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
-  fetcher.onResponse(2, answer(77, data(0, records('xyz')), data(1, records('xyz'))))
+  fetcher.onResponse(2, response(77, data(0, records('xyz')), data(1, records('xyz'))))
   fetcher.settling(2, topicId, 0, 3)
   fetcher.settling(2, topicId, 1, 3)
   assert.equal(fetcher.wakeAt(), Infinity, 'there is no other partition to fetch')
@@ -293,6 +302,6 @@ test('an idle fetcher uses the longer wait until a response has data or the driv
   assert.equal(sent(fetcher, 500).maxWaitMs, 2000)
   fetcher.onResponse(2500, nothing)
   assert.equal(fetcher.nextRequest(2500, brokerEpoch, false)?.maxWaitMs, 500, 'the driver forbids the idle wait')
-  fetcher.onResponse(3000, answer(77, data(0, { highWatermark: 9 })))
+  fetcher.onResponse(3000, response(77, data(0, { highWatermark: 9 })))
   assert.equal(sent(fetcher, 3000).maxWaitMs, 500)
 })

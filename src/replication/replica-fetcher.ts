@@ -95,15 +95,15 @@ export class ReplicaFetcher {
   private readonly topics = new Map<Uuid, Map<number, FetchedPartition>>()
   private busy = 0
   private readonly delayed = new Set<FetchedPartition>()
-  private readonly settlingNow = new Set<FetchedPartition>()
+  private readonly flushingPartitions = new Set<FetchedPartition>()
   /** While a partition is flushing, no request is sent before this time. */
   private heldBackUntil: Millis = -Infinity
   private fenced = 0
   private count = 0
   /** The number of the last request that received a response. */
-  private answered = 0
+  private lastCompleted = 0
   /** The last response was empty. */
-  private isAtRest = false
+  private isIdle = false
   /** No request is sent before this time. */
   private pausedUntil: Millis = -Infinity
 
@@ -141,33 +141,33 @@ export class ReplicaFetcher {
 
   /** The earliest time at which `nextRequest` can return a request: -Infinity for now, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
-    if (this.busy > 0 || !this.session.mayHaveAnother) return NEVER
+    if (this.busy > 0 || !this.session.canSend) return NEVER
     let at: Millis = this.wantsRequest() ? -Infinity : NEVER
     for (const partition of this.delayed) at = Math.min(at, partition.readyAt)
-    return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.settlingNow.size > 0 ? this.heldBackUntil : -Infinity)
+    return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.flushingPartitions.size > 0 ? this.heldBackUntil : -Infinity)
   }
 
   /**
    * Returns the next request, or null. The driver must complete the requests in order, with `onResponse` or `onFailure`. `brokerEpoch` is
    * this broker's epoch (KIP-903). `mayIdle` is false if the driver needs a response soon.
    */
-  nextRequest(now: Millis, brokerEpoch: number, mayRest = true): FetchRequestDraft | null {
+  nextRequest(now: Millis, brokerEpoch: number, mayIdle = true): FetchRequestDraft | null {
     if (now < this.wakeAt()) return null
     this.releaseDelayed(now)
     if (!this.wantsRequest()) return null
     const { restWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
-    const rests = mayRest && this.isAtRest && !this.session.hasNews
-    const maxWaitMs = rests ? restWaitMs : this.options.maxWaitMs
+    const idles = mayIdle && this.isIdle && !this.session.hasChanges
+    const maxWaitMs = idles ? restWaitMs : this.options.maxWaitMs
     const part = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
     return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
   }
 
   /** The records in the returned actions are views of the response's buffer, and are valid only as long as it is. */
   onResponse(now: Millis, response: Borrowed<FetchResponse>): readonly FetchAction[] {
-    const request = this.session.answered(response)
-    this.isAtRest = response.errorCode === ErrorCode.NONE && response.responses.length === 0
+    const request = this.session.onResponse(response)
+    this.isIdle = response.errorCode === ErrorCode.NONE && response.responses.length === 0
     if (request === 'stale') return []
-    if (request !== 'refused') this.answered = request
+    if (request !== 'refused') this.lastCompleted = request
     if (request === 'refused') {
       if (response.errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND) this.pausedUntil = now + this.options.retryBackoffMs
       return []
@@ -175,7 +175,7 @@ export class ReplicaFetcher {
     const actions: FetchAction[] = []
     for (const { topicId, partitions } of response.responses) {
       for (const data of partitions) {
-        const action = this.digest(now, request, this.find(topicId, data.partitionIndex), data)
+        const action = this.handlePartition(now, request, this.find(topicId, data.partitionIndex), data)
         if (action !== null) actions.push(action)
       }
     }
@@ -203,7 +203,7 @@ export class ReplicaFetcher {
    */
   repeat(now: Millis, topicId: Uuid, partition: number): void {
     const found = this.find(topicId, partition)
-    if (found?.isQuietSince(now - this.options.maxWaitMs, this.answered) === true) this.session.change(found)
+    if (found?.isQuietSince(now - this.options.maxWaitMs, this.lastCompleted) === true) this.session.change(found)
   }
 
   /**
@@ -216,9 +216,9 @@ export class ReplicaFetcher {
     const found = this.find(topicId, partition)
     if (found === undefined || found.leaderEpoch !== leaderEpoch || found.state === 'settling') return false
     this.leaveState(found)
-    if (this.settlingNow.size === 0) this.heldBackUntil = now + settlingGraceMs
+    if (this.flushingPartitions.size === 0) this.heldBackUntil = now + flushGraceMs
     found.state = 'settling'
-    this.settlingNow.add(found)
+    this.flushingPartitions.add(found)
     this.session.forget(found)
     return true
   }
@@ -250,8 +250,8 @@ export class ReplicaFetcher {
   }
 
   private wantsRequest(): boolean {
-    if (this.session.isWaiting) return this.session.hasNews
-    return this.count - this.busy - this.settlingNow.size - this.delayed.size - this.fenced > 0
+    if (this.session.isWaiting) return this.session.hasChanges
+    return this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.fenced > 0
   }
 
   private *readyPartitions(): Iterable<FetchedPartition> {
@@ -268,11 +268,16 @@ export class ReplicaFetcher {
     }
   }
 
-  private digest(now: Millis, request: number, partition: FetchedPartition | undefined, data: PartitionResponse): FetchAction | null {
+  private handlePartition(
+    now: Millis,
+    request: number,
+    partition: FetchedPartition | undefined,
+    data: PartitionResponse,
+  ): FetchAction | null {
     if (partition === undefined || !partition.isOfThisEpoch(request)) return null
     if (!partition.isAwaitedFrom(request))
       return data.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch < 0 ? this.advance(partition, data) : null
-    if (data.errorCode !== ErrorCode.NONE) return this.digestError(now, partition, data)
+    if (data.errorCode !== ErrorCode.NONE) return this.handlePartitionError(now, partition, data)
     const { topicId, partition: index, leaderEpoch } = partition
     const { highWatermark, logStartOffset, divergingEpoch, records } = data
     if (divergingEpoch.epoch >= 0) {
@@ -292,7 +297,7 @@ export class ReplicaFetcher {
     return { type: 'advance', topicId, partition, leaderEpoch, highWatermark, logStartOffset }
   }
 
-  private digestError(now: Millis, partition: FetchedPartition, data: PartitionResponse): FetchAction {
+  private handlePartitionError(now: Millis, partition: FetchedPartition, data: PartitionResponse): FetchAction {
     const error = data.errorCode
     if (error === ErrorCode.OFFSET_OUT_OF_RANGE) return this.outOfRange(partition, data.logStartOffset)
     const waitsForMetadata = error === ErrorCode.FENCED_LEADER_EPOCH
@@ -353,7 +358,7 @@ export class ReplicaFetcher {
   private leaveState(partition: FetchedPartition): void {
     if (partition.state === 'busy') this.busy -= 1
     else if (partition.state === 'delayed') this.delayed.delete(partition)
-    else if (partition.state === 'settling') this.settlingNow.delete(partition)
+    else if (partition.state === 'settling') this.flushingPartitions.delete(partition)
     else if (partition.state === 'fenced') this.fenced -= 1
     assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
     partition.state = 'ready'
@@ -361,6 +366,6 @@ export class ReplicaFetcher {
 }
 
 /** How long a request waits for partitions that are being fsynced. */
-const settlingGraceMs: Millis = 3
+const flushGraceMs: Millis = 3
 
 type PartitionResponse = Borrowed<FetchResponse>['responses'][number]['partitions'][number]

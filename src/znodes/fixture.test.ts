@@ -13,7 +13,7 @@ import { parentOf, type ZnodeChange, ZnodeTree } from './znode-tree.ts'
 export class StrictZnodes {
   readonly texts = new Map<string, string>(persistentPaths.map((path) => [path, '']))
 
-  carryOut(changes: readonly ZnodeChange[]): void {
+  applyChanges(changes: readonly ZnodeChange[]): void {
     for (const { path, text, previous } of changes) {
       assert.equal(this.texts.get(path) ?? null, previous, `the previous text of ${path}`)
       if (text === null) {
@@ -66,7 +66,7 @@ export class BothWays {
     }
     const changes = this.writer.apply(batch, controllerEpoch)
     this.changes += changes.length
-    this.znodes.carryOut(changes)
+    this.znodes.applyChanges(changes)
   }
 
   /** Reloads the znodes as a new controller would, compares them with the image, and continues from the reloaded state. */

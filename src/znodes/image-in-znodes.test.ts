@@ -27,10 +27,10 @@ test(`${seeds} random logs: the image read from the znodes equals the replayed l
       const batch: MetadataRecord[] = []
       for (let left = prng.between(1, 12); left > 0; left -= 1) {
         // Records in a transaction take effect only at its end, so only those that do not depend on the image can be generated here.
-        const made = ahead.inTransaction ? inTransaction(log, prng) : log.next()
-        if (made === null) continue
-        ahead.apply(made)
-        batch.push(made)
+        const generated = ahead.inTransaction ? inTransaction(log, prng) : log.next()
+        if (generated === null) continue
+        ahead.apply(generated)
+        batch.push(generated)
       }
       both.apply(batch, at)
       if (prng.chance(0.5)) both.check()
@@ -44,8 +44,8 @@ test(`${seeds} random logs: the image read from the znodes equals the replayed l
 function inTransaction(log: RandomLog, prng: Prng): MetadataRecord | null {
   if (prng.chance(0.2)) return record('endTransaction', {})
   if (prng.chance(0.1)) return record('abortTransaction', { reason: 'no' })
-  const made = log.next()
-  return made !== null && ['config', 'clientQuota', 'accessControlEntry', 'featureLevel'].includes(made.type) ? made : null
+  const generated = log.next()
+  return generated !== null && ['config', 'clientQuota', 'accessControlEntry', 'featureLevel'].includes(generated.type) ? generated : null
 }
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAbw'
@@ -170,8 +170,8 @@ test('arbitrary znode content is either read or rejected with a ZnodeError', () 
   const log = new RandomLog(new Prng(3), both.image)
   both.apply([record('featureLevel', { name: 'metadata.version', featureLevel: 30 })])
   for (let at = 0; at < 400; at += 1) {
-    const made = log.next()
-    if (made !== null && made.type !== 'beginTransaction') both.apply([made])
+    const generated = log.next()
+    if (generated !== null && generated.type !== 'beginTransaction') both.apply([generated])
   }
   both.apply([record('beginTransaction', { name: 'open' }), record('config', { resourceType: 4, resourceName: '', name: 'a', value: 'b' })])
   let refused = 0
@@ -188,7 +188,7 @@ test('arbitrary znode content is either read or rejected with a ZnodeError', () 
     ]) {
       both.znodes.texts.set(path, other)
       try {
-        for (const made of both.znodes.read().toRecords()) encodeRecord(made)
+        for (const generated of both.znodes.read().toRecords()) encodeRecord(generated)
       } catch (error) {
         assert.ok(error instanceof ZnodeError, `${path} ${other}: ${String(error)}`)
         refused += 1

@@ -47,7 +47,7 @@ export class ImageInZnodes {
   toRecords(): readonly MetadataRecord[] {
     if (!this.image.inTransaction) return [...this.image.toRecords()]
     const image = new ClusterImage()
-    for (const record of settledRecords(this.tree)) image.apply(record)
+    for (const record of appliedRecords(this.tree)) image.apply(record)
     return [...image.toRecords(), ...this.pending]
   }
 
@@ -105,13 +105,13 @@ export class ImageInZnodes {
 
 /** The records that rebuild the image stored in the znodes. @throws ZnodeError */
 export function* recordsIn(tree: ZnodeTree): Iterable<MetadataRecord> {
-  yield* settledRecords(tree)
+  yield* appliedRecords(tree)
   for (const part of tree.namesBelow(paths.transaction)) {
     yield pendingRecord(`${paths.transaction}/${part}`, tree)
   }
 }
 
-function* settledRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
+function* appliedRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   yield* clusterRecords(tree)
   yield* topicRecords(tree)
   yield* configRecords(tree)

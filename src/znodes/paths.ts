@@ -34,7 +34,7 @@ export const paths = {
   migration: '/odradek/zk_migration',
   transaction: '/odradek/transaction',
   /** Marks metadata that was migrated from KRaft. Not part of the image. */
-  handedOver: '/odradek/handed_over',
+  migrationMarker: '/odradek/handed_over',
 } as const
 
 /** Created once when a cluster initializes an ensemble (kafka.zk.ZkData.PersistentZkPaths), parents first. */

@@ -41,12 +41,12 @@ export class RandomLog {
 
   /** Returns the next record, or null if the chosen type is not possible now. Apply it to the image before the next call. */
   next(): MetadataRecord | null {
-    const made = this.prng.pick(this.makers).call(this)
-    if (made !== null) this.given.add(made.type)
-    return made
+    const generated = this.prng.pick(this.generators).call(this)
+    if (generated !== null) this.given.add(generated.type)
+    return generated
   }
 
-  private readonly makers: readonly ((this: RandomLog) => MetadataRecord | null)[] = [
+  private readonly generators: readonly ((this: RandomLog) => MetadataRecord | null)[] = [
     this.broker,
     this.brokerChange,
     this.brokerGone,

@@ -118,18 +118,18 @@ export class ZnodePlan {
 
   /** Applies the changes to the tree, and returns them in order. */
   finish(): readonly ZnodeChange[] {
-    for (const [path, text] of [...this.wanted]) if (text !== null) this.makeParents(path)
+    for (const [path, text] of [...this.wanted]) if (text !== null) this.addParents(path)
     const changes = [...this.wanted]
       .filter(([path, text]) => this.tree.get(path) !== (text ?? undefined))
       .map(([path, text]) => ({ path, text, previous: this.tree.get(path) ?? null }))
-    const gone = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
-    const come = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
-    const ordered = [...gone, ...come]
+    const deletes = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
+    const puts = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
+    const ordered = [...deletes, ...puts]
     this.tree.carryOut(ordered)
     return ordered
   }
 
-  private makeParents(path: string): void {
+  private addParents(path: string): void {
     for (let parent = parentOf(path); parent !== '/'; parent = parentOf(parent)) {
       const wanted = this.wanted.get(parent)
       if (typeof wanted === 'string' || (wanted === undefined && this.tree.has(parent))) return

@@ -1,13 +1,13 @@
 import { test } from 'node:test'
 import { drive, simulatedEnsemble } from '../sim/zookeeper/simulate.ts'
-import { runTrial, trials } from '../sim/zookeeper/trials.ts'
+import { runScenario, scenarios } from '../sim/zookeeper/scenarios.ts'
 
-for (const trial of trials) {
-  test(`with the model: ${trial.name}`, async () => {
+for (const scenario of scenarios) {
+  test(`with the model: ${scenario.name}`, async () => {
     const { clock, ensemble } = simulatedEnsemble(7)
     await drive(
       clock,
-      ensemble.serve().then(() => runTrial(trial, ensemble)),
+      ensemble.serve().then(() => runScenario(scenario, ensemble)),
     )
   })
 }

@@ -3,7 +3,7 @@ import { explain } from './advice.ts'
 import { parseConnectString, pathProblem, ZooKeeperSettingError } from './connect-string.ts'
 import type { ZooKeeperOptions, ZooKeeperPorts } from './options.ts'
 import { Session } from './session.ts'
-import { type Answer, expectOp } from './wire/answers.ts'
+import { type Response, expectOp } from './wire/responses.ts'
 import { errorCodeOf } from './wire/errors.ts'
 import type { MultiResult, Operation } from './wire/operations.ts'
 import { type Acl, creatorAll, worldAll, worldRead } from './wire/records.ts'
@@ -87,100 +87,104 @@ export class ZooKeeperClient implements ZooKeeper {
    */
   multi(operations: readonly ZooKeeperOperation[]): Promise<readonly ZooKeeperResult[]> {
     for (const [at, it] of operations.entries()) {
-      if (pathProblem(sampleOf(it)) !== null) return Promise.reject(new ZooKeeperError('badArguments', it.path, at))
+      if (pathProblem(pathToValidate(it)) !== null) return Promise.reject(new ZooKeeperError('badArguments', it.path, at))
     }
     const request: Request = { op: 'multi', operations: operations.map((it) => this.operationOf(it)) }
-    return this.ask('', request, (answer) => this.resultsOf(operations, expectOp(answer, 'multi').results))
+    return this.send('', request, (response) => this.resultsOf(operations, expectOp(response, 'multi').results))
   }
 
   create(path: string, data: Buffer, mode: CreateMode): Promise<string> {
     const operation: ZooKeeperOperation = { op: 'create', path, data, mode }
-    if (pathProblem(sampleOf(operation)) !== null) return Promise.reject(new ZooKeeperError('badArguments', path))
-    return this.ask(path, this.operationOf(operation), (answer) => this.below(expectOp(answer, 'create').path))
+    if (pathProblem(pathToValidate(operation)) !== null) return Promise.reject(new ZooKeeperError('badArguments', path))
+    return this.send(path, this.operationOf(operation), (response) => this.stripChroot(expectOp(response, 'create').path))
   }
 
   set(path: string, data: Buffer, version: number): Promise<ZNodeStat> {
-    return this.askAt(path, { op: 'set', path: this.full(path), data, version }, (answer) => expectOp(answer, 'set').stat)
+    return this.sendAt(path, { op: 'set', path: this.withChroot(path), data, version }, (response) => expectOp(response, 'set').stat)
   }
 
   delete(path: string, version: number): Promise<void> {
-    return this.askAt(path, { op: 'delete', path: this.full(path), version }, () => undefined)
+    return this.sendAt(path, { op: 'delete', path: this.withChroot(path), version }, () => undefined)
   }
 
   /** The caller owns the returned bytes. They retain only their own response frame. */
   get(path: string): Promise<ZNode> {
-    return this.askAt(path, { op: 'get', path: this.full(path), watch: false }, (answer) => {
-      const { data, stat } = expectOp(answer, 'get')
+    return this.sendAt(path, { op: 'get', path: this.withChroot(path), watch: false }, (response) => {
+      const { data, stat } = expectOp(response, 'get')
       return { data, stat }
     })
   }
 
   exists(path: string): Promise<ZNodeStat | null> {
-    const request: Request = { op: 'exists', path: this.full(path), watch: false }
-    const read = (answer: Answer): ZNodeStat | null => expectOp(answer, 'exists').stat
-    return this.askAt(path, request, read, (code) => (code === 'noNode' ? null : undefined))
+    const request: Request = { op: 'exists', path: this.withChroot(path), watch: false }
+    const read = (response: Response): ZNodeStat | null => expectOp(response, 'exists').stat
+    return this.sendAt(path, request, read, (code) => (code === 'noNode' ? null : undefined))
   }
 
   children(path: string): Promise<readonly string[]> {
-    return this.askAt(path, { op: 'children', path: this.full(path), watch: false }, (answer) => expectOp(answer, 'children').children)
+    return this.sendAt(
+      path,
+      { op: 'children', path: this.withChroot(path), watch: false },
+      (response) => expectOp(response, 'children').children,
+    )
   }
 
   sync(path: string): Promise<void> {
-    return this.askAt(path, { op: 'sync', path: this.full(path) }, () => undefined)
+    return this.sendAt(path, { op: 'sync', path: this.withChroot(path) }, () => undefined)
   }
 
   watch(path: string): Promise<void> {
-    return this.askAt(path, { op: 'addWatch', path: this.full(path), recursive: true }, () => undefined)
+    return this.sendAt(path, { op: 'addWatch', path: this.withChroot(path), recursive: true }, () => undefined)
   }
 
   async watchOnce(path: string): Promise<void> {
     // `exists` also watches a missing znode
     const arm = (op: 'exists' | 'children'): Promise<null> =>
-      this.askAt(
+      this.sendAt(
         path,
-        { op, path: this.full(path), watch: true },
+        { op, path: this.withChroot(path), watch: true },
         () => null,
         (code) => (code === 'noNode' ? null : undefined),
       )
     await Promise.all([arm('exists'), arm('children')])
   }
 
-  private askAt<T>(
+  private sendAt<T>(
     path: string,
     request: Request,
-    read: (answer: Answer) => T,
-    forgive?: (code: ZooKeeperErrorCode) => T | undefined,
+    read: (response: Response) => T,
+    recover?: (code: ZooKeeperErrorCode) => T | undefined,
   ): Promise<T> {
     if (pathProblem(path) !== null) return Promise.reject(new ZooKeeperError('badArguments', path))
-    return this.ask(path, request, read, forgive)
+    return this.send(path, request, read, recover)
   }
 
   /** `recover` turns an error code into a result. An exception from `read` rejects the promise. */
-  private ask<T>(
+  private send<T>(
     path: string,
     request: Request,
-    read: (answer: Answer) => T,
-    forgive: (code: ZooKeeperErrorCode) => T | undefined = () => undefined,
+    read: (response: Response) => T,
+    recover: (code: ZooKeeperErrorCode) => T | undefined = () => undefined,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      const onAnswer = (answer: Answer): void => {
+      const onResponse = (response: Response): void => {
         try {
-          resolve(read(answer))
+          resolve(read(response))
         } catch (error) {
           reject(error instanceof Error ? error : new ZooKeeperError('systemError', path))
         }
       }
       const onError = (code: ZooKeeperErrorCode): void => {
-        const answer = forgive(code)
-        if (answer === undefined) reject(new ZooKeeperError(code, path))
-        else resolve(answer)
+        const response = recover(code)
+        if (response === undefined) reject(new ZooKeeperError(code, path))
+        else resolve(response)
       }
-      this.session.ask(request, { onAnswer, onError })
+      this.session.send(request, { onResponse, onError })
     })
   }
 
   private operationOf(operation: ZooKeeperOperation): Operation {
-    const path = this.full(operation.path)
+    const path = this.withChroot(operation.path)
     if (operation.op !== 'create') return { ...operation, path }
     // A sequential znode created at `/` must be a child of the chroot, not its sibling.
     const isSequential = operation.mode.endsWith('Sequential')
@@ -202,19 +206,19 @@ export class ZooKeeperClient implements ZooKeeper {
 
   private resultOf(result: MultiResult): ZooKeeperResult {
     if (result.op === 'error') throw new ZooKeeperError('systemError', '')
-    return result.op === 'create' ? { ...result, path: this.below(result.path) } : result
+    return result.op === 'create' ? { ...result, path: this.stripChroot(result.path) } : result
   }
 
-  private full(path: string): string {
+  private withChroot(path: string): string {
     return this.chroot === '' ? path : path === '/' ? this.chroot : this.chroot + path
   }
 
-  private below(path: string): string {
+  private stripChroot(path: string): string {
     return path.slice(this.chroot.length) || '/'
   }
 
   private onWatch(type: 'created' | 'deleted' | 'changed' | 'childrenChanged', path: string): void {
-    this.listener?.onWatch({ type, path: this.below(path) })
+    this.listener?.onWatch({ type, path: this.stripChroot(path) })
   }
 
   /** Creates the chroot if it is missing. */
@@ -226,31 +230,31 @@ export class ZooKeeperClient implements ZooKeeper {
       fail(`Cannot create the chroot of zookeeper.connect: ${explain(new ZooKeeperError(code, path))}`)
     }
     const onError = (code: ZooKeeperErrorCode): void => {
-      if (code === 'noNode') this.makeChroot(ready, failWith)
+      if (code === 'noNode') this.createChroot(ready, failWith)
       // The chroot exists and is not readable, which does not restrict the znodes below it
       else if (code === 'noAuth') ready()
       else failWith(code, this.chroot)
     }
-    this.session.askFirst({ op: 'exists', path: this.chroot, watch: false }, { onAnswer: ready, onError })
+    this.session.sendFirst({ op: 'exists', path: this.chroot, watch: false }, { onResponse: ready, onError })
   }
 
   /** Only the last create decides: an ancestor that already exists can be rejected with `noAuth` as well as `nodeExists`. */
-  private makeChroot(ready: () => void, fail: (code: ZooKeeperErrorCode, path: string) => void): void {
+  private createChroot(ready: () => void, fail: (code: ZooKeeperErrorCode, path: string) => void): void {
     const parts = this.chroot.slice(1).split('/')
     let cause: readonly [code: ZooKeeperErrorCode, path: string] | null = null
     parts.forEach((_, at) => {
       const path = `/${parts.slice(0, at + 1).join('/')}`
       const isLast = at === parts.length - 1
-      const onAnswer = (): void => (isLast ? ready() : undefined)
+      const onResponse = (): void => (isLast ? ready() : undefined)
       const onError = (code: ZooKeeperErrorCode): void => {
-        if (code === 'nodeExists') return onAnswer()
+        if (code === 'nodeExists') return onResponse()
         // `noNode` only follows from the failure of an ancestor
         if (code !== 'noNode' || cause === null) cause = [code, path]
         if (isLast) fail(...cause)
       }
       const acl = this.aclOf('/')
       const request: Request = { op: 'create', path, data: Buffer.alloc(0), acl, mode: 'persistent', withStat: true }
-      this.session.askFirst(request, { onAnswer, onError })
+      this.session.sendFirst(request, { onResponse, onError })
     })
   }
 }
@@ -261,6 +265,6 @@ function checkOptions(options: ZooKeeperOptions): void {
 }
 
 /** The path to validate. A sequential znode's path may end with a slash, because the server appends a number. */
-function sampleOf(operation: ZooKeeperOperation): string {
+function pathToValidate(operation: ZooKeeperOperation): string {
   return operation.op === 'create' && operation.mode.endsWith('Sequential') ? `${operation.path}1` : operation.path
 }

@@ -27,11 +27,11 @@ export interface ZooKeeperOptions {
    */
   readonly requestBytesMax?: number
   /** A larger response counts as malformed. Defaults to 64 MiB, because servers do not limit the size of a child list. */
-  readonly answerBytesMax?: number
+  readonly responseBytesMax?: number
   /** The maximum number of queued and in-flight requests. Further requests fail with `systemError`. Defaults to 100,000. */
   readonly requestsWaitingMax?: number
 }
 
 export const requestBytesMax = 0xf_ffff
-export const answerBytesMax = 64 * 1024 * 1024
+export const responseBytesMax = 64 * 1024 * 1024
 export const requestsWaitingMax = 100_000

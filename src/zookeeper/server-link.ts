@@ -3,7 +3,7 @@ import type { Clock, Connection, Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { MalformedError } from '../protocol/reader.ts'
-import { type Answer, readAnswer, readEvent, readReplyHeader, type ReplyHeader, type WatchEvent } from './wire/answers.ts'
+import { type Response, readResponse, readEvent, readReplyHeader, type ReplyHeader, type WatchEvent } from './wire/responses.ts'
 import { errorCodeOf } from './wire/errors.ts'
 import { type ConnectRequest, type ConnectResponse, readConnectResponse, writeConnectRequest } from './wire/handshake.ts'
 import { JuteReader, malformed } from './wire/jute.ts'
@@ -15,7 +15,7 @@ export interface Outstanding {
   readonly xid: number
   readonly request: Request
   readonly frame: Buffer
-  readonly onAnswer: (answer: Answer) => void
+  readonly onResponse: (response: Response) => void
   readonly onError: (code: ZooKeeperErrorCode) => void
 }
 
@@ -23,8 +23,8 @@ export interface ServerLinkEvents {
   /** The server responded to the handshake that was sent at `sentAt`. */
   onHandshake(response: ConnectResponse, sentAt: Millis): void
   /** A response proves that the session was alive at `sentAt`, the send time of its request. Called before the request's own callback. */
-  onProof(sentAt: Millis): void
-  onAnswered(request: Request, zxid: bigint, result: Answer | ZooKeeperErrorCode): void
+  onAcknowledged(sentAt: Millis): void
+  onCompleted(request: Request, zxid: bigint, result: Response | ZooKeeperErrorCode): void
   onEvent(event: WatchEvent): void
   onAuthFailed(code: 'authFailed' | 'authRequired'): void
   /** The server does not support persistent watches. The link is destroyed after this call. */
@@ -39,11 +39,11 @@ export interface ServerLinkOptions {
   readonly handshake: ConnectRequest
   /** The timeout for the handshake response. */
   readonly handshakeMs: Millis
-  readonly answerBytesMax: number
+  readonly responseBytesMax: number
 }
 
 interface Sent {
-  readonly what: Outstanding
+  readonly pending: Outstanding
   readonly sentAt: Millis
 }
 
@@ -62,7 +62,7 @@ export class ServerLink {
   private pingAfterMs: Millis = Infinity
   private silenceMsMax: Millis
   private lastSent: Millis
-  private lastHeard: Millis
+  private lastReceived: Millis
   private timer: Timer | null = null
   private inFlight: Sent[] = []
   private outgoing: Outstanding[] = []
@@ -74,16 +74,16 @@ export class ServerLink {
     this.clock = clock
     this.connection = connection
     this.events = events
-    this.assembler = new FrameAssembler(options.answerBytesMax)
+    this.assembler = new FrameAssembler(options.responseBytesMax)
     this.silenceMsMax = options.handshakeMs
-    this.handshakeAt = this.lastSent = this.lastHeard = clock.mono()
+    this.handshakeAt = this.lastSent = this.lastReceived = clock.mono()
     connection.start({
       onData: (bytes) => this.onData(bytes),
       onDrain: () => this.onDrain(),
       onClose: () => this.lose(),
     })
     connection.write([writeConnectRequest(options.handshake)])
-    this.look()
+    this.checkTimers()
   }
 
   /** Starts the pings, once the server has granted the session. */
@@ -91,17 +91,17 @@ export class ServerLink {
     this.state = 'open'
     this.pingAfterMs = timeoutMs / 3
     this.silenceMsMax = (timeoutMs * 2) / 3
-    this.look()
+    this.checkTimers()
   }
 
   /** Sends a request whose response has no callback: authentication, SetWatches or a ping. */
-  tell(xid: number, request: Request): void {
+  sendControl(xid: number, request: Request): void {
     this.connection.write([writeRequest(xid, request)])
     this.lastSent = this.clock.mono()
   }
 
-  send(what: Outstanding): void {
-    this.outgoing.push(what)
+  send(pending: Outstanding): void {
+    this.outgoing.push(pending)
     if (this.flushDue || this.awaitsDrain) return
     this.flushDue = true
     this.clock.endOfIteration(() => this.flush())
@@ -123,7 +123,7 @@ export class ServerLink {
     const now = this.clock.mono()
     const sent = this.outgoing
     this.outgoing = []
-    for (const what of sent) this.inFlight.push({ what, sentAt: now })
+    for (const pending of sent) this.inFlight.push({ pending, sentAt: now })
     this.lastSent = now
     this.awaitsDrain = !this.connection.write(sent.map((it) => it.frame))
   }
@@ -134,25 +134,25 @@ export class ServerLink {
   }
 
   /** Sends a ping or drops the connection if either is due, then schedules the next check. */
-  private look(): void {
+  private checkTimers(): void {
     this.timer?.cancel()
     this.timer = null
     if (this.state === 'lost') return
     const now = this.clock.mono()
-    if (now - this.lastHeard >= this.silenceMsMax) return this.destroy()
+    if (now - this.lastReceived >= this.silenceMsMax) return this.destroy()
     if (now - this.lastSent >= this.pingAfterMs) this.ping(now)
-    const next = Math.min(this.lastHeard + this.silenceMsMax, this.lastSent + this.pingAfterMs)
-    this.timer = this.clock.after(Math.max(0.1, next - now), () => this.look())
+    const next = Math.min(this.lastReceived + this.silenceMsMax, this.lastSent + this.pingAfterMs)
+    this.timer = this.clock.after(Math.max(0.1, next - now), () => this.checkTimers())
   }
 
   private ping(now: Millis): void {
     this.pings.push(now)
-    this.tell(xids.ping, { op: 'ping' })
+    this.sendControl(xids.ping, { op: 'ping' })
   }
 
   private onData(bytes: BorrowedBytes): void {
     if (this.state === 'lost') return
-    this.lastHeard = this.clock.mono()
+    this.lastReceived = this.clock.mono()
     try {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && this.isAlive(); frame = this.assembler.next()) this.take(copyBytes(frame))
@@ -172,9 +172,9 @@ export class ServerLink {
     const reader = new JuteReader(frame)
     const header = readReplyHeader(reader)
     if (header.xid === xids.event) return this.takeEvent(reader)
-    if (header.xid === xids.ping) return this.prove(this.pings.shift())
+    if (header.xid === xids.ping) return this.acknowledge(this.pings.shift())
     if (header.xid === xids.auth || header.xid === xids.setWatches) return this.takeControl(header)
-    this.takeAnswer(header, reader)
+    this.takeResponse(header, reader)
   }
 
   private takeEvent(reader: JuteReader): void {
@@ -190,15 +190,15 @@ export class ServerLink {
     this.destroy()
   }
 
-  private takeAnswer(header: ReplyHeader, reader: JuteReader): void {
+  private takeResponse(header: ReplyHeader, reader: JuteReader): void {
     const sent = this.inFlight[0]
-    if (sent === undefined || sent.what.xid !== header.xid) return this.takeOutOfOrder(header)
-    const { request, onAnswer, onError } = sent.what
-    const result = header.error === 0 ? readAnswer(request, reader) : errorCodeOf(header.error)
+    if (sent === undefined || sent.pending.xid !== header.xid) return this.takeOutOfOrder(header)
+    const { request, onResponse, onError } = sent.pending
+    const result = header.error === 0 ? readResponse(request, reader) : errorCodeOf(header.error)
     this.inFlight.shift()
-    this.prove(sent.sentAt)
-    this.events.onAnswered(request, header.zxid, result)
-    if (typeof result !== 'string') return onAnswer(result)
+    this.acknowledge(sent.sentAt)
+    this.events.onCompleted(request, header.zxid, result)
+    if (typeof result !== 'string') return onResponse(result)
     onError(result)
     if (result === 'authFailed' || result === 'authRequired') this.events.onAuthFailed(result)
     // This connection is useless now. The next handshake shows the state of the session.
@@ -207,20 +207,20 @@ export class ServerLink {
 
   /** A server rejects an unknown request type at once, ahead of earlier responses, and closes the connection (UnimplementedRequestProcessor). */
   private takeOutOfOrder(header: ReplyHeader): void {
-    const sent = this.inFlight.find((it) => it.what.xid === header.xid)
+    const sent = this.inFlight.find((it) => it.pending.xid === header.xid)
     if (sent === undefined || errorCodeOf(header.error) !== 'unimplemented') throw malformed()
     this.inFlight = this.inFlight.filter((it) => it !== sent)
     this.destroy()
-    sent.what.onError('unimplemented')
+    sent.pending.onError('unimplemented')
   }
 
-  private prove(sentAt: Millis | undefined): void {
-    if (sentAt !== undefined) this.events.onProof(sentAt)
+  private acknowledge(sentAt: Millis | undefined): void {
+    if (sentAt !== undefined) this.events.onAcknowledged(sentAt)
   }
 
   /** A read with a malformed response fails with `marshallingError`. A write gets `connectionLoss`, because its outcome is unknown. */
   private onMalformed(): void {
-    const first = this.inFlight[0]?.what
+    const first = this.inFlight[0]?.pending
     if (first !== undefined && isRead(first.request)) {
       this.inFlight.shift()
       first.onError('marshallingError')
@@ -236,7 +236,7 @@ export class ServerLink {
     this.inFlight = []
     this.outgoing = []
     this.events.onLost(outgoing)
-    for (const { what } of inFlight) what.onError('connectionLoss')
+    for (const { pending } of inFlight) pending.onError('connectionLoss')
   }
 }
 

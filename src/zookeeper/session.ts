@@ -2,11 +2,11 @@ import { type Connection, NetworkError, type Timer } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import { connectProblems } from './advice.ts'
 import { type ConnectString } from './connect-string.ts'
-import { answerBytesMax, requestBytesMax, requestsWaitingMax, type ZooKeeperOptions, type ZooKeeperPorts } from './options.ts'
+import { responseBytesMax, requestBytesMax, requestsWaitingMax, type ZooKeeperOptions, type ZooKeeperPorts } from './options.ts'
 import { ServerList } from './server-list.ts'
 import { type Outstanding, ServerLink, type ServerLinkEvents } from './server-link.ts'
 import { Watched } from './watched.ts'
-import type { Answer, WatchEvent } from './wire/answers.ts'
+import type { Response, WatchEvent } from './wire/responses.ts'
 import { type ConnectResponse, passwordBytes } from './wire/handshake.ts'
 import { type Request, writeRequest, xids } from './wire/requests.ts'
 import type { SessionState, ZooKeeperErrorCode } from './zookeeper.ts'
@@ -18,7 +18,7 @@ export interface SessionEvents {
   prepare(ready: () => void, fail: (problem: string) => void): void
 }
 
-type Ask = Pick<Outstanding, 'onAnswer' | 'onError'>
+type Callbacks = Pick<Outstanding, 'onResponse' | 'onError'>
 
 const xidMax = 0x7fff_ffff
 const closeMsMax: Millis = 1_000
@@ -39,7 +39,7 @@ export class Session {
   /** See `ZooKeeper.connectProblem`. */
   problem: string | null = null
   /** The send time of the last acknowledged request. */
-  private provedAt: Millis = 0
+  private acknowledgedAt: Millis = 0
   private password: Buffer = Buffer.alloc(passwordBytes)
   private lastZxid = 0n
   private readonly ports: ZooKeeperPorts
@@ -66,7 +66,7 @@ export class Session {
   }
 
   get expiresAt(): Millis {
-    return this.timeoutMs === 0 ? 0 : this.provedAt + this.timeoutMs
+    return this.timeoutMs === 0 ? 0 : this.acknowledgedAt + this.timeoutMs
   }
 
   start(): void {
@@ -76,34 +76,34 @@ export class Session {
   }
 
   /** Requests are sent in call order. `onResponse` and `onError` run in the same order, synchronously when the response is parsed. */
-  ask(request: Request, { onAnswer, onError }: Ask): void {
+  send(request: Request, { onResponse, onError }: Callbacks): void {
     if (this.state === 'ended' || this.closing !== null) return onError(this.endedBy)
     if (this.queued.length + (this.link?.waiting ?? 0) >= (this.options.requestsWaitingMax ?? requestsWaitingMax))
       return onError('systemError')
-    const what = this.outstanding(request, { onAnswer, onError })
-    if (what.frame.length - 4 > (this.options.requestBytesMax ?? requestBytesMax)) return onError('badArguments')
-    if (this.state === 'connected') this.link?.send(what)
-    else this.queued.push(what)
+    const pending = this.outstanding(request, { onResponse, onError })
+    if (pending.frame.length - 4 > (this.options.requestBytesMax ?? requestBytesMax)) return onError('badArguments')
+    if (this.state === 'connected') this.link?.send(pending)
+    else this.queued.push(pending)
   }
 
   /** Sends a request ahead of the queue. For use in `prepare`. */
-  askFirst(request: Request, ask: Ask): void {
-    if (this.link === null) ask.onError('connectionLoss')
-    else this.link.send(this.outstanding(request, ask))
+  sendFirst(request: Request, send: Callbacks): void {
+    if (this.link === null) send.onError('connectionLoss')
+    else this.link.send(this.outstanding(request, send))
   }
 
   close(): Promise<void> {
-    this.closing ??= this.state === 'connected' ? this.sayGoodbye() : Promise.resolve(this.end('sessionExpired'))
+    this.closing ??= this.state === 'connected' ? this.closeSession() : Promise.resolve(this.end('sessionExpired'))
     return this.closing
   }
 
-  private outstanding(request: Request, { onAnswer, onError }: Ask): Outstanding {
+  private outstanding(request: Request, { onResponse, onError }: Callbacks): Outstanding {
     const xid = this.nextXid
     this.nextXid = xid === xidMax ? 1 : xid + 1
-    return { xid, request, frame: writeRequest(xid, request), onAnswer, onError }
+    return { xid, request, frame: writeRequest(xid, request), onResponse, onError }
   }
 
-  private sayGoodbye(): Promise<void> {
+  private closeSession(): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
         timer.cancel()
@@ -111,7 +111,7 @@ export class Session {
         resolve()
       }
       const timer = this.ports.clock.after(Math.min(closeMsMax, this.timeoutMs / 3), done)
-      this.link?.send(this.outstanding({ op: 'closeSession' }, { onAnswer: done, onError: done }))
+      this.link?.send(this.outstanding({ op: 'closeSession' }, { onResponse: done, onError: done }))
     })
   }
 
@@ -161,7 +161,7 @@ export class Session {
       readOnly: this.sessionId === 0n,
     }
     this.linkOpenedAt = null
-    const options = { handshake, handshakeMs, answerBytesMax: this.options.answerBytesMax ?? answerBytesMax }
+    const options = { handshake, handshakeMs, responseBytesMax: this.options.responseBytesMax ?? responseBytesMax }
     const link: ServerLink = new ServerLink(
       this.ports.clock,
       connection,
@@ -174,8 +174,8 @@ export class Session {
   private linkEvents(link: () => ServerLink): ServerLinkEvents {
     return {
       onHandshake: (response, sentAt) => this.onHandshake(link(), response, sentAt),
-      onProof: (sentAt) => void (this.provedAt = Math.max(this.provedAt, sentAt)),
-      onAnswered: (request, zxid, result) => this.onAnswered(request, zxid, result),
+      onAcknowledged: (sentAt) => void (this.acknowledgedAt = Math.max(this.acknowledgedAt, sentAt)),
+      onCompleted: (request, zxid, result) => this.onCompleted(request, zxid, result),
       onEvent: (event) => this.onEvent(event),
       onAuthFailed: (code) => {
         this.problem = connectProblems[code]
@@ -194,7 +194,7 @@ export class Session {
     this.sessionId = response.sessionId
     this.password = Buffer.from(response.password)
     this.timeoutMs = response.timeoutMs
-    this.provedAt = Math.max(this.provedAt, sentAt)
+    this.acknowledgedAt = Math.max(this.acknowledgedAt, sentAt)
     link.open(response.timeoutMs)
     this.rearm(link)
     if (this.isPrepared) return this.onReady(link)
@@ -214,8 +214,8 @@ export class Session {
   /** Sends the credentials and watches before anything else, so that missed watch events arrive before any read. */
   private rearm(link: ServerLink): void {
     const { digest } = this.options
-    if (digest !== undefined) link.tell(xids.auth, { op: 'auth', scheme: 'digest', auth: Buffer.from(digest) })
-    for (const watches of this.watched.toSet(this.lastZxid)) link.tell(xids.setWatches, { op: 'setWatches', watches })
+    if (digest !== undefined) link.sendControl(xids.auth, { op: 'auth', scheme: 'digest', auth: Buffer.from(digest) })
+    for (const watches of this.watched.toSet(this.lastZxid)) link.sendControl(xids.setWatches, { op: 'setWatches', watches })
   }
 
   private onReady(link: ServerLink): void {
@@ -224,14 +224,14 @@ export class Session {
     this.problem = null
     const { queued } = this
     this.queued = []
-    for (const what of queued) link.send(what)
+    for (const pending of queued) link.send(pending)
     this.events.onSession('connected')
   }
 
-  private onAnswered(request: Request, zxid: bigint, result: Answer | ZooKeeperErrorCode): void {
+  private onCompleted(request: Request, zxid: bigint, result: Response | ZooKeeperErrorCode): void {
     if (zxid > this.lastZxid) this.lastZxid = zxid
     if (result === 'noNode') this.watched.onMissing(request)
-    else if (typeof result !== 'string') this.watched.onAnswer(request, result)
+    else if (typeof result !== 'string') this.watched.onResponse(request, result)
   }
 
   private onEvent(event: WatchEvent): void {

@@ -30,11 +30,11 @@ test('paths are validated locally', () => {
 test('invalid settings are rejected with the reason', () => {
   const clock = new ManualClock()
   const ports = { clock, network: new MemoryNetwork(clock), entropy: { uint32: () => 0, uuid: () => '' } }
-  const make = (options: Partial<ZooKeeperOptions>) => () =>
+  const create = (options: Partial<ZooKeeperOptions>) => () =>
     new ZooKeeperClient(ports, { connect: 'a:1', sessionTimeoutMs: 1_000, ...options })
-  assert.throws(make({ sessionTimeoutMs: 0 }), /more than 0 ms/)
-  assert.throws(make({ digest: 'nobody' }), /user:password/)
-  assert.doesNotThrow(make({ digest: 'user:' }))
+  assert.throws(create({ sessionTimeoutMs: 0 }), /more than 0 ms/)
+  assert.throws(create({ digest: 'nobody' }), /user:password/)
+  assert.doesNotThrow(create({ digest: 'user:' }))
 })
 
 test('servers are tried in rotation with growing timeouts, and the client pauses only after a whole round', () => {

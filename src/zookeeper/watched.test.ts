@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Watched } from './watched.ts'
-import type { Answer } from './wire/answers.ts'
+import type { Response } from './wire/responses.ts'
 import type { Request } from './wire/requests.ts'
 
 const stat = {
@@ -17,13 +17,13 @@ const stat = {
   dataLength: 0,
   childCount: 0,
 }
-const got: Answer = { op: 'get', data: Buffer.alloc(0), stat }
-const listed: Answer = { op: 'children', children: [], stat }
+const got: Response = { op: 'get', data: Buffer.alloc(0), stat }
+const listed: Response = { op: 'children', children: [], stat }
 const read = (op: 'get' | 'exists' | 'children', path: string): Request => ({ op, path, watch: false })
 
 function watching(...paths: readonly string[]): Watched {
   const watched = new Watched()
-  for (const path of paths) watched.onAnswer({ op: 'addWatch', path, recursive: true }, { op: 'addWatch' })
+  for (const path of paths) watched.onResponse({ op: 'addWatch', path, recursive: true }, { op: 'addWatch' })
   return watched
 }
 
@@ -37,15 +37,15 @@ function flat(watched: Watched): Record<'data' | 'exist' | 'child' | 'persistent
 
 test('no watches are restored without a persistent watch', () => {
   const watched = watching()
-  watched.onAnswer(read('get', '/a'), got)
+  watched.onResponse(read('get', '/a'), got)
   assert.deepEqual(watched.toSet(1n), [])
 })
 
 test('znodes read under a persistent watch are restored as the matching standard watches', () => {
   const watched = watching('/w')
-  watched.onAnswer(read('get', '/w/a'), got)
-  watched.onAnswer(read('get', '/wrong'), got)
-  watched.onAnswer(read('children', '/w/l'), listed)
+  watched.onResponse(read('get', '/w/a'), got)
+  watched.onResponse(read('get', '/wrong'), got)
+  watched.onResponse(read('children', '/w/l'), listed)
   watched.onMissing(read('exists', '/w/m'))
   assert.deepEqual(flat(watched), {
     data: ['/w', '/w/a', '/w/l'],
@@ -58,7 +58,7 @@ test('znodes read under a persistent watch are restored as the matching standard
 test('watch events update the watches to restore', () => {
   const watched = watching('/w')
   watched.onMissing(read('get', '/w/d/new'))
-  watched.onAnswer(read('children', '/w/gone'), listed)
+  watched.onResponse(read('children', '/w/gone'), listed)
   watched.onEvent({ type: 'created', path: '/w/d/new' })
   watched.onEvent({ type: 'deleted', path: '/w/gone' })
   assert.deepEqual(flat(watched), { data: ['/w', '/w/d/new'], exist: [], child: ['/w', '/w/d'], persistentRecursive: ['/w'] })
@@ -70,7 +70,7 @@ test('watch events update the watches to restore', () => {
 
 test('many paths are split into several small requests, with the persistent watches last', () => {
   const watched = watching('/')
-  for (let at = 0; at < 10_000; at += 1) watched.onAnswer(read('get', `/a-path-of-some-forty-characters/${at}`), got)
+  for (let at = 0; at < 10_000; at += 1) watched.onResponse(read('get', `/a-path-of-some-forty-characters/${at}`), got)
   const all = watched.toSet(7n)
   assert.ok(all.length > 3)
   for (const { data } of all) assert.ok(data.reduce((sum, it) => sum + it.length + 4, 0) < 200_000)

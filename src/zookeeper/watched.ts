@@ -1,4 +1,4 @@
-import type { Answer, WatchEvent } from './wire/answers.ts'
+import type { Response, WatchEvent } from './wire/responses.ts'
 import type { Request, WatchesToSet } from './wire/requests.ts'
 
 /**
@@ -22,16 +22,16 @@ export class Watched {
   private readonly exist = new Set<string>()
   private readonly child = new Set<string>()
 
-  onAnswer(request: Request, answer: Answer): void {
+  onResponse(request: Request, response: Response): void {
     if (request.op === 'addWatch') this.roots.add(request.path)
-    else if (answer.op === 'get' || answer.op === 'exists') this.onThere(request)
-    else if (answer.op === 'children') {
-      this.onThere(request)
+    else if (response.op === 'get' || response.op === 'exists') this.onExists(request)
+    else if (response.op === 'children') {
+      this.onExists(request)
       if ('path' in request && this.covers(request.path)) this.child.add(request.path)
     }
   }
 
-  private onThere(request: Request): void {
+  private onExists(request: Request): void {
     if (!('path' in request) || !this.covers(request.path)) return
     this.exist.delete(request.path)
     this.data.add(request.path)
@@ -79,11 +79,11 @@ export class Watched {
     for (const root of this.roots) if (!this.exist.has(root)) this.data.add(root)
     const none: WatchesToSet = { relativeZxid, data: [], exist: [], child: [], persistent: [], persistentRecursive: [] }
     return [
-      ...cut(this.data).map((data) => ({ ...none, data })),
-      ...cut(this.exist).map((exist) => ({ ...none, exist })),
-      ...cut(this.child).map((child) => ({ ...none, child })),
+      ...splitBySize(this.data).map((data) => ({ ...none, data })),
+      ...splitBySize(this.exist).map((exist) => ({ ...none, exist })),
+      ...splitBySize(this.child).map((child) => ({ ...none, child })),
       // Persistent watches go last, because 3.8 servers keep only the most recently set kind of watch for a path.
-      ...cut(this.roots).map((persistentRecursive) => ({ ...none, persistentRecursive })),
+      ...splitBySize(this.roots).map((persistentRecursive) => ({ ...none, persistentRecursive })),
     ]
   }
 }
@@ -96,7 +96,7 @@ function isAtOrBelow(path: string, root: string): boolean {
   return path === root || root === '/' || path.startsWith(`${root}/`)
 }
 
-function cut(paths: ReadonlySet<string>): string[][] {
+function splitBySize(paths: ReadonlySet<string>): string[][] {
   const pieces: string[][] = []
   let piece: string[] = []
   let bytes = 0

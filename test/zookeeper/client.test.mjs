@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
 import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
-const { runTrial, trials } = await import(pathToFileURL(join(dist, 'sim/zookeeper/trials.js')).href)
+const { runScenario, scenarios } = await import(pathToFileURL(join(dist, 'sim/zookeeper/scenarios.js')).href)
 
 describe('the client and a real ensemble', { skip: withoutZooKeeper() }, () => {
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
@@ -16,5 +16,5 @@ describe('the client and a real ensemble', { skip: withoutZooKeeper() }, () => {
   })
   after(() => ensemble?.remove())
 
-  for (const trial of trials) test(trial.name, { timeout: 120_000 }, () => runTrial(trial, scenarioEnsemble(ensemble)))
+  for (const scenario of scenarios) test(scenario.name, { timeout: 120_000 }, () => runScenario(scenario, scenarioEnsemble(ensemble)))
 })

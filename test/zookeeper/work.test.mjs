@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { dist } from '../rig/build.mjs'
 import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
-const { runWork } = await import(pathToFileURL(join(dist, 'sim/zookeeper/work.js')).href)
+const { runWorkload } = await import(pathToFileURL(join(dist, 'sim/zookeeper/workload.js')).href)
 
 describe('a random workload on a real ensemble', { skip: withoutZooKeeper() }, () => {
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
@@ -43,7 +43,7 @@ describe('a random workload on a real ensemble', { skip: withoutZooKeeper() }, (
         const heal = () => ensemble.serve()
         const results = []
         for (let at = seed; !results.some(wasAffected) && results.length < 4; at += 2) {
-          const result = await runWork(scenarioEnsemble(ensemble), { seed: at, workers: 3, steps: 30, disturb, heal })
+          const result = await runWorkload(scenarioEnsemble(ensemble), { seed: at, workers: 3, steps: 30, disturb, heal })
           assert.deepEqual(result.problems, [], `seed ${at}`)
           results.push(result)
         }

@@ -30,13 +30,13 @@ export class AliveBrokers {
     return this.lost.has(broker)
   }
 
-  start(zk: ZooKeeper, inService: readonly NodeId[], graceMs: Millis): void {
+  start(zk: ZooKeeper, activeBrokerIds: readonly NodeId[], graceMs: Millis): void {
     this.stop()
     this.zk = zk
     this.timer = this.clock.after(graceMs, () => {
-      for (const id of inService) if (!this.present.has(id)) this.lose(id)
+      for (const id of activeBrokerIds) if (!this.present.has(id)) this.lose(id)
     })
-    this.look()
+    this.refresh()
   }
 
   stop(): void {
@@ -47,7 +47,7 @@ export class AliveBrokers {
   }
 
   /** Reads `/brokers/ids` again. Called when its children may have changed. */
-  look(): void {
+  refresh(): void {
     const { zk } = this
     if (zk === null) return
     if (this.reading) {
@@ -70,7 +70,7 @@ export class AliveBrokers {
     const again = this.again || zk !== this.zk
     this.again = false
     if (zk === this.zk && names !== null) this.compare(new Set(names.map(Number)))
-    if (again) this.look()
+    if (again) this.refresh()
   }
 
   private compare(present: ReadonlySet<NodeId>): void {

@@ -8,7 +8,7 @@ import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import { type Elected, ForeignEnsembleError, prepareEnsemble, stepDown, tryElection } from './election.ts'
 import type { EnsembleSession } from './ensemble-session.ts'
-import type { LoadedCluster } from './reign.ts'
+import type { LoadedCluster } from './controller-term.ts'
 import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 
@@ -23,7 +23,7 @@ export interface CandidacyOptions {
 
 export interface CandidacyEvents {
   /** The epoch in which this node is the active controller; null if it is not. */
-  reigning(): Epoch | null
+  activeEpoch(): Epoch | null
   /** ZooKeeper shows that this node is not the active controller, regardless of its local state. */
   onLost(why: string): void
   /** Reports the active controller that ZooKeeper names; null if there is none. */
@@ -35,9 +35,9 @@ export interface CandidacyEvents {
 
 const retryMs: Millis = 100
 /** A node that resigns waits this long before it stands for election again, so that another node can win. */
-const standBackMs: Millis = 1_000
+const electionBackoffMs: Millis = 1_000
 /** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
-const standBackMsMax: Millis = 30_000
+const electionBackoffMsMax: Millis = 30_000
 
 /** Reads the active controller from ZooKeeper, and stands for election if there is none. Runs one check at a time. */
 export class Candidacy {
@@ -45,12 +45,12 @@ export class Candidacy {
   private readonly session: EnsembleSession
   private readonly options: CandidacyOptions
   private readonly events: CandidacyEvents
-  private looking = false
+  private isRefreshing = false
   private again = false
-  private standBackUntil: Millis = -Infinity
+  private backOffUntil: Millis = -Infinity
   private failedLoads = 0
   private retry: Timer | null = null
-  private isOver = false
+  private isStopped = false
 
   constructor(ports: { readonly clock: Clock }, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
     this.ports = ports
@@ -60,48 +60,48 @@ export class Candidacy {
   }
 
   stop(): void {
-    this.isOver = true
+    this.isStopped = true
     this.retry?.cancel()
   }
 
-  standBack(): void {
-    this.standBackUntil = this.ports.clock.mono() + Math.min(standBackMsMax, standBackMs * 2 ** this.failedLoads)
+  backOff(): void {
+    this.backOffUntil = this.ports.clock.mono() + Math.min(electionBackoffMsMax, electionBackoffMs * 2 ** this.failedLoads)
   }
 
   /** Checks the election znodes. Called when they may have changed. */
-  look(): void {
-    if (this.isOver) return
-    if (this.looking) {
+  refresh(): void {
+    if (this.isStopped) return
+    if (this.isRefreshing) {
       this.again = true
       return
     }
     const { zk } = this.session
     if (zk === null) return
-    this.looking = true
-    void this.lookOnce(zk).then((soon) => {
-      this.looking = false
+    this.isRefreshing = true
+    void this.refreshOnce(zk).then((soon) => {
+      this.isRefreshing = false
       const again = this.again
       this.again = false
-      if (again) this.look()
-      else if (soon) this.lookLater(retryMs)
+      if (again) this.refresh()
+      else if (soon) this.refreshLater(retryMs)
     })
   }
 
-  private lookLater(delay: Millis): void {
+  private refreshLater(delay: Millis): void {
     this.retry?.cancel()
-    if (!this.isOver) this.retry = this.ports.clock.after(delay, () => this.look())
+    if (!this.isStopped) this.retry = this.ports.clock.after(delay, () => this.refresh())
   }
 
   /** Returns true if the check must be retried. */
-  private async lookOnce(zk: ZooKeeper): Promise<boolean> {
+  private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
     try {
       const [election, node] = await Promise.all([zk.exists(paths.controller), getOrNull(zk, paths.activeController)])
       if (!this.isCurrent(zk)) return false
       const own = (owner: bigint | undefined): boolean => owner === zk.sessionId
       const active = node === null ? null : activeControllerIn(textOf(node))
       if (own(election?.ephemeralOwner) || own(node?.stat.ephemeralOwner)) {
-        const reigning = this.events.reigning()
-        if (reigning !== null && reigning === active?.epoch && own(election?.ephemeralOwner)) return false
+        const activeEpoch = this.events.activeEpoch()
+        if (activeEpoch !== null && activeEpoch === active?.epoch && own(election?.ephemeralOwner)) return false
         this.events.onLost(`${paths.controller} does not match this node's election`)
         await stepDown(zk)
         return true
@@ -110,17 +110,17 @@ export class Candidacy {
       this.events.onActive(active)
       return election === null && node === null ? await this.campaign(zk) : active === null
     } catch (error) {
-      return this.onLookFailed(error)
+      return this.onRefreshFailed(error)
     }
   }
 
-  private onLookFailed(error: unknown): boolean {
+  private onRefreshFailed(error: unknown): boolean {
     if (error instanceof ForeignEnsembleError) {
       this.events.onForeign(error)
       return false
     }
     if (error instanceof ZnodeError) {
-      this.session.tell(
+      this.session.logThrottled(
         'error',
         'znode-unreadable',
         `Cannot read the metadata in ZooKeeper: ${error.message}. No controller can become active until this is fixed`,
@@ -128,19 +128,19 @@ export class Candidacy {
       return true
     }
     if (!(error instanceof ZooKeeperError)) throw error
-    this.session.onRefused(error)
+    this.session.onRequestFailed(error)
     return true
   }
 
   private isCurrent(zk: ZooKeeper): boolean {
-    return !this.isOver && this.session.zk === zk
+    return !this.isStopped && this.session.zk === zk
   }
 
   /** Returns true if the election must be retried. */
   private async campaign(zk: ZooKeeper): Promise<boolean> {
-    const wait = this.standBackUntil - this.ports.clock.mono()
+    const wait = this.backOffUntil - this.ports.clock.mono()
     if (wait > 0) {
-      this.lookLater(wait)
+      this.refreshLater(wait)
       return false
     }
     const { clusterId, nodeId, endpoint, holdsPartitions } = this.options
@@ -161,7 +161,7 @@ export class Candidacy {
       this.failedLoads = 0
       return { ...loaded, image }
     } catch (error) {
-      this.standBack()
+      this.backOff()
       if (!(error instanceof ZooKeeperError) || error.code === 'noAuth') this.failedLoads += 1
       throw error
     }

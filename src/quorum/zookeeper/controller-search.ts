@@ -2,7 +2,7 @@ import { type Epoch, type Millis, NO_UUID, type NodeId } from '../../base/units.
 import { Peer, PeerError } from '../../client/peer.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata-quorum.ts'
-import { ask, RaftRefusedError, type RaftSpeaker } from '../raft-wire.ts'
+import { sendRaftRequest, RaftRejectedError, type RaftSender } from '../raft-wire.ts'
 import type { FollowerPorts } from './log-follower.ts'
 
 /** A controller that has registered its endpoint. */
@@ -11,7 +11,7 @@ export interface KnownController {
   readonly endpoint: QuorumEndpoint
 }
 
-const answerMsMax: Millis = 1_000
+const requestTimeoutMs: Millis = 1_000
 
 /**
  * Finds the active controller by asking the other controllers, for a node that cannot reach ZooKeeper. Each responds with the leader and
@@ -20,24 +20,24 @@ const answerMsMax: Millis = 1_000
  */
 export class ControllerSearch {
   private readonly ports: FollowerPorts
-  private readonly speaker: RaftSpeaker
+  private readonly sender: RaftSender
   /** The registered controllers in the metadata image. */
   private readonly controllers: () => readonly KnownController[]
-  private isAsking = false
+  private isSearching = false
 
-  constructor(ports: FollowerPorts, speaker: RaftSpeaker, controllers: () => readonly KnownController[]) {
+  constructor(ports: FollowerPorts, sender: RaftSender, controllers: () => readonly KnownController[]) {
     this.ports = ports
-    this.speaker = speaker
+    this.sender = sender
     this.controllers = controllers
   }
 
   /** Returns the leader of the highest reported epoch above `known`. Returns null if there is none, or if another search is running. */
   async findAfter(known: Epoch): Promise<QuorumLeader | null> {
-    if (this.isAsking) return null
-    this.isAsking = true
+    if (this.isSearching) return null
+    this.isSearching = true
     const controllers = this.controllers()
-    const named = await Promise.all(controllers.map((it) => this.askOne(it, known)))
-    this.isAsking = false
+    const named = await Promise.all(controllers.map((it) => this.queryController(it, known)))
+    this.isSearching = false
     let found: QuorumLeader | null = null
     for (const it of named) {
       const endpoint = controllers.find(({ id }) => id === it?.id)?.endpoint
@@ -46,20 +46,23 @@ export class ControllerSearch {
     return found
   }
 
-  private async askOne({ endpoint }: KnownController, epoch: Epoch): Promise<{ readonly id: NodeId; readonly epoch: Epoch } | null> {
-    const peer = new Peer(this.ports, { ...endpoint, clientId: 'controller-search', dialTimeoutMs: answerMsMax })
+  private async queryController(
+    { endpoint }: KnownController,
+    epoch: Epoch,
+  ): Promise<{ readonly id: NodeId; readonly epoch: Epoch } | null> {
+    const peer = new Peer(this.ports, { ...endpoint, clientId: 'controller-search', dialTimeoutMs: requestTimeoutMs })
     try {
       // The response names the current leader, even if the epoch is stale or the node is not the leader.
       const position = { fetchOffset: 0, lastFetchedEpoch: 0, highWatermark: 0, maxWaitMs: 0 }
-      const { response } = await ask(
+      const { response } = await sendRaftRequest(
         peer,
-        this.speaker,
+        this.sender,
         { kind: 'fetch', epoch, replica: { id: -1, directoryId: NO_UUID }, ...position },
-        answerMsMax,
+        requestTimeoutMs,
       )
       return { id: response.leaderId, epoch: response.epoch }
     } catch (error) {
-      if (error instanceof PeerError || error instanceof RaftRefusedError || error instanceof MalformedError) return null
+      if (error instanceof PeerError || error instanceof RaftRejectedError || error instanceof MalformedError) return null
       throw error
     } finally {
       peer.close()

@@ -9,7 +9,7 @@ import { prepareEnsemble } from './election.ts'
 
 /** A client that runs `other` after a given number of `exists` responses. */
 class Interrupted extends MemoryZooKeeper {
-  answers = 0
+  responses = 0
   private readonly after: number
   private readonly other: () => Promise<void>
 
@@ -21,8 +21,8 @@ class Interrupted extends MemoryZooKeeper {
 
   override async exists(path: string): Promise<ZNodeStat | null> {
     const found = await super.exists(path)
-    this.answers += 1
-    if (this.answers === this.after) await this.other()
+    this.responses += 1
+    if (this.responses === this.after) await this.other()
     return found
   }
 }
@@ -40,6 +40,6 @@ test('a node that stalls while another initializes the ensemble does not mistake
     )
     await clock.advance(1_000)
     assert.equal(await ready, 'ready', `after ${after} responses`)
-    if (slower.answers < after) return assert.ok(after > 3)
+    if (slower.responses < after) return assert.ok(after > 3)
   }
 })

@@ -23,10 +23,10 @@ export interface Elected {
  * Initializes an empty ensemble or chroot if `mayBegin` allows it, and verifies the cluster id. Several nodes may run this concurrently.
  * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
  */
-export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayBegin: () => boolean): Promise<void> {
+export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
   if ((await zk.exists(paths.log)) === null) {
-    await refuseOthers(zk)
-    if (!mayBegin()) throw new ZnodeError(paths.log, noMetadata)
+    await rejectKafkaCluster(zk)
+    if (!mayInitialize()) throw new ZnodeError(paths.log, noMetadata)
     for (const path of ['/odradek', ...persistentPaths]) await createOnce(zk, path, '')
     await createOnce(zk, paths.controllerEpoch, '0')
     await createOnce(zk, paths.clusterId, clusterIdText(clusterId))
@@ -44,7 +44,7 @@ const noMetadata =
   'If the ensemble has lost its data, restore it from a backup'
 
 /** Rejects a Kafka cluster. Initialization creates `/odradek` first, so checking it last is safe against a concurrent initialization. */
-async function refuseOthers(zk: SingleRequests): Promise<void> {
+async function rejectKafkaCluster(zk: SingleRequests): Promise<void> {
   const kafka = (await zk.exists(paths.controllerEpoch)) ?? (await zk.exists(paths.clusterId))
   if (kafka === null || (await zk.exists('/odradek')) !== null) return
   throw new ForeignEnsembleError(

@@ -19,13 +19,13 @@ export interface EnsembleSessionEvents {
 const reopenAfterMs: Millis = 100
 const watchRetryMs: Millis = 100
 /** The delay after an authentication failure. It is long, because an operator must fix the credentials. */
-const refusedAfterMs: Millis = 5_000
+const reopenAfterAuthFailureMs: Millis = 5_000
 /** The safety margin is a third of the session timeout, the longest interval between two pings. */
 const reserveShare = 3
 /** The interval at which a persistent problem is logged. */
-const toldEveryMs: Millis = 60_000
+const logIntervalMs: Millis = 60_000
 /** How long to be without a server before logging an error. A rolling restart of the ensemble takes less. */
-const unservedMsMax: Millis = 30_000
+const disconnectedMsMax: Millis = 30_000
 
 /** Maintains a ZooKeeper session, and starts a new one whenever it ends. */
 export class EnsembleSession {
@@ -37,8 +37,8 @@ export class EnsembleSession {
   private client: ZooKeeper | null = null
   private timer: Timer | null = null
   /** Runs while no server has accepted the session. */
-  private unserved: Timer | null = null
-  private readonly toldAt = new Map<string, Millis>()
+  private disconnectedTimer: Timer | null = null
+  private readonly loggedAt = new Map<string, Millis>()
   /** False once a server has rejected a persistent watch. Standard watches work on every server, so it never changes back. */
   private usesPersistentWatches = true
   /** Why the previous session was rejected; null once a later one is connected. */
@@ -105,33 +105,33 @@ export class EnsembleSession {
   private end(): void {
     this.closed = true
     this.timer?.cancel()
-    this.unserved?.cancel()
+    this.disconnectedTimer?.cancel()
   }
 
   /** Logs a recurring problem, at most once per interval for each event and cause. */
-  tell(level: LogLevel, event: LogEvent, text: string, cause = ''): void {
+  logThrottled(level: LogLevel, event: LogEvent, text: string, cause = ''): void {
     const now = this.clock.mono()
     const key = `${event} ${cause}`
-    if (now - (this.toldAt.get(key) ?? -Infinity) < toldEveryMs) return
-    this.toldAt.set(key, now)
+    if (now - (this.loggedAt.get(key) ?? -Infinity) < logIntervalMs) return
+    this.loggedAt.set(key, now)
     this.log.write(level, event, text)
   }
 
   /** Logs a failed request that will be retried. Connection and session errors are routine, and are not logged here. */
-  onRefused(error: ZooKeeperError): void {
+  onRequestFailed(error: ZooKeeperError): void {
     const { code } = error
     if (code === 'connectionLoss' || code === 'sessionExpired' || code === 'authRequired') return
-    this.tell('warn', 'zookeeper-refuses', `ZooKeeper rejected a request, retrying: ${explain(error)}`, code)
+    this.logThrottled('warn', 'zookeeper-refuses', `ZooKeeper rejected a request, retrying: ${explain(error)}`, code)
   }
 
   /** Logs an error if no server accepts the session. A server silently closes the connection of a client that has seen a later zxid. */
   private awaitServer(): void {
-    this.unserved ??= this.clock.after(unservedMsMax, () => {
-      this.unserved = null
-      this.tell(
+    this.disconnectedTimer ??= this.clock.after(disconnectedMsMax, () => {
+      this.disconnectedTimer = null
+      this.logThrottled(
         'error',
         'zookeeper-out-of-reach',
-        `No ZooKeeper server has accepted this node's session for at least ${unservedMsMax / 1000} s. ${this.connectProblem}. ` +
+        `No ZooKeeper server has accepted this node's session for at least ${disconnectedMsMax / 1000} s. ${this.connectProblem}. ` +
           'An ensemble that was restored from a backup rejects clients that have seen later changes; in that case, restart this node',
       )
       this.awaitServer()
@@ -141,8 +141,8 @@ export class EnsembleSession {
   private onSession(zk: ZooKeeper, state: SessionState): void {
     switch (state) {
       case 'connected':
-        this.unserved?.cancel()
-        this.unserved = null
+        this.disconnectedTimer?.cancel()
+        this.disconnectedTimer = null
         this.rejection = null
         this.checkTimeout(zk)
         for (const path of this.watched) this.watch(zk, path)
@@ -151,11 +151,11 @@ export class EnsembleSession {
         return this.awaitServer()
       case 'expired':
         this.log.write('warn', 'zookeeper-session-expired', 'The ZooKeeper session expired. Starting a new session')
-        return this.begin(zk, reopenAfterMs)
+        return this.reopen(zk, reopenAfterMs)
       case 'authFailed':
         this.rejection = this.connectProblem
         this.log.write('error', 'zookeeper-auth-failed', this.rejection)
-        return this.begin(zk, refusedAfterMs)
+        return this.reopen(zk, reopenAfterAuthFailureMs)
     }
   }
 
@@ -163,7 +163,7 @@ export class EnsembleSession {
     if (granted === requested) return
     const bound = granted > requested ? 'minSessionTimeout' : 'maxSessionTimeout'
     const text = `ZooKeeper granted a session timeout of ${granted} ms, the servers' ${bound}, instead of zookeeper.session.timeout.ms=${requested}`
-    this.tell('warn', 'zookeeper-session-timeout', `${text}. Controller failover uses the granted timeout`)
+    this.logThrottled('warn', 'zookeeper-session-timeout', `${text}. Controller failover uses the granted timeout`)
   }
 
   private onWatch(zk: ZooKeeper, path: string): void {
@@ -183,7 +183,7 @@ export class EnsembleSession {
         this.useStandardWatches()
         return this.watchAgain(zk, path)
       }
-      this.onRefused(error)
+      this.onRequestFailed(error)
       this.clock.after(watchRetryMs, () => this.watchAgain(zk, path))
     })
   }
@@ -202,7 +202,7 @@ export class EnsembleSession {
     this.log.write('info', 'zookeeper-standard-watches', text)
   }
 
-  private begin(old: ZooKeeper, delay: Millis): void {
+  private reopen(old: ZooKeeper, delay: Millis): void {
     this.client = null
     this.events.onEnded()
     void old.close()

@@ -11,13 +11,13 @@ import { voterOptions } from '../raft-node-options.ts'
  * and the metadata in ZooKeeper is stale. A later election alone proves nothing, because the migration holds elections too. Rejects with
  * the same errors as a node's startup.
  */
-export async function hasGoneOn(ports: Ports, config: ServerConfig, identity: DirectoryIdentity, handedOverIn: Epoch): Promise<boolean> {
+export async function hasGoneOn(ports: Ports, config: ServerConfig, identity: DirectoryIdentity, migrationEpoch: Epoch): Promise<boolean> {
   const storage = new QuorumStorage(ports, voterOptions(config, identity), { onPersisted: () => {}, onError: () => {} })
   const { endOffset, latestSnapshot } = await storage.open()
   try {
-    if (latestSnapshot !== null && latestSnapshot.epoch > handedOverIn) return true
+    if (latestSnapshot !== null && latestSnapshot.epoch > migrationEpoch) return true
     for (const batch of storage.log.committed(latestSnapshot?.offset ?? 0, endOffset))
-      if (batch.header.leaderEpoch > handedOverIn && valuesOf(batch).length > 0) return true
+      if (batch.header.leaderEpoch > migrationEpoch && valuesOf(batch).length > 0) return true
     return false
   } finally {
     await storage.log.close()

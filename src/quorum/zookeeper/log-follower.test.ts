@@ -11,7 +11,7 @@ import { LogFollower } from './log-follower.ts'
 import { MetadataFeed } from './metadata-feed.ts'
 
 const endpoint = { host: 'h', port: 9 }
-const speaker = { clusterId: 'c', listenerName: 'CONTROLLER', endpoint: null }
+const sender = { clusterId: 'c', listenerName: 'CONTROLLER', endpoint: null }
 
 /**
  * Lets a follower at offset 50 fetch from a leader that has only a snapshot at `endOffset`. Returns the follower's offset and log lines.
@@ -26,15 +26,15 @@ async function follow(endOffset: number) {
   const leader = { id: 1, epoch: 5, endpoint }
   const server = new FeedServer(clock, () => ({ leader, feed: new MetadataFeed({ offset: endOffset, epoch: 4 }, 0, []) }))
   const handlers = metadataLogHandlers({
-    ...speaker,
+    ...sender,
     voters: [],
-    ask: (request, maxBytes) => server.ask(request, maxBytes),
+    handleRequest: (request, maxBytes) => server.handleRequest(request, maxBytes),
     describeQuorum: () => null,
     endpointOf: () => endpoint,
   })
   await serve(ports, { ...endpoint, listenerName: 'CONTROLLER', listenerKind: 'controller' }, handlerTable(handlers))
-  const follower = new LogFollower(ports, speaker, 2, { onCommitted: () => {}, onSnapshot: () => {} })
-  follower.goOnFrom({ offset: 50, epoch: 3 })
+  const follower = new LogFollower(ports, sender, 2, { onCommitted: () => {}, onSnapshot: () => {} })
+  follower.seek({ offset: 50, epoch: 3 })
   follower.follow(leader)
   await clock.advance(5_000)
   follower.stop()

@@ -7,7 +7,7 @@ import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import type { MetadataBatch } from '../metadata-batch.ts'
 import { eachValueOf } from '../metadata-batch.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../metadata-quorum.ts'
-import { ask, RaftRefusedError, type RaftSpeaker } from '../raft-wire.ts'
+import { sendRaftRequest, RaftRejectedError, type RaftSender } from '../raft-wire.ts'
 import { readSnapshot, snapshotInMemory } from '../snapshot-file.ts'
 
 export interface FollowerPorts {
@@ -38,7 +38,7 @@ const retryMs: Millis = 50
  */
 export class LogFollower {
   private readonly ports: FollowerPorts
-  private readonly speaker: RaftSpeaker
+  private readonly sender: RaftSender
   private readonly replicaId: NodeId
   private readonly events: FollowerEvents
   private leader: QuorumLeader | null = null
@@ -47,17 +47,17 @@ export class LogFollower {
   private at: OffsetAndEpoch = { offset: 0, epoch: 0 }
   private highest: Epoch = -1
   private committed: Offset = 0
-  private heardAt: Millis
-  private refusedIn: Epoch = -1
+  private lastContactAt: Millis
+  private rejectedInEpoch: Epoch = -1
   /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
-  private turn = 0
+  private generation = 0
 
-  constructor(ports: FollowerPorts, speaker: RaftSpeaker, replicaId: NodeId, events: FollowerEvents) {
+  constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents) {
     this.ports = ports
-    this.speaker = speaker
+    this.sender = sender
     this.replicaId = replicaId
     this.events = events
-    this.heardAt = ports.clock.mono()
+    this.lastContactAt = ports.clock.mono()
   }
 
   /** All records below this offset have been delivered. */
@@ -72,37 +72,37 @@ export class LogFollower {
 
   /** The time since the last successful fetch or the last leader change. */
   get silentForMs(): Millis {
-    return this.ports.clock.mono() - this.heardAt
+    return this.ports.clock.mono() - this.lastContactAt
   }
 
   /** Sets the fetch position. The caller already has all records before it. */
-  goOnFrom(position: OffsetAndEpoch): void {
+  seek(position: OffsetAndEpoch): void {
     this.at = position
   }
 
   follow(leader: QuorumLeader): void {
     if (leader.endpoint === null || leader.epoch < this.highest) return
     if (this.leader?.epoch === leader.epoch) return
-    this.heardAt = this.ports.clock.mono()
+    this.lastContactAt = this.ports.clock.mono()
     this.stop()
     this.highest = leader.epoch
     this.leader = leader
     this.peer = new Peer(this.ports, { ...leader.endpoint, clientId: `metadata-${this.replicaId}` })
-    void this.run(this.turn, leader, this.peer)
+    void this.run(this.generation, leader, this.peer)
   }
 
   stop(): void {
-    this.turn += 1
+    this.generation += 1
     this.timer?.cancel()
     this.peer?.close()
     this.peer = null
     this.leader = null
   }
 
-  private async run(turn: number, leader: QuorumLeader, peer: Peer): Promise<void> {
-    while (turn === this.turn) {
-      const went = await this.fetchOnce(turn, leader, peer)
-      if (turn === this.turn && !went) await this.pause()
+  private async run(generation: number, leader: QuorumLeader, peer: Peer): Promise<void> {
+    while (generation === this.generation) {
+      const succeeded = await this.fetchOnce(generation, leader, peer)
+      if (generation === this.generation && !succeeded) await this.pause()
     }
   }
 
@@ -113,22 +113,22 @@ export class LogFollower {
   }
 
   /** Returns false if the fetch failed and must be retried after a backoff. */
-  private async fetchOnce(turn: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
+  private async fetchOnce(generation: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
     try {
-      return await this.fetch(turn, leader, peer)
+      return await this.fetch(generation, leader, peer)
     } catch (error) {
-      if (!(error instanceof PeerError || error instanceof RaftRefusedError || error instanceof MalformedError)) throw error
-      if (!(error instanceof PeerError) && turn === this.turn) {
+      if (!(error instanceof PeerError || error instanceof RaftRejectedError || error instanceof MalformedError)) throw error
+      if (!(error instanceof PeerError) && generation === this.generation) {
         this.ports.log.write('warn', 'metadata-fetch-failed', `Fetching metadata from controller ${leader.id} failed: ${error.message}`)
       }
       return false
     }
   }
 
-  private async fetch(turn: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
-    const { response, batches } = await ask(
+  private async fetch(generation: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
+    const { response, batches } = await sendRaftRequest(
       peer,
-      this.speaker,
+      this.sender,
       {
         kind: 'fetch',
         epoch: leader.epoch,
@@ -140,21 +140,22 @@ export class LogFollower {
       },
       requestTimeoutMs,
     )
-    if (turn !== this.turn || response.kind !== 'fetch' || response.error !== 'NONE' || response.epoch !== leader.epoch) return false
-    this.heardAt = this.ports.clock.mono()
+    if (generation !== this.generation || response.kind !== 'fetch' || response.error !== 'NONE' || response.epoch !== leader.epoch)
+      return false
+    this.lastContactAt = this.ports.clock.mono()
     if (response.snapshotId !== null) {
-      if (response.snapshotId.offset < this.at.offset) return this.refuse(leader, response.snapshotId)
-      return this.fetchSnapshot(turn, leader, peer, response.snapshotId)
+      if (response.snapshotId.offset < this.at.offset) return this.rejectSnapshot(leader, response.snapshotId)
+      return this.fetchSnapshot(generation, leader, peer, response.snapshotId)
     }
     this.committed = response.highWatermark
-    for (const batch of batches) this.tell(batch)
+    for (const batch of batches) this.deliver(batch)
     return true
   }
 
   /** Enforces rule 4. Fetching continues, because the leader may catch up. */
-  private refuse({ id, epoch }: QuorumLeader, { offset }: OffsetAndEpoch): false {
-    if (this.refusedIn === epoch) return false
-    this.refusedIn = epoch
+  private rejectSnapshot({ id, epoch }: QuorumLeader, { offset }: OffsetAndEpoch): false {
+    if (this.rejectedInEpoch === epoch) return false
+    this.rejectedInEpoch = epoch
     this.ports.log.write(
       'error',
       'metadata-went-back',
@@ -164,7 +165,7 @@ export class LogFollower {
     return false
   }
 
-  private tell(batch: MetadataBatch): void {
+  private deliver(batch: MetadataBatch): void {
     const { header } = batch
     if (header.lastOffset < this.at.offset) return
     assert(header.baseOffset === this.at.offset, `the batch at offset ${header.baseOffset} continues the log at ${this.at.offset}`)
@@ -178,25 +179,25 @@ export class LogFollower {
     })
   }
 
-  private async fetchSnapshot(turn: number, leader: QuorumLeader, peer: Peer, snapshotId: OffsetAndEpoch): Promise<boolean> {
-    const pieces: Buffer[] = []
+  private async fetchSnapshot(generation: number, leader: QuorumLeader, peer: Peer, snapshotId: OffsetAndEpoch): Promise<boolean> {
+    const chunks: Buffer[] = []
     for (let position = 0, size = 1; position < size;) {
-      const { response, piece } = await ask(
+      const { response, chunk } = await sendRaftRequest(
         peer,
-        this.speaker,
+        this.sender,
         { kind: 'fetchSnapshot', epoch: leader.epoch, replica: { id: this.replicaId, directoryId: NO_UUID }, snapshotId, position },
         requestTimeoutMs,
       )
-      if (turn !== this.turn || response.kind !== 'fetchSnapshot' || response.error !== 'NONE') return false
-      if (piece === null || piece.length === 0 || response.position !== position)
+      if (generation !== this.generation || response.kind !== 'fetchSnapshot' || response.error !== 'NONE') return false
+      if (chunk === null || chunk.length === 0 || response.position !== position)
         throw new MalformedError('the FetchSnapshot response lacks the requested chunk')
-      pieces.push(piece)
-      position += piece.length
+      chunks.push(chunk)
+      position += chunk.length
       size = response.size
     }
     this.at = snapshotId
     this.committed = Math.max(this.committed, snapshotId.offset)
-    this.events.onSnapshot(readSnapshot(snapshotInMemory(Buffer.concat(pieces)), snapshotId))
+    this.events.onSnapshot(readSnapshot(snapshotInMemory(Buffer.concat(chunks)), snapshotId))
     return true
   }
 }

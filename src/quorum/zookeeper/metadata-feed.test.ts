@@ -7,23 +7,23 @@ const value = (text: string) => Buffer.from(text)
 const texts = (bytes: readonly Buffer[] | null) => bytes?.flatMap((it) => [...batchesIn(it)].flatMap(valuesOf).map(String)) ?? null
 
 function feed(): MetadataFeed {
-  const made = new MetadataFeed({ offset: 10, epoch: 3 }, 99, [[value('s')]])
-  made.append(4, 100, [value('a'), value('b')])
-  made.append(4, 101, [value('c')])
-  return made
+  const created = new MetadataFeed({ offset: 10, epoch: 3 }, 99, [[value('s')]])
+  created.append(4, 100, [value('a'), value('b')])
+  created.append(4, 101, [value('c')])
+  return created
 }
 
 test('a fetch at the end of the snapshot or of a batch returns the following batches', () => {
-  const made = feed()
-  assert.deepEqual([made.startOffset, made.endOffset, made.endEpoch], [10, 13, 4])
-  assert.deepEqual(texts(made.read(10, 3, 1e6)), ['a', 'b', 'c'])
-  assert.deepEqual(texts(made.read(12, 4, 1e6)), ['c'])
-  assert.deepEqual(texts(made.read(13, 4, 1e6)), [])
-  assert.deepEqual(texts(made.read(10, 3, 1)), ['a', 'b'], 'at least one batch')
+  const created = feed()
+  assert.deepEqual([created.startOffset, created.endOffset, created.endEpoch], [10, 13, 4])
+  assert.deepEqual(texts(created.read(10, 3, 1e6)), ['a', 'b', 'c'])
+  assert.deepEqual(texts(created.read(12, 4, 1e6)), ['c'])
+  assert.deepEqual(texts(created.read(13, 4, 1e6)), [])
+  assert.deepEqual(texts(created.read(10, 3, 1)), ['a', 'b'], 'at least one batch')
 })
 
 test('a fetch at another offset, or with a diverging epoch, needs the snapshot', () => {
-  const made = feed()
+  const created = feed()
   for (const [offset, epoch] of [
     [0, 0],
     [9, 3],
@@ -32,29 +32,29 @@ test('a fetch at another offset, or with a diverging epoch, needs the snapshot',
     [13, 3],
     [14, 4],
   ] as const)
-    assert.equal(made.read(offset, epoch, 1e6), null)
-  assert.deepEqual([...made.latestSnapshot.batches()].flat().map(String), ['s'])
+    assert.equal(created.read(offset, epoch, 1e6), null)
+  assert.deepEqual([...created.latestSnapshot.batches()].flat().map(String), ['s'])
 })
 
 test('a log without earlier records is read from offset 0', () => {
-  const made = new MetadataFeed({ offset: 0, epoch: 0 }, -1, [])
-  assert.deepEqual(texts(made.read(0, 0, 1e6)), [])
-  made.append(1, 5, [value('a')])
-  assert.deepEqual(texts(made.read(0, 0, 1e6)), ['a'])
+  const created = new MetadataFeed({ offset: 0, epoch: 0 }, -1, [])
+  assert.deepEqual(texts(created.read(0, 0, 1e6)), [])
+  created.append(1, 5, [value('a')])
+  assert.deepEqual(texts(created.read(0, 0, 1e6)), ['a'])
 })
 
 test('a new snapshot drops the batches before the previous snapshot', () => {
-  const made = feed()
-  made.putSnapshot(12, [[value('t')]])
-  assert.deepEqual([made.snapshotId, made.startOffset], [{ offset: 12, epoch: 4 }, 10])
-  assert.notEqual(made.snapshotPiece({ offset: 10, epoch: 3 }), null)
-  made.append(4, 102, [value('d')])
-  made.putSnapshot(14, [[value('u')]])
-  assert.equal(made.startOffset, 12)
-  assert.equal(made.snapshotPiece({ offset: 10, epoch: 3 }), null)
-  assert.deepEqual(texts(made.read(12, 4, 1e6)), ['c', 'd'])
-  assert.equal(made.read(10, 3, 1e6), null)
-  made.append(5, 103, [value('e')])
-  made.putSnapshot(15, [[value('v')]])
-  assert.deepEqual(texts(made.read(15, 5, 1e6)), [])
+  const created = feed()
+  created.putSnapshot(12, [[value('t')]])
+  assert.deepEqual([created.snapshotId, created.startOffset], [{ offset: 12, epoch: 4 }, 10])
+  assert.notEqual(created.snapshotChunk({ offset: 10, epoch: 3 }), null)
+  created.append(4, 102, [value('d')])
+  created.putSnapshot(14, [[value('u')]])
+  assert.equal(created.startOffset, 12)
+  assert.equal(created.snapshotChunk({ offset: 10, epoch: 3 }), null)
+  assert.deepEqual(texts(created.read(12, 4, 1e6)), ['c', 'd'])
+  assert.equal(created.read(10, 3, 1e6), null)
+  created.append(5, 103, [value('e')])
+  created.putSnapshot(15, [[value('v')]])
+  assert.deepEqual(texts(created.read(15, 5, 1e6)), [])
 })

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
-import { cutIntoBatches, dataBatch } from '../metadata-batch.ts'
+import { splitIntoBatches, dataBatch } from '../metadata-batch.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../metadata-quorum.ts'
 import { encodeSnapshot, readSnapshot, snapshotInMemory } from '../snapshot-file.ts'
 
@@ -65,7 +65,7 @@ export class MetadataFeed {
   }
 
   append(epoch: Epoch, appendTime: Timestamp, values: readonly Buffer[]): readonly CommittedBatch[] {
-    return cutIntoBatches(values).map((list) => {
+    return splitIntoBatches(values).map((list) => {
       const baseOffset = this.endOffset
       const bytes = dataBatch({ baseOffset, epoch, timestamp: appendTime }, list)
       const batch = { baseOffset, lastOffset: baseOffset + list.length - 1, epoch, appendTime, values: list, bytes }
@@ -92,16 +92,16 @@ export class MetadataFeed {
     const at = this.indexOf(offset, lastEpoch)
     if (at === null) return null
     const found: Buffer[] = []
-    let room = maxBytes
+    let remainingBytes = maxBytes
     for (const { bytes } of this.batches.slice(at)) {
-      if (found.length > 0 && bytes.length > room) break
+      if (found.length > 0 && bytes.length > remainingBytes) break
       found.push(bytes)
-      room -= bytes.length
+      remainingBytes -= bytes.length
     }
     return found
   }
 
-  snapshotPiece({ offset, epoch }: OffsetAndEpoch): SnapshotToServe | null {
+  snapshotChunk({ offset, epoch }: OffsetAndEpoch): SnapshotToServe | null {
     const found = [this.snapshot, this.former].find((it) => it?.id.offset === offset && it.id.epoch === epoch)
     return found ?? null
   }

@@ -51,7 +51,7 @@ class History {
     assert.equal(epoch, this.epochs[offset], `offset ${offset} has only one epoch`)
   }
 
-  foldTo(end: Offset): ClusterImage {
+  replayTo(end: Offset): ClusterImage {
     const image = new ClusterImage()
     for (const value of this.records.slice(0, end)) image.apply(decodeRecord(Buffer.from(value, 'base64')))
     return image
@@ -98,7 +98,7 @@ export class Host implements QuorumListener {
     if (this.image.inTransaction) return
     assert.deepEqual(
       canonical(this.image.toRecords()),
-      canonical(this.history.foldTo(snapshot.endOffset).toRecords()),
+      canonical(this.history.replayTo(snapshot.endOffset).toRecords()),
       'the snapshot equals the replayed log',
     )
   }
@@ -123,7 +123,7 @@ export class Host implements QuorumListener {
     const before = this.applied
     for (let left = size; left > 0; left -= 1) {
       const first = this.image.features.isBootstrapped
-        ? this.freely()
+        ? this.randomRecord()
         : record('featureLevel', { name: 'metadata.version', featureLevel: 30 })
       if (first === null) continue
       if (!this.append([first])) break
@@ -156,7 +156,7 @@ export class Host implements QuorumListener {
   }
 
   /** Generates a record. Records in a transaction take effect only at its end, so an open transaction is ended or aborted first. */
-  private freely(): MetadataRecord | null {
+  private randomRecord(): MetadataRecord | null {
     if (this.image.inTransaction) return this.prng.chance(0.5) ? record('endTransaction', {}) : record('abortTransaction', {})
     return this.log.next()
   }
@@ -193,10 +193,10 @@ export class World {
     this.prng = new Prng(seed)
     this.network = new MemoryNetwork(this.clock, { latencyMs: 1 })
     this.ensemble = new MemoryEnsemble(this.clock, new Prng(seed + 1), { sessionTimeoutMs: 3000, latencyMs: 4 })
-    this.ensemble.onCommit = (session, operations) => this.judge(session, operations)
+    this.ensemble.onCommit = (session, operations) => this.checkCommit(session, operations)
   }
 
-  private judge(session: bigint, operations: readonly ZooKeeperOperation[]): void {
+  private checkCommit(session: bigint, operations: readonly ZooKeeperOperation[]): void {
     for (const operation of operations) {
       if (operation.op === 'delete' || operation.op === 'check') continue
       const text = operation.data.toString()
@@ -204,11 +204,11 @@ export class World {
         assert.equal(Number(text), (Math.max(0, ...this.owners.keys()) || 0) + 1, 'controller epochs increase by one (ZK-1)')
         this.owners.set(Number(text), session)
       }
-      if (operation.path === paths.log && operation.op === 'set') this.judgeAppend(session, text)
+      if (operation.path === paths.log && operation.op === 'set') this.checkAppend(session, text)
     }
   }
 
-  private judgeAppend(session: bigint, text: string): void {
+  private checkAppend(session: bigint, text: string): void {
     const { endOffset, epoch, journal } = storedLogIn(text)
     assert.equal(session, this.owners.get(Math.max(...this.owners.keys())), 'only the owner of the newest epoch writes')
     assert.ok(
@@ -308,14 +308,14 @@ export class World {
     assert.fail(`timed out after ${limitMs} ms waiting for ${what}:\n${this.lines.slice(-30).join('\n')}`)
   }
 
-  settled(): boolean {
+  isCaughtUp(): boolean {
     const [leader, ...more] = this.leaders()
     if (leader === undefined || more.length > 0 || leader.host.committed !== leader.host.applied) return false
     return [...this.members.values()].every((it) => it.host.committed === leader.host.committed)
   }
 
   /** Whether the host has all committed records, and the leader has no uncommitted ones. */
-  settledAt({ committed }: Host): boolean {
+  isHostCaughtUp({ committed }: Host): boolean {
     const [leader] = this.leaders()
     return leader !== undefined && leader.host.committed === leader.host.applied && committed === leader.host.committed
   }
@@ -329,8 +329,8 @@ export class World {
       const path = `${paths.journal}/${String(at).padStart(10, '0')}`
       tree.carryOut(journalledIn(path, all.get(path) ?? ''))
     }
-    const fold = this.history.foldTo(stored.endOffset)
-    if (!fold.inTransaction) assert.deepEqual(canonical(imageOf(recordsIn(tree)).toRecords()), canonical(fold.toRecords()))
+    const replayed = this.history.replayTo(stored.endOffset)
+    if (!replayed.inTransaction) assert.deepEqual(canonical(imageOf(recordsIn(tree)).toRecords()), canonical(replayed.toRecords()))
   }
 }
 

@@ -157,10 +157,10 @@ test('a controller crash during a rejected batch leaves the whole topic or none 
     ensemble.settings.throttles = ({ op }) => op === 'multi' && (left -= 1) < 0
     const peer = world.controllerPeer(controller)
     const topics = [{ name: 'large', numPartitions: 40, replicationFactor: 1, assignments: [], configs: [] }]
-    let isAnswered = false
-    const done = (): boolean => (isAnswered = true)
+    let hasResponse = false
+    const done = (): boolean => (hasResponse = true)
     peer.request(apis.createTopics, 7, { topics, timeoutMs: requestMs, validateOnly: false }, { timeoutMs: requestMs }).then(done, done)
-    await world.until(() => left < 0 || isAnswered, requestMs)
+    await world.until(() => left < 0 || hasResponse, requestMs)
     world.kill(controller)
     Object.assign(ensemble.settings, { quota: null, throttles: () => false })
     await world.until(() => world.activeController() !== null && below('/odradek/journal/').length === 0, 20_000)
@@ -264,14 +264,14 @@ test('a running node logs that the servers require SASL, and recovers when they 
 
 test('a node that may not create its chroot names the znode and the ACL', async () => {
   const { world, ensemble } = worldWith({}, { nodes: 1, chroot: '/locked/a/kafka' })
-  await world.until(() => ensemble.isWhole, 5_000)
+  await world.until(() => ensemble.isHealthy, 5_000)
   ensemble.create('/locked', [worldRead])
   assert.match(await startFailure(world), /Cannot create the chroot.*noAuth at \/locked\/a\. The ACL/)
 })
 
 test('an ACL that forbids one change fails that request only', async () => {
   const { world, ensemble, epoch } = worldWith({})
-  await world.until(() => ensemble.isWhole, 5_000)
+  await world.until(() => ensemble.isHealthy, 5_000)
   for (const path of ['/kafka', '/kafka/config']) ensemble.create(path, [worldAll])
   ensemble.create('/kafka/config/topics', [{ ...worldAll, permissions: permissions.all - permissions.create }])
   await world.startAll()
@@ -282,7 +282,7 @@ test('an ACL that forbids one change fails that request only', async () => {
 
 test('a node that may not read the metadata stands for election less and less often', async () => {
   const { world, ensemble, epoch, logged } = worldWith({}, { nodes: 1 })
-  await world.until(() => ensemble.isWhole, 5_000)
+  await world.until(() => ensemble.isHealthy, 5_000)
   for (const path of ['/kafka', '/kafka/config']) ensemble.create(path, [worldAll])
   ensemble.create('/kafka/config/users', [{ ...worldAll, permissions: permissions.write }])
   world.start(1)
@@ -297,7 +297,7 @@ for (const [sessionTimeoutMs, granted] of [
 ] as const) {
   test(`a session timeout of ${sessionTimeoutMs} ms is replaced by the servers' bound, with a warning`, async () => {
     const { world, ensemble, logged } = worldWith({}, { nodes: 1, sessionTimeoutMs })
-    await world.until(() => ensemble.isWhole, 5_000)
+    await world.until(() => ensemble.isHealthy, 5_000)
     await world.startAll()
     await createTopic(world, 'orders', 1)
     assert.match(logged(/warn zookeeper-session-timeout/)[0] ?? '', granted)

@@ -19,8 +19,8 @@ async function step(world: World): Promise<void> {
   assert.ok(world.leaders().length <= 1, 'there is at most one leader')
   const victim = prng.pick(members)
   const what = prng.below(20)
-  if (what < 4) victim.client?.cut(prng.below(200))
-  else if (what === 4) victim.client?.cut(prng.between(2_500, 4_000))
+  if (what < 4) victim.client?.disconnect(prng.below(200))
+  else if (what === 4) victim.client?.disconnect(prng.between(2_500, 4_000))
   else if (what === 5) victim.client?.stall()
   else if (what === 6) victim.client?.stall(prng.below(5_000))
   else if (what === 7) victim.quorum.resign(victim.host.leading)
@@ -52,7 +52,7 @@ test(`${seeds} randomized runs of controllers over ZooKeeper violate no invarian
     try {
       for (let id = 1; id <= 3; id += 1) await world.start(id)
       for (let at = 0; at < steps; at += 1) await step(world)
-      await world.until('a leader with caught-up followers', () => world.leaders().length === 1 && world.settled())
+      await world.until('a leader with caught-up followers', () => world.leaders().length === 1 && world.isCaughtUp())
       await world.run(300)
       world.checkZnodes()
     } catch (error) {

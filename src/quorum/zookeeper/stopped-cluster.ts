@@ -30,23 +30,23 @@ export class NoStoppedClusterError extends Error {
 
 /** Reads the cluster without writing anything. Rejects with NoStoppedClusterError, ZnodeError or ZooKeeperError. */
 export async function readStoppedCluster(zk: ZooKeeper): Promise<StoppedCluster> {
-  const reader = new NotingReader(zk)
+  const reader = new TrackingReader(zk)
   await reader.sync(paths.brokerIds)
   const id = await getOrNull(reader, paths.clusterId)
   if (id === null)
     throw new NoStoppedClusterError('There is no cluster in this ensemble. Check --zookeeper, and its chroot (as in host:2181/kafka).')
-  await refuseLife(zk)
+  await requireStopped(zk)
   const clusterId = clusterIdIn(textOf(id))
   const epoch = Math.max(1, controllerEpochIn(textOf(await reader.get(paths.controllerEpoch))))
   const ours = (await zk.exists(paths.log)) !== null
   const { endOffset, ...cluster } = ours ? await readOwn(reader) : await readKafka(reader)
   // A node that started during the read may have changed the znodes.
-  await refuseLife(zk)
+  await requireStopped(zk)
   const { lastZxid, timestamp } = reader
   return { ...cluster, clusterId, position: positionOf(endOffset, lastZxid, epoch), timestamp }
 }
 
-async function refuseLife(zk: ZooKeeper): Promise<void> {
+async function requireStopped(zk: ZooKeeper): Promise<void> {
   const brokers = await zk.children(paths.brokerIds)
   if (brokers.length > 0) {
     throw new NoStoppedClusterError(
@@ -80,7 +80,7 @@ function positionOf(endOffset: number, lastZxid: bigint, epoch: number): OffsetA
 }
 
 /** Tracks the latest zxid and modification time of the znodes that it reads. */
-class NotingReader implements ZnodeReader {
+class TrackingReader implements ZnodeReader {
   lastZxid = 0n
   timestamp: Timestamp = 0
   private readonly zk: ZooKeeper

@@ -24,8 +24,8 @@ function largeCluster(): ClusterToWrite {
   const log = new RandomLog(new Prng(7), image)
   image.apply(record('featureLevel', { name: 'metadata.version', featureLevel: 30 }))
   for (let at = 0; at < 300; at += 1) {
-    const made = log.next()
-    if (made !== null && made.type !== 'beginTransaction') image.apply(made)
+    const created = log.next()
+    if (created !== null && created.type !== 'beginTransaction') image.apply(created)
   }
   const topicId = 'K_VSYPKOQAympi1XaN4tKQ'
   const assigned = { replicas: [1, 2, 3], isr: [1, 2, 3], addingReplicas: [], removingReplicas: [] }
@@ -58,7 +58,7 @@ class World {
       () => (settled = true),
       () => (settled = true),
     )
-    for (let turns = 0; !settled && turns < 10_000; turns += 1) await this.clock.advance(1)
+    for (let elapsedMs = 0; !settled && elapsedMs < 10_000; elapsedMs += 1) await this.clock.advance(1)
     assert.ok(settled, 'the promise settles')
     return work
   }

@@ -41,22 +41,22 @@ export async function handedOverTo(zk: ZooKeeper, clusterId: string): Promise<Ha
     return null
   }
   if (storedLogIn(textOf(log)).endOffset === 0) return null
-  const note = await getOrNull(zk, paths.handedOver)
-  const found = note === null ? null : handedOverIn(textOf(note))
+  const marker = await getOrNull(zk, paths.migrationMarker)
+  const found = marker === null ? null : parseMarker(textOf(marker))
   if (found?.clusterId === clusterId) return found
   throw new HandOverError(
     "There is a cluster in this ensemble. Give --zookeeper another chroot, or delete the old cluster's znodes if they are obsolete.",
   )
 }
 
-function handedOverText({ clusterId, epoch, endOffset }: HandedOver): string {
+function markerText({ clusterId, epoch, endOffset }: HandedOver): string {
   return JSON.stringify({ version: 1, cluster_id: clusterId, epoch, end_offset: endOffset })
 }
 
-function handedOverIn(text: string): HandedOver {
-  const found = parseObject(paths.handedOver, text)
-  const number = (key: string): number => numberIn(paths.handedOver, found, key)
-  return { clusterId: stringIn(paths.handedOver, found, 'cluster_id'), epoch: number('epoch'), endOffset: number('end_offset') }
+function parseMarker(text: string): HandedOver {
+  const found = parseObject(paths.migrationMarker, text)
+  const number = (key: string): number => numberIn(paths.migrationMarker, found, key)
+  return { clusterId: stringIn(paths.migrationMarker, found, 'cluster_id'), epoch: number('epoch'), endOffset: number('end_offset') }
 }
 
 /** Controller epochs continue above `epoch`. */
@@ -95,8 +95,12 @@ async function raiseControllerEpoch(zk: ZooKeeper, epoch: Epoch): Promise<void> 
 
 async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: Elected, cluster: ClusterToWrite): Promise<void> {
   const { tree, stored, logVersion, redo, journal } = await loadZnodes(withRetries(clock, zk))
-  const oldNote = await getOrNull(zk, paths.handedOver)
-  const note: ZnodeChange = { path: paths.handedOver, text: handedOverText(cluster), previous: oldNote === null ? null : textOf(oldNote) }
+  const oldMarker = await getOrNull(zk, paths.migrationMarker)
+  const marker: ZnodeChange = {
+    path: paths.migrationMarker,
+    text: markerText(cluster),
+    previous: oldMarker === null ? null : textOf(oldMarker),
+  }
   const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
   const { endOffset, epoch: lastEpoch, timestamp } = cluster
   await new Promise<void>((resolve, reject) => {
@@ -113,7 +117,7 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
     )
     if (journal.length > 0) writer.finishJournal(redo, stored.journal, journal)
     // The marker precedes the commit, so that a reader who finds metadata, even partly applied, also finds its origin.
-    writer.write([note], { ...stored, journal: 0 }, () => {})
+    writer.write([marker], { ...stored, journal: 0 }, () => {})
     writer.write(changes, { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, () => {})
     // This empty batch commits after all multis of the previous one.
     writer.write([], { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, resolve)

@@ -96,12 +96,12 @@ export function requestBytesOf(operations: readonly Pick<ZnodeChange, 'path' | '
   return operations.reduce((sum, it) => sum + bytesOf(it) + chrootBytes, 0)
 }
 
-function planJournal(batch: ZnodeBatch, from: number, piece: number, limits: MultiLimits): PlannedMulti {
+function planJournal(batch: ZnodeBatch, from: number, chunk: number, limits: MultiLimits): PlannedMulti {
   // Journalled paths have no chroot, and JSON escaping can double the length of a text
   const changes = take(batch.changes, from, { bytesMax: limits.bytesMax / 2, chrootBytes: 0 })
-  const [path, text] = journalZnode(piece, changes)
+  const [path, text] = journalZnode(chunk, changes)
   const at = from + changes.length
-  const pieces = piece + 1
+  const pieces = chunk + 1
   const next: Step = at === batch.changes.length ? { phase: 'apply', at: 0, pieces } : { phase: 'journal', at, pieces }
   return { operations: [{ path, text, previous: null }], changes, stored: batch.before, completes: false, next }
 }

@@ -37,8 +37,8 @@ test('a node with partition logs does not create a new cluster in an empty chroo
   await world.clock.advance(20_000)
   assert.deepEqual(textsOf(world.recordsOf(1, 'orders', 0)), values)
   assert.ok(!life.controller.isActive && !life.started)
-  const told = world.lines.filter((line) => /node 1 error .*log\.dirs.*zookeeper\.connect/.test(line))
-  assert.equal(told.length, 1, world.describe())
+  const logged = world.lines.filter((line) => /node 1 error .*log\.dirs.*zookeeper\.connect/.test(line))
+  assert.equal(logged.length, 1, world.describe())
 })
 
 test('a broker that joins a re-created cluster keeps its old logs as stray directories', async () => {
@@ -81,6 +81,6 @@ test('a node with the wrong ZooKeeper password logs the znode that it cannot wri
   const world = new ClusterWorld(3, 4, { 'zookeeper.set.acl': 'true', ...digest }, { quorum: 'zookeeper' })
   for (const id of [1, 2, 3]) world.start(id)
   await world.clock.advance(10_000)
-  const told = world.lines.filter((line) => / zookeeper-refuses: .*noAuth at \/brokers\/ids\/.*digest/.test(line))
-  assert.equal(told.length, 2, world.describe())
+  const logged = world.lines.filter((line) => / zookeeper-refuses: .*noAuth at \/brokers\/ids\/.*digest/.test(line))
+  assert.equal(logged.length, 2, world.describe())
 })

@@ -94,7 +94,7 @@ export class ZnodeWriter {
   /** Batches with multis that are not sent yet. */
   private queue: QueuedBatch[] = []
   private inFlight: SentMulti[] = []
-  private unsettled = 0
+  private pendingResponses = 0
   /** The limit for `inFlight`. It is 1 after a failure, so that the next failure identifies its multi. */
   private window = inFlightMax
   private bytesMax = multiBytesMax
@@ -159,12 +159,12 @@ export class ZnodeWriter {
       const bytes = requestBytesOf(guards, chrootBytes) + requestBytesOf(planned.operations, chrootBytes)
       const multi = { ...planned, batch, from, bytes, versionAfter: this.logVersion + this.inFlight.length + 1, error: null }
       this.inFlight.push(multi)
-      this.unsettled += 1
+      this.pendingResponses += 1
       this.send(multi, Buffer.from(text)).then(
-        () => this.onSettled(multi, null),
+        () => this.onResponse(multi, null),
         (error: unknown) => {
           if (!(error instanceof ZooKeeperError)) throw error
-          this.onSettled(multi, error)
+          this.onResponse(multi, error)
         },
       )
     }
@@ -181,15 +181,15 @@ export class ZnodeWriter {
     ])
   }
 
-  private onSettled(multi: SentMulti, error: ZooKeeperError | null): void {
-    this.unsettled -= 1
+  private onResponse(multi: SentMulti, error: ZooKeeperError | null): void {
+    this.pendingResponses -= 1
     if (this.isStopped()) return
     multi.error = error
     if (error === null) this.executedUpTo(multi.versionAfter)
     else this.state = 'recovering'
     if (this.isStopped()) return
     if (this.state === 'writing') return this.pump()
-    if (this.unsettled > 0) return
+    if (this.pendingResponses > 0) return
     // Later multis fail because the first one did, so only its error counts
     const first = this.inFlight[0]?.error
     if (first !== undefined && first !== null && deposingCodes.includes(first.code)) this.depose(first.message)

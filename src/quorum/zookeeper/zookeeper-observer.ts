@@ -53,7 +53,7 @@ export class ZooKeeperObserver implements MetadataObserver {
   private listener: QuorumListener | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private alive: AliveBroker | null = null
-  private looking = false
+  private isRefreshing = false
   private again = false
   private registered = false
   private stopped = false
@@ -67,16 +67,16 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.session = new EnsembleSession(ports, options.open, [paths.activeController], {
       onConnected: () => {
         this.onConnected()
-        this.look()
+        this.refresh()
       },
-      onChange: () => this.look(),
+      onChange: () => this.refresh(),
       onEnded: () => {
         this.registered = false
       },
     })
-    const speaker = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
-    this.search = new ControllerSearch(ports, speaker, options.controllers)
-    this.follower = new LogFollower(ports, speaker, options.nodeId, {
+    const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
+    this.search = new ControllerSearch(ports, sender, options.controllers)
+    this.follower = new LogFollower(ports, sender, options.nodeId, {
       onCommitted: (batch) => this.listener?.onCommitted(batch),
       onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
     })
@@ -114,7 +114,7 @@ export class ZooKeeperObserver implements MetadataObserver {
   onRegistered(broker: AliveBroker): void {
     this.alive = broker
     this.registered = false
-    this.look()
+    this.refresh()
   }
 
   /** Closes the session, which deletes `/brokers/ids/<id>`. */
@@ -133,37 +133,37 @@ export class ZooKeeperObserver implements MetadataObserver {
   }
 
   /** Reads the active controller, and creates this broker's znode if necessary. Runs one refresh at a time. */
-  private look(): void {
+  private refresh(): void {
     const { zk } = this.session
     if (zk === null || this.stopped) return
-    if (this.looking) {
+    if (this.isRefreshing) {
       this.again = true
       return
     }
-    this.looking = true
-    void this.lookOnce(zk).then((done) => {
-      this.looking = false
+    this.isRefreshing = true
+    void this.refreshOnce(zk).then((done) => {
+      this.isRefreshing = false
       const again = this.again
       this.again = false
-      if (again) this.look()
-      else if (!done) this.ports.clock.after(retryMs, () => this.look())
+      if (again) this.refresh()
+      else if (!done) this.ports.clock.after(retryMs, () => this.refresh())
     })
   }
 
-  private async lookOnce(zk: ZooKeeper): Promise<boolean> {
+  private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
     try {
       const node = await getOrNull(zk, paths.activeController)
       if (zk !== this.session.zk || this.stopped) return true
       if (node !== null) this.onActive(textOf(node))
-      if (this.alive !== null && !this.registered) await this.makeZnode(zk, this.alive)
+      if (this.alive !== null && !this.registered) await this.createZnode(zk, this.alive)
       return true
     } catch (error) {
       if (error instanceof ZnodeError) {
-        this.session.tell('error', 'znode-unreadable', error.message)
+        this.session.logThrottled('error', 'znode-unreadable', error.message)
         return false
       }
       if (!(error instanceof ZooKeeperError)) throw error
-      this.session.onRefused(error)
+      this.session.onRequestFailed(error)
       return false
     }
   }
@@ -174,7 +174,7 @@ export class ZooKeeperObserver implements MetadataObserver {
       this.searchLater()
       if (this.follower.silentForMs < silentMsMax) return
       void this.search.findAfter(this.known.epoch).then((found) => {
-        if (found !== null && !this.stopped && found.epoch > this.known.epoch) this.tell(found)
+        if (found !== null && !this.stopped && found.epoch > this.known.epoch) this.followLeader(found)
       })
     })
   }
@@ -182,17 +182,17 @@ export class ZooKeeperObserver implements MetadataObserver {
   private onActive(text: string): void {
     const { id, epoch, host, port } = activeControllerIn(text)
     if (epoch <= this.known.epoch) return
-    this.tell({ id, epoch, endpoint: { host, port } })
+    this.followLeader({ id, epoch, endpoint: { host, port } })
   }
 
   /** Callers pass only higher epochs, so the observer never returns to an earlier one (ZK-2). */
-  private tell(leader: QuorumLeader & { readonly epoch: Epoch }): void {
+  private followLeader(leader: QuorumLeader & { readonly epoch: Epoch }): void {
     this.known = leader
     this.follower.follow(leader)
     this.listener?.onLeaderChange(leader)
   }
 
-  private async makeZnode(zk: ZooKeeper, broker: AliveBroker): Promise<void> {
+  private async createZnode(zk: ZooKeeper, broker: AliveBroker): Promise<void> {
     const path = brokerIdPath(this.nodeId)
     const data = Buffer.from(brokerIdText(broker))
     const stat = await zk.exists(path)

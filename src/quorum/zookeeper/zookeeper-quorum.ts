@@ -7,7 +7,7 @@ import type { ActiveController } from '../../znodes/registration.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
 import type { BrokerSessions, ControllerQuorum } from '../metadata-log-server.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../metadata-quorum.ts'
-import type { QuorumDescription, RaftOutcome, RaftVoter } from '../raft-node-options.ts'
+import type { QuorumDescription, OutboundResponse, RaftVoter } from '../raft-node-options.ts'
 import { AliveBrokers } from './alive-brokers.ts'
 import { Candidacy } from './candidacy.ts'
 import type { Elected, ForeignEnsembleError } from './election.ts'
@@ -15,7 +15,7 @@ import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
 import { FeedServer } from './feed-server.ts'
 import { type FollowerPorts, LogFollower } from './log-follower.ts'
 import type { MetadataFeed } from './metadata-feed.ts'
-import { type LoadedCluster, Reign } from './reign.ts'
+import { type LoadedCluster, ControllerTerm } from './controller-term.ts'
 import type { WriteProblem } from './znode-writer.ts'
 
 export interface ZooKeeperQuorumOptions {
@@ -60,7 +60,7 @@ const partitionsPerTopicMax = 30_000
  * 8. A batch that ZooKeeper rejects (size, quota or ACL) does not end the epoch. The listener drops its uncommitted state and continues.
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
-  readonly votes = false
+  readonly usesVoting = false
   readonly partitionsPerTopicMax = partitionsPerTopicMax
   readonly brokerSessions: BrokerSessions
   private readonly ports: FollowerPorts
@@ -72,7 +72,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private readonly candidacy: Candidacy
   private listener: QuorumListener | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
-  private reign: Reign | null = null
+  private term: ControllerTerm | null = null
   /** The log that this node last served as the leader. `redeliver` reads from it. */
   private feed: MetadataFeed | null = null
   private brokerLost: (broker: NodeId) => void = () => {}
@@ -84,20 +84,20 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.options = options
     this.session = new EnsembleSession(ports, options.open, [paths.controller, paths.activeController, paths.brokerIds], {
       onConnected: () => {
-        this.candidacy.look()
-        this.alive.look()
+        this.candidacy.refresh()
+        this.alive.refresh()
       },
       onChange: (_, path) => {
-        if (path.startsWith(paths.brokerIds)) this.alive.look()
-        else this.candidacy.look()
+        if (path.startsWith(paths.brokerIds)) this.alive.refresh()
+        else this.candidacy.refresh()
       },
-      onEnded: () => this.endReign('its ZooKeeper session ended'),
+      onEnded: () => this.endTerm('its ZooKeeper session ended'),
     })
     this.candidacy = new Candidacy(ports, this.session, options, {
-      reigning: () => this.reign?.epoch ?? null,
-      onLost: (why) => this.endReign(why),
+      activeEpoch: () => this.term?.epoch ?? null,
+      onLost: (why) => this.endTerm(why),
       onActive: (active) => this.onActive(active),
-      onElected: (zk, elected, loaded) => this.beginReign(zk, elected, loaded),
+      onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
       onForeign: (error) => {
         this.abandon()
         options.onForeign(error)
@@ -109,7 +109,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     })
     this.server = new FeedServer(ports.clock, () => ({
       leader: this.known,
-      feed: this.reign === null || !this.leads(this.reign.epoch) ? null : this.feed,
+      feed: this.term === null || !this.leads(this.term.epoch) ? null : this.feed,
     }))
     this.alive = new AliveBrokers(ports.clock, (broker) => this.brokerLost(broker))
     this.brokerSessions = {
@@ -143,15 +143,15 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   get highWatermark(): Offset {
-    return this.reign === null ? this.follower.highWatermark : (this.feed?.endOffset ?? 0)
+    return this.term === null ? this.follower.highWatermark : (this.feed?.endOffset ?? 0)
   }
 
   get logEndOffset(): Offset {
-    return this.reign?.endOffset ?? this.follower.endOffset
+    return this.term?.endOffset ?? this.follower.endOffset
   }
 
   get bytesSinceSnapshot(): number {
-    return this.reign === null ? 0 : (this.feed?.bytesSinceSnapshot ?? 0)
+    return this.term === null ? 0 : (this.feed?.bytesSinceSnapshot ?? 0)
   }
 
   /** Does not wait for the ensemble. */
@@ -166,7 +166,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   async stop(): Promise<void> {
     if (this.status === 'stopped') return
     this.abandonTimers()
-    this.endReign('it is shutting down')
+    this.endTerm('it is shutting down')
     this.status = 'stopped'
     this.follower.stop()
     await this.session.stop()
@@ -176,8 +176,8 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   abandon(): void {
     this.abandonTimers()
     this.status = 'stopped'
-    this.reign?.stop()
-    this.reign = null
+    this.term?.stop()
+    this.term = null
     this.follower.stop()
     this.alive.stop()
     this.session.abandon()
@@ -189,14 +189,14 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   leads(epoch: Epoch): boolean {
-    return this.reign?.epoch === epoch && this.ports.clock.mono() < this.session.aliveUntil
+    return this.term?.epoch === epoch && this.ports.clock.mono() < this.session.aliveUntil
   }
 
   // --- leading ---
 
   append(epoch: Epoch, values: readonly Buffer[]): Offset | null {
     assert(values.length > 0, 'an append has records')
-    return this.reign !== null && this.leads(epoch) ? this.reign.append(values) : null
+    return this.term !== null && this.leads(epoch) ? this.term.append(values) : null
   }
 
   private onCommitted(batches: readonly CommittedBatch[]): void {
@@ -205,15 +205,15 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   resign(epoch: Epoch): void {
-    if (this.reign?.epoch !== epoch) return
-    this.candidacy.standBack()
-    this.endReign('it was asked to resign')
-    this.candidacy.look()
+    if (this.term?.epoch !== epoch) return
+    this.candidacy.backOff()
+    this.endTerm('it was asked to resign')
+    this.candidacy.refresh()
   }
 
   /** Only followers need the snapshot; the znodes do not. */
   writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
-    if (this.reign !== null) this.feed?.putSnapshot(endOffset, batches)
+    if (this.term !== null) this.feed?.putSnapshot(endOffset, batches)
     return Promise.resolve()
   }
 
@@ -221,7 +221,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const { feed, listener } = this
     if (listener === null) return
     if (feed === null) {
-      this.follower.goOnFrom({ offset: 0, epoch: 0 })
+      this.follower.seek({ offset: 0, epoch: 0 })
       listener.onSnapshot(emptySnapshot)
       return
     }
@@ -229,8 +229,8 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     for (const batch of feed.sinceSnapshot()) listener.onCommitted(batch)
   }
 
-  ask(request: RaftRequest, maxBytes: number): Promise<RaftOutcome> {
-    return this.server.ask(request, maxBytes)
+  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
+    return this.server.handleRequest(request, maxBytes)
   }
 
   endpointOf(id: NodeId): QuorumEndpoint | null {
@@ -238,7 +238,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   describeQuorum(): QuorumDescription | null {
-    if (this.reign === null || this.feed === null || !this.leads(this.reign.epoch)) return null
+    if (this.term === null || this.feed === null || !this.leads(this.term.epoch)) return null
     const [leader, ...observers] = this.server.describe(this.options.nodeId)
     return { leader: this.known, highWatermark: this.feed.endOffset, voters: leader === undefined ? [] : [leader], observers }
   }
@@ -249,41 +249,41 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const { known } = this
     if (active === null) {
       // The epoch has ended and the next has not begun. The follower keeps fetching from the previous leader.
-      if (known.id !== NO_NODE) this.tellLeader({ id: NO_NODE, epoch: known.epoch, endpoint: null })
+      if (known.id !== NO_NODE) this.notifyLeader({ id: NO_NODE, epoch: known.epoch, endpoint: null })
       return
     }
     const { id, epoch, host, port } = active
     if (epoch < known.epoch || (epoch === known.epoch && known.id === id)) return
-    this.tellLeader({ id, epoch, endpoint: { host, port } })
+    this.notifyLeader({ id, epoch, endpoint: { host, port } })
     if (id !== this.options.nodeId) this.follower.follow(this.known)
   }
 
-  private tellLeader(leader: QuorumLeader): void {
+  private notifyLeader(leader: QuorumLeader): void {
     this.known = leader
     const text = leader.id === NO_NODE ? 'No controller is elected' : `Node ${leader.id} is the quorum leader in epoch ${leader.epoch}`
     this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: leader.id, epoch: leader.epoch })
     this.listener?.onLeaderChange(leader)
   }
 
-  private beginReign(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void {
+  private beginTerm(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void {
     const { epoch } = elected
     this.follower.stop()
-    const reign = new Reign(this.ports, zk, elected, loaded, {
+    const term = new ControllerTerm(this.ports, zk, elected, loaded, {
       onCommitted: (batches) => this.onCommitted(batches),
       onDeposed: (why) => this.onDeposed(epoch, why),
       onRejected: (endOffset, problem) => this.onRejected(epoch, endOffset, problem),
       onDelayed: ({ cause, message }) =>
-        this.session.tell('warn', 'zookeeper-write-delayed', `A metadata write is delayed: ${message}`, cause),
+        this.session.logThrottled('warn', 'zookeeper-write-delayed', `A metadata write is delayed: ${message}`, cause),
     })
-    this.reign = reign
-    this.feed = reign.feed
-    this.follower.goOnFrom(reign.feed.snapshotId)
+    this.term = term
+    this.feed = term.feed
+    this.follower.seek(term.feed.snapshotId)
     this.armDeadline()
-    this.tellLeader({ id: this.options.nodeId, epoch, endpoint: this.options.endpoint })
-    this.listener?.onSnapshot(reign.feed.latestSnapshot)
-    this.alive.start(zk, reign.inService, zk.sessionTimeoutMs)
+    this.notifyLeader({ id: this.options.nodeId, epoch, endpoint: this.options.endpoint })
+    this.listener?.onSnapshot(term.feed.latestSnapshot)
+    this.alive.start(zk, term.activeBrokerIds, zk.sessionTimeoutMs)
     if (this.leads(epoch)) this.listener?.onLeader(epoch)
-    else this.endReign('its ZooKeeper session may have expired')
+    else this.endTerm('its ZooKeeper session may have expired')
   }
 
   private onRejected(epoch: Epoch, endOffset: Offset, { cause, message }: WriteProblem): void {
@@ -294,39 +294,39 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   private onDeposed(epoch: Epoch, why: string): void {
-    if (this.reign?.epoch !== epoch) return
+    if (this.term?.epoch !== epoch) return
     this.ports.log.write('warn', 'controller-deposed', `ZooKeeper rejected a write by the controller of epoch ${epoch}: ${why}`)
-    this.endReign('ZooKeeper rejected its write')
-    this.candidacy.look()
+    this.endTerm('ZooKeeper rejected its write')
+    this.candidacy.refresh()
   }
 
   /** Steps down. Committed records stay delivered, and the follower continues after them. */
-  private endReign(why: string): void {
-    const { reign, feed } = this
-    if (reign === null) return
+  private endTerm(why: string): void {
+    const { term, feed } = this
+    if (term === null) return
     this.deadline?.cancel()
-    reign.stop()
+    term.stop()
     this.alive.stop()
-    this.reign = null
-    if (feed !== null) this.follower.goOnFrom({ offset: feed.endOffset, epoch: feed.endEpoch })
+    this.term = null
+    if (feed !== null) this.follower.seek({ offset: feed.endOffset, epoch: feed.endEpoch })
     this.server.onChange()
     this.ports.log.write(
       'info',
       'controller-resigned',
-      `Node ${this.options.nodeId} resigned as the controller of epoch ${reign.epoch}: ${why}`,
+      `Node ${this.options.nodeId} resigned as the controller of epoch ${term.epoch}: ${why}`,
     )
-    this.listener?.onResigned(reign.epoch)
-    this.tellLeader({ id: NO_NODE, epoch: reign.epoch, endpoint: null })
+    this.listener?.onResigned(term.epoch)
+    this.notifyLeader({ id: NO_NODE, epoch: term.epoch, endpoint: null })
   }
 
   /** Enforces rule 6: steps down when the session could have expired, without waiting for ZooKeeper. */
   private armDeadline(): void {
     const wait = this.session.aliveUntil - this.ports.clock.mono()
     this.deadline = this.ports.clock.after(Math.max(0, wait), () => {
-      if (this.reign === null) return
+      if (this.term === null) return
       if (this.session.aliveUntil > this.ports.clock.mono()) return this.armDeadline()
-      this.endReign('its ZooKeeper session may have expired')
-      this.candidacy.look()
+      this.endTerm('its ZooKeeper session may have expired')
+      this.candidacy.refresh()
     })
   }
 }

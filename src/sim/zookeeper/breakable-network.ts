@@ -31,7 +31,7 @@ export class BreakableNetwork implements Network {
 
   /** The remote port of the current connection; 0 if there is none. */
   get connectedTo(): number {
-    return [...this.open].find((it) => !it.isDeaf)?.remotePort ?? 0
+    return [...this.open].find((it) => !it.isDestroyed)?.remotePort ?? 0
   }
 
   /** Resets all connections. */
@@ -46,7 +46,7 @@ export class BreakableNetwork implements Network {
   }
 
   /** Unblocks all connections, and delivers the bytes that were held back. */
-  mend(): void {
+  heal(): void {
     this.isSilent = false
     for (const it of this.open) it.release()
   }
@@ -55,16 +55,16 @@ export class BreakableNetwork implements Network {
   hold(): void {
     for (const it of this.open) {
       it.isSilent = true
-      it.outlivesItsUser = true
+      it.outlivesClient = true
     }
   }
 }
 
 class BreakableConnection implements Connection {
   isSilent = false
-  outlivesItsUser = false
+  outlivesClient = false
   /** The client has destroyed this connection. */
-  isDeaf = false
+  isDestroyed = false
   private readonly connection: Connection
   private readonly onGone: () => void
   private events: ConnectionEvents | null = null
@@ -94,11 +94,11 @@ class BreakableConnection implements Connection {
     this.connection.start({
       onData: (bytes) => {
         if (this.isSilent) this.heldIn.push(copyBytes(bytes))
-        else if (!this.isDeaf) events.onData(bytes)
+        else if (!this.isDestroyed) events.onData(bytes)
       },
       onDrain: () => events.onDrain(),
       onClose: (code) => {
-        if (!this.isSilent || this.isDeaf) this.close(code)
+        if (!this.isSilent || this.isDestroyed) this.close(code)
       },
     })
   }
@@ -126,8 +126,8 @@ class BreakableConnection implements Connection {
   }
 
   destroy(): void {
-    this.isDeaf = true
-    if (this.outlivesItsUser) return this.close(null)
+    this.isDestroyed = true
+    if (this.outlivesClient) return this.close(null)
     this.connection.destroy()
     this.close(null)
   }
@@ -140,14 +140,14 @@ class BreakableConnection implements Connection {
   release(): void {
     this.isSilent = false
     if (this.heldOut.length > 0) this.connection.write(this.heldOut.splice(0))
-    for (const bytes of this.heldIn.splice(0)) if (!this.isDeaf) this.events?.onData(bytes)
-    if (this.isDeaf) this.connection.end()
+    for (const bytes of this.heldIn.splice(0)) if (!this.isDestroyed) this.events?.onData(bytes)
+    if (this.isDestroyed) this.connection.end()
   }
 
   private close(code: string | null): void {
     if (this.isClosed) return
     this.isClosed = true
-    if (!this.outlivesItsUser) this.onGone()
+    if (!this.outlivesClient) this.onGone()
     this.events?.onClose(code)
   }
 }

@@ -1,15 +1,15 @@
 import { type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
 import type { Connection } from '../../base/ports.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
-import { type Answer, writeAnswer, writeEvent } from '../../zookeeper/wire/answers.ts'
+import { type Response, writeResponse, writeEvent } from '../../zookeeper/wire/responses.ts'
 import { numberOf } from '../../zookeeper/wire/errors.ts'
 import { type ConnectRequest, passwordBytes, readConnectRequest, writeConnectResponse } from '../../zookeeper/wire/handshake.ts'
 import { readRequest, type Request, xids } from '../../zookeeper/wire/requests.ts'
 import type { ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
-import { digestIdentity, type Identity, may } from './rights.ts'
+import { digestIdentity, type Identity, may } from './acls.ts'
 import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
-import type { Told, Tree } from './tree.ts'
+import type { WatchNotification, Tree } from './tree.ts'
 import { ConnectionWatches } from './watches.ts'
 
 /** The server, as its client connections see it. */
@@ -24,7 +24,7 @@ export interface ServerSide {
   revalidate(session: bigint, password: Buffer, done: (timeoutMs: number) => void): void
   /** Calls `done` once this server has applied everything that the leader had committed when it received the sync. */
   sync(done: () => void): void
-  onHeard(session: bigint): void
+  touchSession(session: bigint): void
   passwordOf(session: bigint): Buffer
   grant(timeoutMs: number): number
   /** Closes this session's previous connections to this server (ZooKeeperServer.processConnectRequest). */
@@ -35,7 +35,7 @@ export interface ServerSide {
 interface Pending {
   readonly xid: number
   readonly request: Request
-  done: { readonly error: number; readonly answer: Answer | null } | null
+  done: { readonly error: number; readonly response: Response | null } | null
 }
 
 /** Above any `jute.maxbuffer`, which is checked for each frame. */
@@ -65,23 +65,23 @@ export class ModelConnection implements Origin {
     this.onClose()
   }
 
-  onCarriedOut(transaction: Transaction): void {
+  onApplied(transaction: Transaction): void {
     if (this.state === 'asking' && transaction.kind === 'createSession') return this.open(transaction.session)
     const waiting = this.pending.find((it) => it.done === null && isOrdered(it.request))
     if (this.state !== 'open' || waiting === undefined) return
-    waiting.done = { error: transaction.error, answer: transaction.answer }
-    this.answer()
+    waiting.done = { error: transaction.error, response: transaction.response }
+    this.response()
   }
 
   /** Sends the remaining responses, then closes the connection. */
   onSessionClosed(): void {
-    this.answer()
+    this.response()
     if (this.state === 'closed') return
     this.connection.end()
     this.onClose()
   }
 
-  tell({ event, acl }: Told): void {
+  notify({ event, acl }: WatchNotification): void {
     if (this.state === 'open' && this.watches.take(event) && may(this.identities, 'read', acl)) this.connection.write([writeEvent(event)])
   }
 
@@ -94,7 +94,7 @@ export class ModelConnection implements Origin {
   private onData(bytes: BorrowedBytes): void {
     if (this.state === 'closed') return
     this.assembler.push(bytes)
-    for (let frame = this.assembler.next(); frame !== null && this.isThere(); frame = this.assembler.next()) {
+    for (let frame = this.assembler.next(); frame !== null && this.isOpen(); frame = this.assembler.next()) {
       if (frame.length > this.server.settings.requestBytesMax) this.drop()
       else if (this.state === 'new') this.onHandshake(readConnectRequest(copyBytes(frame)))
       else this.onRequest(readRequest(copyBytes(frame)))
@@ -102,7 +102,7 @@ export class ModelConnection implements Origin {
     this.assembler.settle()
   }
 
-  private isThere(): boolean {
+  private isOpen(): boolean {
     return this.state !== 'closed'
   }
 
@@ -134,7 +134,7 @@ export class ModelConnection implements Origin {
     this.session = session
     const password = this.server.passwordOf(session)
     this.connection.write([writeConnectResponse({ timeoutMs: this.timeoutMs, sessionId: session, password, readOnly: false })])
-    this.server.onHeard(session)
+    this.server.touchSession(session)
   }
 
   private refuse(): void {
@@ -146,17 +146,17 @@ export class ModelConnection implements Origin {
   }
 
   private onRequest({ xid, request }: { readonly xid: number; readonly request: Request }): void {
-    this.server.onHeard(this.session)
+    this.server.touchSession(this.session)
     if (request.op === 'auth') return this.authenticate(request.scheme, request.auth)
     const { requiresSasl, persistentWatches } = this.server.settings
     if (requiresSasl) return this.failAndClose(xid, 'authRequired')
     if (persistentWatches === 'version3.5' && isPersistentWatch(request)) return this.failAndClose(xid, 'unimplemented')
     const pending: Pending = { xid, request, done: this.rejection(request) }
     this.pending.push(pending)
-    if (pending.done !== null) this.answer()
+    if (pending.done !== null) this.response()
     else if (isOrdered(request)) this.server.propose(this, this.session, this.identities, request)
     else if (request.op === 'sync') this.server.sync(() => this.onSynced(pending, request.path))
-    else this.answer()
+    else this.response()
   }
 
   private rejection(request: Request): Pending['done'] {
@@ -167,35 +167,35 @@ export class ModelConnection implements Origin {
 
   /** The error overtakes the responses to earlier requests. */
   private failAndClose(xid: number, code: ZooKeeperErrorCode): void {
-    this.connection.write([writeAnswer({ xid, zxid: 0n, error: numberOf(code) }, null)])
+    this.connection.write([writeResponse({ xid, zxid: 0n, error: numberOf(code) }, null)])
     this.connection.end()
     this.onClose()
   }
 
   private onSynced(pending: Pending, path: string): void {
-    pending.done = { error: 0, answer: { op: 'sync', path } }
-    this.answer()
+    pending.done = { error: 0, response: { op: 'sync', path } }
+    this.response()
   }
 
   private authenticate(scheme: string, auth: Buffer): void {
     const identity = scheme === 'digest' ? digestIdentity(auth) : null
     const error = identity === null ? numberOf('authFailed') : 0
-    this.connection.write([writeAnswer({ xid: xids.auth, zxid: 0n, error }, null)])
+    this.connection.write([writeResponse({ xid: xids.auth, zxid: 0n, error }, null)])
     if (identity === null) return this.drop()
     this.identities = [...this.identities, identity]
   }
 
   /** Sends all responses that are ready. */
-  private answer(): void {
+  private response(): void {
     for (let next = this.pending[0]; next !== undefined && this.state === 'open'; next = this.pending[0]) {
       if (next.done === null && (isOrdered(next.request) || next.request.op === 'sync')) return
       this.pending.shift()
-      const { error, answer } = next.done ?? this.read(next.request)
-      this.connection.write([writeAnswer({ xid: next.xid, zxid: this.server.lastZxid, error }, answer)])
+      const { error, response } = next.done ?? this.read(next.request)
+      this.connection.write([writeResponse({ xid: next.xid, zxid: this.server.lastZxid, error }, response)])
     }
   }
 
-  private read(request: Request): { readonly error: number; readonly answer: Answer | null } {
+  private read(request: Request): { readonly error: number; readonly response: Response | null } {
     switch (request.op) {
       case 'get':
       case 'exists':
@@ -203,12 +203,12 @@ export class ModelConnection implements Origin {
         return this.readNode(request)
       case 'addWatch':
         this.watches.add(request.path, request.recursive)
-        return { error: 0, answer: { op: 'addWatch' } }
+        return { error: 0, response: { op: 'addWatch' } }
       case 'setWatches':
         for (const event of this.watches.set(request.watches, this.server.tree)) this.connection.write([writeEvent(event)])
-        return { error: 0, answer: { op: 'setWatches' } }
+        return { error: 0, response: { op: 'setWatches' } }
       case 'ping':
-        return { error: 0, answer: { op: 'ping' } }
+        return { error: 0, response: { op: 'ping' } }
       default:
         return refused('unimplemented')
     }
@@ -223,13 +223,13 @@ export class ModelConnection implements Origin {
     if (op === 'get' && watch) this.watches.watchData(path)
     if (op === 'children' && watch) this.watches.watchChildren(path)
     const stat = tree.statOf(path)
-    if (op === 'get') return { error: 0, answer: { op, data: node.data, stat } }
-    return { error: 0, answer: op === 'exists' ? { op, stat } : { op, children: tree.childrenOf(path), stat } }
+    if (op === 'get') return { error: 0, response: { op, data: node.data, stat } }
+    return { error: 0, response: op === 'exists' ? { op, stat } : { op, children: tree.childrenOf(path), stat } }
   }
 }
 
-function refused(code: ZooKeeperErrorCode): { readonly error: number; readonly answer: null } {
-  return { error: numberOf(code), answer: null }
+function refused(code: ZooKeeperErrorCode): { readonly error: number; readonly response: null } {
+  return { error: numberOf(code), response: null }
 }
 
 function isPersistentWatch({ op }: Request): boolean {

@@ -8,9 +8,9 @@ import { type Acl, worldAll } from '../../zookeeper/wire/records.ts'
 import type { MemoryNetwork } from '../memory-network.ts'
 import { Channel } from './channel.ts'
 import { decideAll, decideOne, type Decision } from './decide.ts'
-import { type Leading, ModelMember } from './model-member.ts'
+import { type LeaderSide, ModelMember } from './model-member.ts'
 import { ModelSessions } from './model-sessions.ts'
-import type { Identity } from './rights.ts'
+import type { Identity } from './acls.ts'
 import { defaultServerSettings, quotaCheck, type ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
@@ -46,7 +46,7 @@ interface Proposal {
 }
 
 const firstPort = 2181
-const wayMs: Millis = 0.5
+const oneWayMs: Millis = 0.5
 
 /**
  * A model of a ZooKeeper ensemble that serves the real client protocol on a simulated network.
@@ -56,7 +56,7 @@ const wayMs: Millis = 0.5
  * its uncommitted proposals survive if the next leader has them. Messages between servers are function calls that respect network
  * partitions. A run is deterministic for a given seed.
  */
-export class ModelEnsemble implements Leading {
+export class ModelEnsemble implements LeaderSide {
   readonly members: readonly ModelMember[]
   readonly order: Transaction[] = []
   readonly settings: ServerSettings
@@ -69,7 +69,7 @@ export class ModelEnsemble implements Leading {
   private readonly tickMs: Millis
   private readonly sessions: ModelSessions
   /** The tree with all committed transactions applied. */
-  private readonly decided = new Tree([worldAll])
+  private readonly committedTree = new Tree([worldAll])
   private leadingAt = -1
   private epoch = 0
   private counter = 0
@@ -109,7 +109,7 @@ export class ModelEnsemble implements Leading {
 
   /** The committed znodes. */
   get nodes(): Tree {
-    return this.decided
+    return this.committedTree
   }
 
   get sessionIds(): readonly bigint[] {
@@ -123,9 +123,9 @@ export class ModelEnsemble implements Leading {
   launch(at: number): void {
     const member = this.member(at)
     if (member.role !== 'down') return
-    member.look(this.clock)
+    member.startLooking(this.clock)
     void member.listen(this.network.from(member.where.place))
-    this.beatSoon(member, member.life)
+    this.beatSoon(member, member.generation)
   }
 
   /** Simulates `kill -9`. The server's disk survives. */
@@ -170,7 +170,7 @@ export class ModelEnsemble implements Leading {
   }
 
   /** Whether there is a leader and every running server is serving. */
-  get isWhole(): boolean {
+  get isHealthy(): boolean {
     return this.leadingAt !== -1 && this.members.every((it) => it.role === 'down' || (it.isServing && it.epoch === this.epoch))
   }
 
@@ -185,7 +185,7 @@ export class ModelEnsemble implements Leading {
   }
 
   private delay(): Millis {
-    return wayMs + this.prng.fraction() * wayMs
+    return oneWayMs + this.prng.fraction() * oneWayMs
   }
 
   private reaches(one: ModelMember, other: ModelMember): boolean {
@@ -195,18 +195,18 @@ export class ModelEnsemble implements Leading {
     return !links.isQuiet(one.where.place, other.where.place, now) && !links.isQuiet(other.where.place, one.where.place, now)
   }
 
-  private beatSoon(member: ModelMember, life: number): void {
+  private beatSoon(member: ModelMember, generation: number): void {
     this.clock.after(this.tickMs / 2, () => {
-      if (member.life !== life) return
+      if (member.generation !== generation) return
       if (!member.isPaused) this.beat(member)
-      this.beatSoon(member, life)
+      this.beatSoon(member, generation)
     })
   }
 
   private beat(member: ModelMember): void {
     if (member.role === 'leading') this.beatOfLeader(member)
     else if (member.role === 'following') this.beatOfFollower(member)
-    else this.beatOfSeeker(member)
+    else this.beatOfLooking(member)
   }
 
   private beatOfLeader(leader: ModelMember): void {
@@ -214,8 +214,8 @@ export class ModelEnsemble implements Leading {
     let followers = 1
     for (const member of this.members) {
       if (member.role !== 'following' || member.epoch !== leader.epoch) continue
-      if (this.reaches(leader, member)) member.heardAt = now
-      if (now - member.heardAt <= this.syncLimitMs) followers += 1
+      if (this.reaches(leader, member)) member.lastContactAt = now
+      if (now - member.lastContactAt <= this.syncLimitMs) followers += 1
     }
     if (followers < this.majority) return this.depose(leader)
     for (const session of this.sessions.takeExpired(now)) this.hold(this.proposal({ from: -1, kind: 'closeSession', session }))
@@ -227,7 +227,7 @@ export class ModelEnsemble implements Leading {
 
   private depose(leader: ModelMember): void {
     if (leader.where.at === this.leadingAt) this.loseLeader()
-    leader.look(this.clock)
+    leader.startLooking(this.clock)
   }
 
   private loseLeader(): void {
@@ -240,13 +240,13 @@ export class ModelEnsemble implements Leading {
     const leader = this.members.find((it) => it.role === 'leading' && it.epoch === member.epoch)
     const now = this.clock.mono()
     // A closed connection is noticed immediately; silence only after a timeout.
-    if (leader === undefined) return member.look(this.clock)
-    if (this.reaches(member, leader)) member.heardAt = now
-    if (now - member.heardAt > this.syncLimitMs) return member.look(this.clock)
+    if (leader === undefined) return member.startLooking(this.clock)
+    if (this.reaches(member, leader)) member.lastContactAt = now
+    if (now - member.lastContactAt > this.syncLimitMs) return member.startLooking(this.clock)
     member.relayTouches()
   }
 
-  private beatOfSeeker(member: ModelMember): void {
+  private beatOfLooking(member: ModelMember): void {
     const leader = this.members[this.leadingAt]
     if (leader !== undefined && this.reaches(member, leader)) return this.join(member, leader)
     const voters = this.members.filter((it) => it.role === 'looking' && (it === member || this.reaches(it, member)))
@@ -263,7 +263,7 @@ export class ModelEnsemble implements Leading {
     this.epoch += 1
     this.counter = 0
     this.leadingAt = leader.where.at
-    this.sessions.startAnew(this.clock.mono())
+    this.sessions.resetTimeouts(this.clock.mono())
     leader.role = 'leading'
     this.commits = new Channel(this.clock, () => leader.isUp && this.hasMajority(leader))
     const { proposals } = this
@@ -286,11 +286,11 @@ export class ModelEnsemble implements Leading {
   private join(member: ModelMember, leader: ModelMember): void {
     member.role = member === leader ? 'leading' : 'following'
     member.epoch = this.epoch
-    member.heardAt = this.clock.mono()
+    member.lastContactAt = this.clock.mono()
     const isOpen = (): boolean => (member === leader ? member.isUp : this.reaches(member, leader))
     member.toLeader = new Channel(this.clock, isOpen)
     member.fromLeader = new Channel(this.clock, isOpen)
-    member.carryOut(this.order, this.order.length)
+    member.execute(this.order, this.order.length)
   }
 
   propose(from: ModelMember, origin: Origin, session: bigint, identities: readonly Identity[], request: Request): void {
@@ -343,11 +343,11 @@ export class ModelEnsemble implements Leading {
     const leader = this.member(this.leadingAt)
     const end = this.order.length
     for (const member of this.reachedBy(leader)) member.logged = Math.max(member.logged, end)
-    leader.carryOut(this.order, end)
+    leader.execute(this.order, end)
     for (const member of this.members) {
       if (member === leader || member.epoch !== this.epoch) continue
       const lag = this.prng.fraction() * this.lagMsMax
-      member.fromLeader?.send(this.delay() + lag, () => member.carryOut(this.order, end))
+      member.fromLeader?.send(this.delay() + lag, () => member.execute(this.order, end))
     }
   }
 
@@ -357,23 +357,23 @@ export class ModelEnsemble implements Leading {
     const { kind, origin, from } = proposal
     const session = kind === 'createSession' ? this.sessions.create(from, proposal.timeoutMs, now) : proposal.session
     const check = from === -1 ? 'ok' : this.sessions.check(session, from)
-    const decision = check === 'ok' ? this.decisionOf(proposal, session, zxid) : { effects: [], error: numberOf(check), answer: null }
+    const decision = check === 'ok' ? this.decisionOf(proposal, session, zxid) : { effects: [], error: numberOf(check), response: null }
     if (kind === 'closeSession' && check === 'ok') this.sessions.close(session)
     return { zxid, time, session, kind: check === 'ok' ? kind : 'operations', origin, ...decision }
   }
 
   private decisionOf({ kind, identities, request }: Proposal, session: bigint, zxid: bigint): Decision {
     const time = this.clock.wall()
-    const asker = { session, identities, zxid, time, isWithinQuota: quotaCheck(this.decided, this.settings.quota) }
+    const requester = { session, identities, zxid, time, isWithinQuota: quotaCheck(this.committedTree, this.settings.quota) }
     if (kind === 'closeSession') {
-      const effects = this.decided.ephemeralsOf(session).map((path) => ({ type: 'delete', path }) as const)
-      for (const effect of effects) this.decided.apply(effect, zxid, time)
-      return { effects, error: 0, answer: { op: 'closeSession' } }
+      const effects = this.committedTree.ephemeralsOf(session).map((path) => ({ type: 'delete', path }) as const)
+      for (const effect of effects) this.committedTree.apply(effect, zxid, time)
+      return { effects, error: 0, response: { op: 'closeSession' } }
     }
-    if (request === null) return { effects: [], error: 0, answer: null }
-    if (request.op === 'multi') return decideAll(this.decided, request.operations, asker)
+    if (request === null) return { effects: [], error: 0, response: null }
+    if (request.op === 'multi') return decideAll(this.committedTree, request.operations, requester)
     if (request.op === 'create' || request.op === 'set' || request.op === 'delete' || request.op === 'check')
-      return decideOne(this.decided, request, asker)
-    return { effects: [], error: numberOf('unimplemented'), answer: null }
+      return decideOne(this.committedTree, request, requester)
+    return { effects: [], error: numberOf('unimplemented'), response: null }
   }
 }

@@ -4,13 +4,13 @@ import type { Request } from '../../zookeeper/wire/requests.ts'
 import { worldAll } from '../../zookeeper/wire/records.ts'
 import type { Channel } from './channel.ts'
 import { ModelConnection, type ServerSide } from './model-connection.ts'
-import type { Identity } from './rights.ts'
+import type { Identity } from './acls.ts'
 import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
 import { Tree } from './tree.ts'
 
 /** The leader, as a server sees it. The leader uses this interface for its own clients too. */
-export interface Leading {
+export interface LeaderSide {
   readonly settings: ServerSettings
   propose(from: ModelMember, origin: Origin, session: bigint, identities: readonly Identity[], request: Request): void
   createSession(from: ModelMember, origin: Origin, timeoutMs: Millis): void
@@ -39,23 +39,23 @@ export class ModelMember implements ServerSide {
   applied = 0
   lastZxid = 0n
   /** The time of the last contact between this follower and its leader. Both update it. */
-  heardAt: Millis = 0
+  lastContactAt: Millis = 0
   lookingSince: Millis = 0
   /** Incremented when the server is killed, which cancels its earlier timers. */
-  life = 0
+  generation = 0
   /** Includes connections that it closed at once. */
   connectionsAccepted = 0
   toLeader: Channel | null = null
   fromLeader: Channel | null = null
   readonly tree = new Tree([worldAll])
-  private readonly leading: Leading
+  private readonly leading: LeaderSide
   private readonly connections = new Set<ModelConnection>()
   private touched = new Set<bigint>()
   private listener: Listener | null = null
   private readonly delay: () => Millis
 
   /** `delay` returns the latency of a message to or from the leader. */
-  constructor(where: MemberPlace, leading: Leading, delay: () => Millis) {
+  constructor(where: MemberPlace, leading: LeaderSide, delay: () => Millis) {
     this.where = where
     this.leading = leading
     this.delay = delay
@@ -75,14 +75,14 @@ export class ModelMember implements ServerSide {
 
   async listen(network: Network): Promise<void> {
     const { host, port } = this.where
-    const { life } = this
+    const { generation } = this
     const listener = await network.listen(host, port, (connection) => this.take(connection))
-    if (this.life === life) this.listener = listener
+    if (this.generation === generation) this.listener = listener
     else await listener.close()
   }
 
   die(): void {
-    this.life += 1
+    this.generation += 1
     this.stopServing()
     this.role = 'down'
     this.isPaused = false
@@ -91,7 +91,7 @@ export class ModelMember implements ServerSide {
   }
 
   /** Enters ZooKeeper's LOOKING state after losing the leader or the majority. The server serves no clients until an election completes. */
-  look(clock: Clock): void {
+  startLooking(clock: Clock): void {
     this.stopServing()
     this.role = 'looking'
     this.lookingSince = clock.mono()
@@ -107,22 +107,22 @@ export class ModelMember implements ServerSide {
   }
 
   /** Applies the transactions up to index `end`. */
-  carryOut(order: readonly Transaction[], end: number): void {
+  execute(order: readonly Transaction[], end: number): void {
     this.logged = Math.max(this.logged, end)
     for (let next = order[this.applied]; next !== undefined && this.applied < end; next = order[this.applied]) {
       this.applied += 1
-      this.carryOutOne(next)
+      this.executeOne(next)
     }
   }
 
-  private carryOutOne(transaction: Transaction): void {
+  private executeOne(transaction: Transaction): void {
     this.lastZxid = transaction.zxid
     for (const effect of transaction.effects) {
-      for (const told of this.tree.apply(effect, transaction.zxid, transaction.time))
-        for (const connection of this.connections) connection.tell(told)
+      for (const notification of this.tree.apply(effect, transaction.zxid, transaction.time))
+        for (const connection of this.connections) connection.notify(notification)
     }
     for (const connection of [...this.connections]) {
-      if (connection === transaction.origin) connection.onCarriedOut(transaction)
+      if (connection === transaction.origin) connection.onApplied(transaction)
       if (transaction.kind === 'closeSession' && connection.session === transaction.session) connection.onSessionClosed()
     }
   }
@@ -164,7 +164,7 @@ export class ModelMember implements ServerSide {
     this.toLeader?.send(this.delay(), () => fromLeader?.send(this.delay(), done))
   }
 
-  onHeard(session: bigint): void {
+  touchSession(session: bigint): void {
     if (this.role === 'leading') this.leading.touch([session])
     else this.touched.add(session)
   }

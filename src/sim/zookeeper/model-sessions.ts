@@ -16,7 +16,7 @@ export class ModelSessions {
   private readonly records = new Map<bigint, SessionRecord>()
   private readonly tickMs: Millis
   private readonly prng: Prng
-  private made = 0n
+  private createdCount = 0n
 
   constructor(tickMs: Millis, prng: Prng) {
     this.tickMs = tickMs
@@ -28,8 +28,8 @@ export class ModelSessions {
   }
 
   create(at: number, timeoutMs: Millis, now: Millis): bigint {
-    this.made += 1n
-    const id = (BigInt(at + 1) << 56n) | (BigInt(this.prng.uint32()) << 16n) | this.made
+    this.createdCount += 1n
+    const id = (BigInt(at + 1) << 56n) | (BigInt(this.prng.uint32()) << 16n) | this.createdCount
     const password = Buffer.alloc(passwordBytes)
     for (let from = 0; from < passwordBytes; from += 4) password.writeUInt32BE(this.prng.uint32(), from)
     this.records.set(id, { password, timeoutMs, owner: at, expiresAt: this.roundUp(now + timeoutMs), isClosing: false })
@@ -67,7 +67,7 @@ export class ModelSessions {
   }
 
   /** A new leader restarts every session's timeout, because it does not know when the session was last active. */
-  startAnew(now: Millis): void {
+  resetTimeouts(now: Millis): void {
     for (const record of this.records.values()) {
       record.owner = -1
       record.isClosing = false

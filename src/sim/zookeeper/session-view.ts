@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
+import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
 
 interface Shown<T> {
   value: T

@@ -3,9 +3,9 @@ import type { Millis } from '../../base/units.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { MemoryNetwork } from '../memory-network.ts'
 import { ModelEnsemble } from './model-ensemble.ts'
-import type { Ensemble, Stand } from './stand.ts'
+import type { Ensemble, ScenarioContext } from './scenario-context.ts'
 import type { Transaction } from './transaction.ts'
-import { runWork, type WorkResult } from './work.ts'
+import { runWorkload, type WorkloadResult } from './workload.ts'
 
 export interface Simulated {
   readonly clock: ManualClock
@@ -30,7 +30,7 @@ export function simulatedEnsemble(seed: number, onCommitted: (transaction: Trans
     kill: (at) => Promise.resolve(model.kill(at)),
     launch: (at) => model.launch(at),
     serve: async () => {
-      while (!model.isWhole) await wait(10)
+      while (!model.isHealthy) await wait(10)
     },
     clientPort: (at) => model.members[at]?.where.port ?? 0,
   }
@@ -47,7 +47,7 @@ export async function drive<T>(clock: ManualClock, promise: Promise<T>): Promise
   return promise
 }
 
-export interface SimulatedResult extends WorkResult {
+export interface SimulatedResult extends WorkloadResult {
   readonly committed: number
   /** The largest amount by which a session expired before its client's `expiresAt`. */
   readonly earlyMs: Millis
@@ -55,20 +55,20 @@ export interface SimulatedResult extends WorkResult {
 
 /** Runs a seeded workload while client connections and servers fail. */
 export async function simulateZooKeeper(seed: number): Promise<SimulatedResult> {
-  let stand: Stand | null = null
+  let context: ScenarioContext | null = null
   let earlyMs = 0
   const onCommitted = ({ kind, origin, session }: Transaction): void => {
-    const gone = kind === 'closeSession' && origin === null ? stand?.all.find(({ zk }) => zk.sessionId === session) : undefined
+    const gone = kind === 'closeSession' && origin === null ? context?.all.find(({ zk }) => zk.sessionId === session) : undefined
     if (gone !== undefined) earlyMs = Math.max(earlyMs, gone.zk.expiresAt - clock.mono())
   }
   const simulated = simulatedEnsemble(seed, onCommitted)
   const { clock, ensemble, model } = simulated
   const work = ensemble.serve().then(() =>
-    runWork(ensemble, {
+    runWorkload(ensemble, {
       seed,
       workers: 3,
       steps: 100,
-      onStand: (it) => void (stand = it),
+      onContext: (it) => void (context = it),
       disturb: (prng) => disturb(simulated, prng),
       heal: () => heal(simulated),
     }),

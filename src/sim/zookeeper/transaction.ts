@@ -1,5 +1,5 @@
 import type { Timestamp } from '../../base/units.ts'
-import type { Answer } from '../../zookeeper/wire/answers.ts'
+import type { Response } from '../../zookeeper/wire/responses.ts'
 import type { Effect } from './tree.ts'
 
 /** One entry of the transaction log. A rejected request gets an entry too, so that its response stays in order. */
@@ -10,11 +10,11 @@ export interface Transaction {
   readonly kind: 'createSession' | 'closeSession' | 'operations'
   readonly effects: readonly Effect[]
   readonly error: number
-  readonly answer: Answer | null
+  readonly response: Response | null
   /** The connection that waits for its server to apply the transaction; null if there is none. */
   readonly origin: Origin | null
 }
 
 export interface Origin {
-  onCarriedOut(transaction: Transaction): void
+  onApplied(transaction: Transaction): void
 }

@@ -7,7 +7,7 @@ import {
   type ZooKeeperOperation,
   type ZooKeeperResult,
 } from '../../zookeeper/zookeeper.ts'
-import { type Ensemble, Stand, type Witness } from './stand.ts'
+import { type Ensemble, ScenarioContext, type RecordingClient } from './scenario-context.ts'
 
 const names = ['/a', '/b', '/a/c', '/a/d', '/a/c/e', '/b/f', '/', '/a/', 'x'] as const
 const modes: readonly CreateMode[] = ['persistent', 'ephemeral', 'persistentSequential', 'ephemeralSequential']
@@ -18,13 +18,13 @@ const modes: readonly CreateMode[] = ['persistent', 'ephemeral', 'persistentSequ
  */
 export async function transcript(ensemble: Ensemble, seed: number, steps: number): Promise<readonly string[]> {
   const prng = new Prng(seed)
-  const stand = new Stand(ensemble, `/transcript-${seed}`)
+  const context = new ScenarioContext(ensemble, `/transcript-${seed}`)
   const lines: string[] = []
   const clientOptions: readonly Partial<ZooKeeperOptions>[] = [{}, { digest: 'a:b', isSensitive: (path) => path.endsWith('d') }]
   try {
-    const clients: Witness[] = []
+    const clients: RecordingClient[] = []
     for (const options of clientOptions) {
-      const client = stand.client(options)
+      const client = context.client(options)
       clients.push(client)
       // Connect sequentially, so that the first client creates the chroot.
       await client.zk.watch('/')
@@ -35,66 +35,66 @@ export async function transcript(ensemble: Ensemble, seed: number, steps: number
       if (client === undefined) continue
       const { what, done } = request(client, prng)
       lines.push(`${who}: ${what}: ${await done}`)
-      await tellAll(clients, lines)
+      await collectEvents(clients, lines)
     }
   } finally {
-    await stand.end()
+    await context.end()
   }
   return lines
 }
 
 /** Syncs both clients, and appends their watch events to the transcript. */
-async function tellAll(clients: readonly Witness[], lines: string[]): Promise<void> {
+async function collectEvents(clients: readonly RecordingClient[], lines: string[]): Promise<void> {
   for (const [at, { zk, events }] of clients.entries()) {
     await zk.sync('/')
     for (const event of events.splice(0)) lines.push(`  ${at} receives: ${event}`)
   }
 }
 
-function request({ zk }: Witness, prng: Prng): { readonly what: string; readonly done: Promise<string> } {
+function request({ zk }: RecordingClient, prng: Prng): { readonly what: string; readonly done: Promise<string> } {
   const path = prng.pick(names)
-  const say = (what: string, done: Promise<string>): { what: string; done: Promise<string> } => ({ what, done: done.catch(errorOf) })
+  const describe = (what: string, done: Promise<string>): { what: string; done: Promise<string> } => ({ what, done: done.catch(errorOf) })
   switch (prng.below(8)) {
     case 0:
-      return say(
+      return describe(
         `get ${path}`,
         zk.get(path).then(({ data, stat }) => `${data.toString()} ${statText(stat)}`),
       )
     case 1:
-      return say(
+      return describe(
         `exists ${path}`,
         zk.exists(path).then((stat) => (stat === null ? 'no' : statText(stat))),
       )
     case 2:
-      return say(
+      return describe(
         `children ${path}`,
         zk.children(path).then((children) => [...children].sort().join(' ')),
       )
     case 3: {
       const operations = Array.from({ length: prng.below(5) }, () => operation(prng))
       const what = operations.map(operationText).join(', ')
-      return say(
+      return describe(
         `multi [${what}]`,
         zk.multi(operations).then((results) => results.map(resultText).join(', ')),
       )
     }
     default:
-      return single(zk, operation(prng), say)
+      return single(zk, operation(prng), describe)
   }
 }
 
-type Say = (what: string, done: Promise<string>) => { what: string; done: Promise<string> }
+type Describe = (what: string, done: Promise<string>) => { what: string; done: Promise<string> }
 
-function single(zk: Witness['zk'], it: ZooKeeperOperation, say: Say): ReturnType<Say> {
+function single(zk: RecordingClient['zk'], it: ZooKeeperOperation, describe: Describe): ReturnType<Describe> {
   const what = operationText(it)
-  if (it.op === 'create') return say(what, zk.create(it.path, it.data, it.mode))
-  if (it.op === 'set') return say(what, zk.set(it.path, it.data, it.version).then(statText))
+  if (it.op === 'create') return describe(what, zk.create(it.path, it.data, it.mode))
+  if (it.op === 'set') return describe(what, zk.set(it.path, it.data, it.version).then(statText))
   if (it.op === 'delete')
-    return say(
+    return describe(
       what,
       zk.delete(it.path, it.version).then(() => 'deleted'),
     )
-  return say(
+  return describe(
     what,
     zk.multi([it]).then(() => 'checked'),
   )

@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
+import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
 import type { WatchesToSet } from '../../zookeeper/wire/requests.ts'
 import type { Tree } from './tree.ts'
 

@@ -1,48 +1,48 @@
 import type { Prng } from '../../base/prng.ts'
 import { ZooKeeperError, type ZNodeStat } from '../../zookeeper/zookeeper.ts'
 import { SessionView } from './session-view.ts'
-import type { Stand, Witness } from './stand.ts'
-import type { Deed, WorkHistory } from './work-history.ts'
+import type { ScenarioContext, RecordingClient } from './scenario-context.ts'
+import type { RegisterOperation, WorkloadHistory } from './workload-history.ts'
 
 export const registers = ['/r0', '/r1', '/r2'] as const
-export const crowd = '/d'
+export const sharedParent = '/d'
 
-type Outcome = Pick<Deed, 'outcome'> & { readonly stats: readonly ZNodeStat[]; readonly value: string }
+type Outcome = Pick<RegisterOperation, 'outcome'> & { readonly stats: readonly ZNodeStat[]; readonly value: string }
 
 /** A client that sends random requests to a few znodes, several at a time, and opens a new session when one expires. */
 export class Worker {
-  witness: Witness
+  client: RecordingClient
   sessions = 0
   private view: SessionView
   private known = new Map<string, number>()
   private session = -1
   private values = 0
-  private readonly stand: Stand
-  private readonly history: WorkHistory
+  private readonly context: ScenarioContext
+  private readonly history: WorkloadHistory
   private readonly prng: Prng
   private readonly name: string
 
-  constructor(stand: Stand, history: WorkHistory, prng: Prng, name: string) {
-    this.stand = stand
+  constructor(context: ScenarioContext, history: WorkloadHistory, prng: Prng, name: string) {
+    this.context = context
     this.history = history
     this.prng = prng
     this.name = name
     this.view = new SessionView('')
-    this.witness = this.connect()
+    this.client = this.connect()
   }
 
   /** Opens a session with its own view, which the events of earlier sessions do not affect. */
-  private connect(): Witness {
+  private connect(): RecordingClient {
     this.sessions += 1
     this.session = this.history.now()
     const view = new SessionView(`${this.name} session ${this.sessions}`)
     this.view = view
     // A response reaches its caller one microtask after it is parsed. Delay events equally, to preserve their relative order.
-    return this.stand.client({}, (event) => void Promise.resolve().then(() => view.onEvent(event)))
+    return this.context.client({}, (event) => void Promise.resolve().then(() => view.onEvent(event)))
   }
 
   private get isExpired(): boolean {
-    return this.witness.states.at(-1) === 'expired'
+    return this.client.states.at(-1) === 'expired'
   }
 
   /** Ensures a live session that watches all znodes. */
@@ -51,9 +51,9 @@ export class Worker {
       if (this.isExpired) {
         this.collect()
         this.known = new Map()
-        this.witness = this.connect()
+        this.client = this.connect()
       }
-      const isWatching = await this.witness.zk.watch('/').then(
+      const isWatching = await this.client.zk.watch('/').then(
         () => true,
         () => false,
       )
@@ -64,17 +64,17 @@ export class Worker {
   async work(steps: number): Promise<void> {
     await this.begin()
     for (let step = 0; step < steps; step += 1) {
-      const asked = Array.from({ length: this.prng.between(1, 4) }, () => this.act())
-      await Promise.all(asked)
+      const request = Array.from({ length: this.prng.between(1, 4) }, () => this.act())
+      await Promise.all(request)
       if (this.isExpired) await this.begin()
-      await this.stand.wait(this.prng.below(120))
+      await this.context.wait(this.prng.below(120))
     }
   }
 
   /** Reads everything once more after the faults have ended, which reveals missed watch events. Returns the registers' values. */
   async finish(): Promise<readonly string[]> {
     await this.begin()
-    await this.witness.zk.sync('/').catch(() => {})
+    await this.client.zk.sync('/').catch(() => {})
     const values = await Promise.all(registers.map((path) => this.read(path)))
     await this.list()
     this.collect()
@@ -97,11 +97,11 @@ export class Worker {
       case 4:
         return this.write([path, this.prng.pick(registers.filter((it) => it !== path))], -1)
       case 5:
-        return this.come()
+        return this.createOrDelete()
       case 6:
         return this.list()
       case 7:
-        return this.witness.zk.sync(path).catch(() => {})
+        return this.client.zk.sync(path).catch(() => {})
       default:
         return this.read(path)
     }
@@ -111,9 +111,9 @@ export class Worker {
     this.values += 1
     const value = `${this.name}-${this.values}`
     const data = Buffer.from(value)
-    const { zk } = this.witness
+    const { zk } = this.client
     const [path = ''] = paths
-    const asking =
+    const pending =
       paths.length === 1
         ? this.watchOne(zk.set(path, data, version), path, value)
         : this.outcomeOf(
@@ -121,13 +121,13 @@ export class Worker {
             (results) => results.flatMap((it) => (it.op === 'set' ? [it.stat] : [])),
             () => value,
           )
-    await this.record('write', paths, asking, value)
+    await this.record('write', paths, pending, value)
   }
 
-  private watchOne(asked: Promise<ZNodeStat>, path: string, value: string): Promise<Outcome> {
+  private watchOne(request: Promise<ZNodeStat>, path: string, value: string): Promise<Outcome> {
     const { view } = this
     return this.outcomeOf(
-      asked,
+      request,
       (stat) => {
         view.onNode(path, stat.mzxid)
         return [stat]
@@ -138,20 +138,24 @@ export class Worker {
 
   private async read(path: string): Promise<string> {
     const { view } = this
-    const asking = this.outcomeOf(
-      this.witness.zk.get(path),
+    const pending = this.outcomeOf(
+      this.client.zk.get(path),
       ({ stat }) => {
         view.onNode(path, stat.mzxid)
         return [stat]
       },
       ({ data }) => data.toString(),
     )
-    return this.record('read', [path], asking, '')
+    return this.record('read', [path], pending, '')
   }
 
-  private outcomeOf<T>(asked: Promise<T>, statsOf: (answer: T) => readonly ZNodeStat[], valueOf: (answer: T) => string): Promise<Outcome> {
-    return asked.then(
-      (answer): Outcome => ({ outcome: 'ok', stats: statsOf(answer), value: valueOf(answer) }),
+  private outcomeOf<T>(
+    request: Promise<T>,
+    statsOf: (response: T) => readonly ZNodeStat[],
+    valueOf: (response: T) => string,
+  ): Promise<Outcome> {
+    return request.then(
+      (response): Outcome => ({ outcome: 'ok', stats: statsOf(response), value: valueOf(response) }),
       (error: unknown): Outcome => {
         if (!(error instanceof ZooKeeperError)) throw error
         return { outcome: error.code === 'connectionLoss' ? 'lost' : 'refused', stats: [], value: '' }
@@ -159,21 +163,26 @@ export class Worker {
     )
   }
 
-  private async record(kind: Deed['kind'], paths: readonly string[], asking: Promise<Outcome>, written: string): Promise<string> {
+  private async record(
+    kind: RegisterOperation['kind'],
+    paths: readonly string[],
+    pending: Promise<Outcome>,
+    written: string,
+  ): Promise<string> {
     const { session, known } = this
-    const askedAt = this.history.now()
-    const { outcome, stats, value } = await asking
-    const settledAt = this.history.now()
+    const submittedAt = this.history.now()
+    const { outcome, stats, value } = await pending
+    const completedAt = this.history.now()
     paths.forEach((path, at) => {
       const { mzxid = 0n, version = -1 } = stats[at] ?? {}
       if (outcome === 'ok') known.set(path, version)
-      this.history.deeds.push({
+      this.history.operations.push({
         session,
         kind,
         path,
         value: kind === 'write' ? written : value,
-        askedAt,
-        settledAt,
+        submittedAt,
+        completedAt,
         outcome,
         mzxid,
         version,
@@ -183,9 +192,9 @@ export class Worker {
   }
 
   /** Creates or deletes a child of the shared directory znode. */
-  private come(): Promise<unknown> {
-    const path = `${crowd}/${this.prng.below(4)}`
-    const { zk } = this.witness
+  private createOrDelete(): Promise<unknown> {
+    const path = `${sharedParent}/${this.prng.below(4)}`
+    const { zk } = this.client
     const mode = this.prng.chance(0.5) ? 'ephemeral' : 'persistent'
     return (this.prng.chance(0.5) ? zk.create(path, Buffer.alloc(0), mode) : zk.delete(path, -1)).catch((error: unknown) => {
       if (!(error instanceof ZooKeeperError)) throw error
@@ -194,8 +203,8 @@ export class Worker {
 
   private list(): Promise<void> {
     const { view } = this
-    return this.witness.zk.children(crowd).then(
-      (names) => view.onList(crowd, names),
+    return this.client.zk.children(sharedParent).then(
+      (names) => view.onList(sharedParent, names),
       () => {},
     )
   }

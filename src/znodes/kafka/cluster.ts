@@ -51,7 +51,7 @@ export function kafkaCluster(tree: ZnodeTree): Findings & { readonly records: re
   for (const record of userRecords(tree)) image.apply(record)
   for (const record of aclRecords(tree)) image.apply(record)
   for (const record of producerIdRecords(tree)) image.apply(record)
-  lookAtTheRest(tree, found)
+  checkRemainingZnodes(tree, found)
   return { ...found, records: [...image.toRecords()] }
 }
 
@@ -106,7 +106,7 @@ function* producerIdRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   })
 }
 
-function lookAtTheRest(tree: ZnodeTree, found: Findings): void {
+function checkRemainingZnodes(tree: ZnodeTree, found: Findings): void {
   const tokens = tree.namesBelow(tokensPath).length
   if (tokens > 0) found.leftOut.push(`${tokens} delegation tokens: create new ones`)
   const features = tree.get(paths.feature) ?? ''

@@ -70,7 +70,7 @@ export class JuteWriter {
   private bytes = Buffer.allocUnsafe(firstBytes)
   private at = sizeBytes
 
-  private room(length: number): number {
+  private reserve(length: number): number {
     const from = this.at
     this.at += length
     if (this.at > this.bytes.length) {
@@ -82,26 +82,26 @@ export class JuteWriter {
   }
 
   bool(value: boolean): this {
-    const from = this.room(1)
+    const from = this.reserve(1)
     this.bytes.writeUInt8(value ? 1 : 0, from)
     return this
   }
 
   int(value: number): this {
-    const from = this.room(4)
+    const from = this.reserve(4)
     this.bytes.writeInt32BE(value, from)
     return this
   }
 
   long(value: bigint): this {
-    const from = this.room(8)
+    const from = this.reserve(8)
     this.bytes.writeBigInt64BE(value, from)
     return this
   }
 
   buffer(value: Buffer): this {
     this.int(value.length)
-    const from = this.room(value.length)
+    const from = this.reserve(value.length)
     value.copy(this.bytes, from)
     return this
   }

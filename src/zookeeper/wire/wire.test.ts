@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { ZooKeeperError } from '../zookeeper.ts'
-import { type Answer, readAnswer, readEvent, readReplyHeader, writeAnswer, writeEvent } from './answers.ts'
+import { type Response, readResponse, readEvent, readReplyHeader, writeResponse, writeEvent } from './responses.ts'
 import { errorCodeOf, numberOf } from './errors.ts'
 import { readConnectRequest, readConnectResponse, writeConnectRequest, writeConnectResponse } from './handshake.ts'
 import { JuteReader, JuteWriter } from './jute.ts'
@@ -52,7 +52,7 @@ const requests: readonly Request[] = [
   { op: 'ping' },
 ]
 
-const answers: readonly (readonly [Request, Answer])[] = [
+const responses: readonly (readonly [Request, Response])[] = [
   [operations[0] ?? { op: 'ping' }, { op: 'create', path: '/ä0000000001', stat }],
   [operations[1] ?? { op: 'ping' }, { op: 'create', path: '/b', stat: null }],
   [
@@ -91,10 +91,10 @@ test('requests, responses and events round-trip', () => {
     assert.equal(frame.readInt32BE(0), frame.length - 4)
     assert.deepEqual(readRequest(body(frame)), { xid: at, request })
   }
-  for (const [request, answer] of answers) {
-    const reader = new JuteReader(body(writeAnswer({ xid: 5, zxid: 1n << 33n, error: 0 }, answer)))
+  for (const [request, response] of responses) {
+    const reader = new JuteReader(body(writeResponse({ xid: 5, zxid: 1n << 33n, error: 0 }, response)))
     assert.deepEqual(readReplyHeader(reader), { xid: 5, zxid: 1n << 33n, error: 0 })
-    assert.deepEqual(readAnswer(request, reader), answer)
+    assert.deepEqual(readResponse(request, reader), response)
     assert.equal(reader.remaining, 0)
   }
   for (const type of ['created', 'deleted', 'changed', 'childrenChanged'] as const) {
@@ -142,19 +142,19 @@ test('malformed bytes throw a ZooKeeperError', () => {
     }
   }
   for (let round = 0; round < 3_000; round += 1) {
-    const [request, answer] = prng.pick(answers)
-    const bytes = Buffer.from(body(writeAnswer({ xid: 1, zxid: 1n, error: 0 }, answer)))
+    const [request, response] = prng.pick(responses)
+    const bytes = Buffer.from(body(writeResponse({ xid: 1, zxid: 1n, error: 0 }, response)))
     const changes = prng.below(4)
     for (let change = 0; change < changes; change += 1) bytes[prng.below(bytes.length)] = prng.below(256)
-    const cut = bytes.subarray(0, prng.below(bytes.length + 1))
+    const truncated = bytes.subarray(0, prng.below(bytes.length + 1))
     attempt(() => {
-      const reader = new JuteReader(cut)
+      const reader = new JuteReader(truncated)
       readReplyHeader(reader)
-      return readAnswer(request, reader)
+      return readResponse(request, reader)
     })
-    attempt(() => readConnectResponse(cut))
-    attempt(() => readRequest(cut))
-    attempt(() => readEvent(new JuteReader(cut)))
+    attempt(() => readConnectResponse(truncated))
+    attempt(() => readRequest(truncated))
+    attempt(() => readEvent(new JuteReader(truncated)))
   }
   const claims = new JuteWriter().int(0x7fff_ffff).frame()
   assert.throws(() => new JuteReader(body(claims)).vector(() => 1), isMalformed)

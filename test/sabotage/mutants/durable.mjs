@@ -14,7 +14,7 @@ export const durableMutants = [
     name: 'the leader acknowledges before its fsync',
     history: 'NATS, Jepsen 2025: a power loss drops acknowledged records; here in topics with `flush.messages`',
     rule: 'REP-1',
-    edits: [{ file: 'replication/leadership.ts', find: 'let least = this.settledOffset', replace: 'let least = this.logEndOffset' }],
+    edits: [{ file: 'replication/leadership.ts', find: 'let least = this.durableOffset', replace: 'let least = this.logEndOffset' }],
     hunters: durable,
   },
   {

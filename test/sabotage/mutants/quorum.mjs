@@ -97,7 +97,7 @@ export const quorumMutants = [
     name: 'a follower grants pre-votes while its leader is alive',
     history: 'KIP-996: the pre-vote checks only the log, so a one-way partition deposes one leader after another',
     rule: 'RAFT-13',
-    edits: [{ file: election, find: "if (role.kind === 'follower' && !missesLeader(core, now, role)) return false", replace: '' }],
+    edits: [{ file: election, find: "if (role.kind === 'follower' && !hasLostLeader(core, now, role)) return false", replace: '' }],
     hunters: [stableMajority],
   },
   {
@@ -107,8 +107,8 @@ export const quorumMutants = [
     edits: [
       {
         file: leader,
-        find: 'if (core.voters.majority === 1) return NEVER\n  const heardAt',
-        replace: 'if (core.voters.majority > 0) return NEVER\n  const heardAt',
+        find: 'if (core.voters.majority === 1) return NEVER\n  const majorityFetchAt',
+        replace: 'if (core.voters.majority > 0) return NEVER\n  const majorityFetchAt',
       },
     ],
     hunters: [quorum(100)],

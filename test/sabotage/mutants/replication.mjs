@@ -180,7 +180,7 @@ export const replicationMutants = [
     edits: [
       {
         file: leadership,
-        find: "if (after === 'ask again') this.proposal = { ...proposal, resendAt, unansweredAt: now }",
+        find: "if (after === 'ask again') this.proposal = { ...proposal, resendAt, unknownOutcomeAt: now }",
         replace: "if (after === 'ask again') this.withdraw(now, resendAt)",
       },
     ],
@@ -204,7 +204,11 @@ export const replicationMutants = [
     history: 'An attempt that timed out is still in a buffer, and is applied after a later one was rejected',
     rule: 'REP-2',
     edits: [
-      { file: leadership, find: 'else if (now < proposal.unansweredAt + this.options.replicaLagTimeMaxMs)', replace: 'else if (now < -1)' },
+      {
+        file: leadership,
+        find: 'else if (now < proposal.unknownOutcomeAt + this.options.replicaLagTimeMaxMs)',
+        replace: 'else if (now < -1)',
+      },
     ],
     hunters: [replication(300), { test: 'replication/partition-replica.test.ts' }],
   },

@@ -38,14 +38,14 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   private state: 'connecting' | 'connected' | 'disconnected' | 'closed' = 'connecting'
   private stalled = false
   /** The send time of the last acknowledged ping. */
-  private provenAt: Millis = -Infinity
+  private acknowledgedAt: Millis = -Infinity
   /** When the ensemble last received anything from this client. */
-  private heardAt: Millis = -Infinity
+  private lastContactAt: Millis = -Infinity
   private connectedAt: Millis = 0
   private readonly waiting: Request[] = []
-  private underWay: Request[] = []
+  private inFlight: Request[] = []
   /** Responses and watch events that are on their way to the client. */
-  private untold: { readonly tell: () => void; readonly request: Request | null }[] = []
+  private undelivered: { readonly deliver: () => void; readonly request: Request | null }[] = []
   private readonly watched: string[] = []
   private timer: Timer | null = null
   private link = 0
@@ -70,7 +70,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
 
   get expiresAt(): Millis {
     this.beat()
-    return this.provenAt + this.sessionTimeoutMs
+    return this.acknowledgedAt + this.sessionTimeoutMs
   }
 
   close(): Promise<void> {
@@ -88,33 +88,33 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   die(): void {
     if (this.state === 'closed') return
     this.beat()
-    if (this.state === 'connected') this.expireLater(this.sessionId, this.heardAt)
+    if (this.state === 'connected') this.expireLater(this.sessionId, this.lastContactAt)
     this.fail('connectionLoss')
     this.end()
   }
 
   /** Breaks the connection. The client reconnects after `pauseMs`. */
-  cut(pauseMs: Millis): void {
+  disconnect(pauseMs: Millis): void {
     if (this.state !== 'connected') return
     this.beat()
     this.state = 'disconnected'
     this.stalled = false
     this.timer?.cancel()
-    const done = this.ensemble.prng.below(this.underWay.length + 1)
-    if (this.ensemble.isAlive(this.sessionId)) for (const request of this.underWay.slice(0, done)) this.carryOut(request)
+    const done = this.ensemble.prng.below(this.inFlight.length + 1)
+    if (this.ensemble.isAlive(this.sessionId)) for (const request of this.inFlight.slice(0, done)) this.execute(request)
     this.fail('connectionLoss')
-    this.expireLater(this.sessionId, this.heardAt)
+    this.expireLater(this.sessionId, this.lastContactAt)
     this.listener?.onSession('disconnected')
     this.connectLater(pauseMs)
   }
 
   /** Schedules the session's expiry, which is postponed while the ensemble is down. */
-  private expireLater(session: bigint, heardAt: Millis): void {
+  private expireLater(session: bigint, lastContactAt: Millis): void {
     const { ensemble } = this
-    ensemble.clock.after(Math.max(1, heardAt + this.sessionTimeoutMs - ensemble.clock.mono()), () => {
-      if (this.heardAt > heardAt) return
+    ensemble.clock.after(Math.max(1, lastContactAt + this.sessionTimeoutMs - ensemble.clock.mono()), () => {
+      if (this.lastContactAt > lastContactAt) return
       if (ensemble.up) ensemble.endSession(session)
-      else ensemble.clock.after(this.sessionTimeoutMs, () => this.expireLater(session, heardAt))
+      else ensemble.clock.after(this.sessionTimeoutMs, () => this.expireLater(session, lastContactAt))
     })
   }
 
@@ -123,30 +123,30 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     if (this.state !== 'connected' || this.stalled) return
     this.beat()
     this.stalled = true
-    this.timer = this.ensemble.clock.after((this.sessionTimeoutMs * 2) / 3, () => this.cut(pauseMs))
+    this.timer = this.ensemble.clock.after((this.sessionTimeoutMs * 2) / 3, () => this.disconnect(pauseMs))
   }
 
   multi(operations: readonly ZooKeeperOperation[]): Promise<readonly ZooKeeperResult[]> {
     const bytes = operations.reduce((sum, it) => sum + it.path.length + ('data' in it ? it.data.length : 0) + 60, 0)
-    return this.request(() => this.ensemble.carryOut(this.sessionId, operations), bytes)
+    return this.request(() => this.ensemble.execute(this.sessionId, operations), bytes)
   }
 
   create(path: string, data: Buffer, mode: CreateMode): Promise<string> {
     return this.request(() => {
-      this.ensemble.carryOut(this.sessionId, [{ op: 'create', path, data, mode }])
+      this.ensemble.execute(this.sessionId, [{ op: 'create', path, data, mode }])
       return path
     }, data.length)
   }
 
   set(path: string, data: Buffer, version: number): Promise<ZNodeStat> {
     return this.request(() => {
-      this.ensemble.carryOut(this.sessionId, [{ op: 'set', path, data, version }])
+      this.ensemble.execute(this.sessionId, [{ op: 'set', path, data, version }])
       return this.ensemble.get(path).stat
     }, data.length)
   }
 
   delete(path: string, version: number): Promise<void> {
-    return this.request(() => void this.ensemble.carryOut(this.sessionId, [{ op: 'delete', path, version }]))
+    return this.request(() => void this.ensemble.execute(this.sessionId, [{ op: 'delete', path, version }]))
   }
 
   get(path: string): Promise<ZNode> {
@@ -178,7 +178,7 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   onChanged(event: WatchEvent): void {
     if (this.state !== 'connected' || this.stalled) return
     if (!this.watched.some((path) => event.path === path || event.path.startsWith(`${path}/`))) return
-    this.tellLater(() => this.listener?.onWatch(event), null)
+    this.deliverLater(() => this.listener?.onWatch(event), null)
   }
 
   /** Accounts for the pings that would have been acknowledged by now. */
@@ -186,8 +186,8 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     if (this.state !== 'connected' || this.stalled || !this.ensemble.up) return
     const now = this.ensemble.clock.mono()
     const pingEvery = this.sessionTimeoutMs / 3
-    this.heardAt = now
-    this.provenAt = Math.max(this.provenAt, this.connectedAt + Math.floor((now - this.connectedAt) / pingEvery) * pingEvery)
+    this.lastContactAt = now
+    this.acknowledgedAt = Math.max(this.acknowledgedAt, this.connectedAt + Math.floor((now - this.connectedAt) / pingEvery) * pingEvery)
   }
 
   private request<T>(run: () => T, bytes = 0): Promise<T> {
@@ -204,42 +204,42 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
   }
 
   private send(request: Request): void {
-    this.underWay.push(request)
+    this.inFlight.push(request)
     const { link } = this
     this.ensemble.clock.after(this.delay(), () => {
       if (this.link !== link || this.stalled || !this.ensemble.up) return
-      if (request.bytes > requestBytesMax) this.cut(jitterMs)
-      else this.carryOutUpTo(request)
+      if (request.bytes > requestBytesMax) this.disconnect(jitterMs)
+      else this.executeUpTo(request)
     })
   }
 
   /** Executes all requests up to this one, which preserves their order despite the random delays. */
-  private carryOutUpTo(request: Request): void {
-    const upTo = this.underWay.indexOf(request)
-    for (const each of this.underWay.splice(0, upTo + 1)) this.carryOut(each)
+  private executeUpTo(request: Request): void {
+    const upTo = this.inFlight.indexOf(request)
+    for (const each of this.inFlight.splice(0, upTo + 1)) this.execute(each)
   }
 
-  private carryOut(request: Request): void {
-    const settle = outcomeOf(request)
-    this.tellLater(settle, request)
+  private execute(request: Request): void {
+    const deliverResult = outcomeOf(request)
+    this.deliverLater(deliverResult, request)
   }
 
-  private tellLater(tell: () => void, request: Request | null): void {
-    const entry = { tell, request }
-    this.untold.push(entry)
+  private deliverLater(deliver: () => void, request: Request | null): void {
+    const entry = { deliver, request }
+    this.undelivered.push(entry)
     const { link } = this
     this.ensemble.clock.after(this.delay(), () => {
       if (this.link !== link || this.stalled) return
-      const upTo = this.untold.indexOf(entry)
-      for (const each of this.untold.splice(0, upTo + 1)) each.tell()
+      const upTo = this.undelivered.indexOf(entry)
+      for (const each of this.undelivered.splice(0, upTo + 1)) each.deliver()
     })
   }
 
   private fail(code: 'connectionLoss' | 'sessionExpired'): void {
     this.link += 1
-    const lost = [...this.untold.flatMap((it) => (it.request === null ? [] : [it.request])), ...this.underWay]
-    this.untold = []
-    this.underWay = []
+    const lost = [...this.undelivered.flatMap((it) => (it.request === null ? [] : [it.request])), ...this.inFlight]
+    this.undelivered = []
+    this.inFlight = []
     for (const request of lost) request.reject(new ZooKeeperError(code, ''))
   }
 
@@ -260,19 +260,19 @@ export class MemoryZooKeeper implements ZooKeeper, EnsembleClient {
     if (!ensemble.up) return this.connectLater(50)
     if (this.sessionId !== 0n && !ensemble.isAlive(this.sessionId)) {
       this.end()
-      return this.tell('expired')
+      return this.deliver('expired')
     }
     if (this.sessionId === 0n) this.sessionId = ensemble.beginSession()
     this.sessionTimeoutMs = ensemble.options.sessionTimeoutMs
     this.state = 'connected'
     this.connectedAt = ensemble.clock.mono()
-    this.provenAt = this.connectedAt
-    this.heardAt = this.connectedAt
-    this.tell('connected')
+    this.acknowledgedAt = this.connectedAt
+    this.lastContactAt = this.connectedAt
+    this.deliver('connected')
     for (const request of this.waiting.splice(0)) this.send(request)
   }
 
-  private tell(state: SessionState): void {
+  private deliver(state: SessionState): void {
     this.listener?.onSession(state)
   }
 }

@@ -11,7 +11,7 @@ import {
   type ZooKeeperResult,
 } from '../../../zookeeper/zookeeper.ts'
 
-interface Kept {
+interface StoredZnode {
   data: Buffer
   version: number
   cversion: number
@@ -49,7 +49,7 @@ export class MemoryEnsemble {
   readonly clients = new Set<EnsembleClient>()
   /** Called after each committed request, with its operations. */
   onCommit: (session: bigint, operations: readonly ZooKeeperOperation[]) => void = () => {}
-  private readonly nodes = new Map<string, Kept>([['/', newNode(0n, 0n, Buffer.alloc(0))]])
+  private readonly nodes = new Map<string, StoredZnode>([['/', newNode(0n, 0n, Buffer.alloc(0))]])
   private readonly sessions = new Set<bigint>()
   private zxid = 0n
   private lastSession = 0n
@@ -76,7 +76,7 @@ export class MemoryEnsemble {
     if (!this.sessions.delete(session)) return
     const owned = [...this.nodes].filter(([, node]) => node.owner === session).map(([path]) => path)
     const operations = owned.map((path): ZooKeeperOperation => ({ op: 'delete', path, version: -1 }))
-    this.carryOut(session, operations)
+    this.execute(session, operations)
   }
 
   /** Path and text of all znodes. */
@@ -99,12 +99,12 @@ export class MemoryEnsemble {
   }
 
   /** Executes the operations atomically. @throws ZooKeeperError */
-  carryOut(session: bigint, operations: readonly ZooKeeperOperation[]): readonly ZooKeeperResult[] {
+  execute(session: bigint, operations: readonly ZooKeeperOperation[]): readonly ZooKeeperResult[] {
     const undo: (() => void)[] = []
     const events: WatchEvent[] = []
     this.zxid += 1n
     try {
-      const results = operations.map((operation, at) => this.carryOutOne(session, operation, at, undo, events))
+      const results = operations.map((operation, at) => this.executeOne(session, operation, at, undo, events))
       for (const event of events) for (const client of this.clients) client.onChanged(event)
       this.onCommit(session, operations)
       return results
@@ -114,13 +114,13 @@ export class MemoryEnsemble {
     }
   }
 
-  private node(path: string, at = -1): Kept {
+  private node(path: string, at = -1): StoredZnode {
     const node = this.nodes.get(path)
     if (node === undefined) throw new ZooKeeperError('noNode', path, at)
     return node
   }
 
-  private carryOutOne(
+  private executeOne(
     session: bigint,
     operation: ZooKeeperOperation,
     at: number,
@@ -184,11 +184,11 @@ export class MemoryEnsemble {
   }
 }
 
-function newNode(owner: bigint, zxid: bigint, data: Buffer): Kept {
+function newNode(owner: bigint, zxid: bigint, data: Buffer): StoredZnode {
   return { data, version: 0, cversion: 0, owner, czxid: zxid, mzxid: zxid, pzxid: zxid, children: new Set() }
 }
 
-function statOf(node: Kept): ZNodeStat {
+function statOf(node: StoredZnode): ZNodeStat {
   const { version, cversion, owner, czxid, mzxid, pzxid, children } = node
   return { czxid, mzxid, pzxid, version, cversion, ephemeralOwner: owner, ctime: 0, mtime: 0, childCount: children.size }
 }

@@ -28,10 +28,10 @@ interface LeaderMove {
  * Logs the active controller's decisions for operators, once they are committed: brokers that are fenced, unfenced or shutting down, and
  * leader changes with the time that the partitions had no leader.
  */
-export class ControllerStory {
+export class ControllerEventLog {
   private readonly clock: Clock
   private readonly log: Log
-  private readonly lastHeard = new Map<NodeId, Millis>()
+  private readonly lastHeartbeatAt = new Map<NodeId, Millis>()
   private pending: Pending[] = []
   private electedAt: Millis = 0
 
@@ -41,7 +41,7 @@ export class ControllerStory {
   }
 
   onHeartbeat(broker: NodeId): void {
-    this.lastHeard.set(broker, this.clock.mono())
+    this.lastHeartbeatAt.set(broker, this.clock.mono())
   }
 
   onElected(): void {
@@ -49,12 +49,12 @@ export class ControllerStory {
   }
 
   onGone(broker: NodeId, silentForMs: Millis): void {
-    this.lastHeard.set(broker, this.clock.mono() - silentForMs)
+    this.lastHeartbeatAt.set(broker, this.clock.mono() - silentForMs)
   }
 
   onResigned(): void {
     this.pending = []
-    this.lastHeard.clear()
+    this.lastHeartbeatAt.clear()
   }
 
   /** The uncommitted records were dropped. */
@@ -105,18 +105,20 @@ export class ControllerStory {
     const lost = lostBrokers(records)
     const leaving = leavingBrokers(records)
     for (const move of moves.values()) {
-      const orderly = leaving.has(move.from) || image.brokers.byId(move.from)?.inControlledShutdown === true
-      yield this.moveLine(move, orderly, lost.has(move.from))
+      const isControlledShutdown = leaving.has(move.from) || image.brokers.byId(move.from)?.inControlledShutdown === true
+      yield this.moveLine(move, isControlledShutdown, lost.has(move.from))
     }
   }
 
-  private moveLine(move: LeaderMove, orderly: boolean, isLost: boolean): Line {
+  private moveLine(move: LeaderMove, isControlledShutdown: boolean, isLost: boolean): Line {
     const what = move.count === 1 ? move.first : `${move.first} and ${move.count - 1} more`
-    const since = orderly || !isLost ? null : Math.min(this.lastHeard.get(move.from) ?? this.electedAt, this.clock.mono())
+    const since =
+      isControlledShutdown || !isLost ? null : Math.min(this.lastHeartbeatAt.get(move.from) ?? this.electedAt, this.clock.mono())
     const now = this.clock
     return {
       event: 'leaders-changed',
-      message: () => `${what}: leader ${name(move.from)} → ${name(move.to)} (epoch ${move.epoch})${gapText(since, now.mono(), orderly)}`,
+      message: () =>
+        `${what}: leader ${name(move.from)} → ${name(move.to)} (epoch ${move.epoch})${gapText(since, now.mono(), isControlledShutdown)}`,
       fields: { from: move.from, to: move.to, partitions: move.count },
     }
   }
@@ -145,7 +147,7 @@ function name(leader: NodeId): string {
   return leader < 0 ? 'none' : String(leader)
 }
 
-function gapText(since: Millis | null, now: Millis, orderly: boolean): string {
-  if (orderly) return ', controlled shutdown'
+function gapText(since: Millis | null, now: Millis, isControlledShutdown: boolean): string {
+  if (isControlledShutdown) return ', controlled shutdown'
   return since === null ? '' : `, ${(now - since).toFixed(0)} ms without a leader`
 }

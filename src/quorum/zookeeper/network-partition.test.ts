@@ -8,16 +8,16 @@ test('an active controller that is partitioned only from ZooKeeper learns the ne
   await world.startAll()
   const controller = world.activeController() ?? 0
   await createTopic(world, 'orders', 3, {}, 3)
-  const led = (): readonly number[] => [0, 1, 2].map((partition) => world.leaderOf('orders', partition))
-  await world.until(() => led().includes(controller) && led().every((id) => id > 0), 10_000)
+  const leaders = (): readonly number[] => [0, 1, 2].map((partition) => world.leaderOf('orders', partition))
+  await world.until(() => leaders().includes(controller) && leaders().every((id) => id > 0), 10_000)
   for (const server of world.ensemble?.places ?? []) {
     world.network.change(placeOf(controller), server, { cut: true })
     world.network.change(server, placeOf(controller), { cut: true })
   }
   await world.until(() => (world.activeController() ?? controller) !== controller, 10_000)
-  await world.until(() => !led().includes(controller), 10_000)
-  const seenThere = (): readonly (number | undefined)[] =>
+  await world.until(() => !leaders().includes(controller), 10_000)
+  const leadersSeenByNode = (): readonly (number | undefined)[] =>
     [0, 1, 2].map((partition) => world.node(controller).life?.broker.metadata.image.topics.byName('orders')?.partitions[partition]?.leader)
-  await world.until(() => !seenThere().includes(controller), 10_000)
-  assert.deepEqual(seenThere(), led())
+  await world.until(() => !leadersSeenByNode().includes(controller), 10_000)
+  assert.deepEqual(leadersSeenByNode(), leaders())
 })

@@ -20,7 +20,7 @@ export interface LoadedCluster extends LoadedZnodes {
   readonly image: ImageInZnodes
 }
 
-export interface ReignEvents {
+export interface ControllerTermEvents {
   onCommitted(batches: readonly CommittedBatch[]): void
   /** A write failed because another controller has changed the znodes. */
   onDeposed(why: string): void
@@ -33,17 +33,17 @@ export interface ReignEvents {
  * The active controller's state for one epoch: the intended znodes, their writer, and the log that other nodes fetch. Discarded on
  * resignation.
  */
-export class Reign {
+export class ControllerTerm {
   readonly epoch: Epoch
   /** The committed log. It outlives the term, as the most recently delivered state. */
   readonly feed: MetadataFeed
   private readonly ports: { readonly clock: Clock }
-  private readonly events: ReignEvents
+  private readonly events: ControllerTermEvents
   private image: ImageInZnodes
   private readonly writer: ZnodeWriter
   private end: Offset
   private uncommittedBytes = 0
-  private isOver = false
+  private isStopped = false
   /** Oldest first. */
   private uncommitted: { readonly endOffset: Offset; readonly changes: readonly ZnodeChange[] }[] = []
 
@@ -52,14 +52,14 @@ export class Reign {
     zk: ZooKeeper,
     { epoch, epochVersion }: Elected,
     { image, stored, logVersion, redo, journal }: LoadedCluster,
-    events: ReignEvents,
+    events: ControllerTermEvents,
   ) {
     this.ports = ports
     this.epoch = epoch
     this.events = events
     this.image = image
     this.end = stored.endOffset
-    this.feed = new MetadataFeed({ offset: stored.endOffset, epoch: stored.epoch }, stored.timestamp, cutIntoSnapshotBatches(image))
+    this.feed = new MetadataFeed({ offset: stored.endOffset, epoch: stored.epoch }, stored.timestamp, splitIntoSnapshotBatches(image))
     this.writer = new ZnodeWriter(
       zk,
       ports.clock,
@@ -79,7 +79,7 @@ export class Reign {
   }
 
   /** The active brokers in the image. Read at the election. */
-  get inService(): readonly NodeId[] {
+  get activeBrokerIds(): readonly NodeId[] {
     return [...this.image.activeBrokers()]
   }
 
@@ -95,7 +95,7 @@ export class Reign {
     this.writer.write(changes, { endOffset: this.end, epoch: this.epoch, timestamp: now, journal: 0 }, () => {
       this.uncommittedBytes -= bytes
       this.uncommitted.shift()
-      if (!this.isOver) this.events.onCommitted(this.feed.append(this.epoch, now, values))
+      if (!this.isStopped) this.events.onCommitted(this.feed.append(this.epoch, now, values))
     })
     return this.end - 1
   }
@@ -111,12 +111,12 @@ export class Reign {
   }
 
   stop(): void {
-    this.isOver = true
+    this.isStopped = true
     this.writer.stop()
   }
 }
 
-function* cutIntoSnapshotBatches(image: ImageInZnodes): Iterable<readonly Buffer[]> {
+function* splitIntoSnapshotBatches(image: ImageInZnodes): Iterable<readonly Buffer[]> {
   const values = image.toRecords().map(encodeRecord)
   for (let at = 0; at < values.length; at += snapshotBatchRecords) yield values.slice(at, at + snapshotBatchRecords)
 }

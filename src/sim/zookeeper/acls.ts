@@ -23,8 +23,8 @@ export function may(who: readonly Identity[], permission: keyof typeof permissio
 }
 
 /** Replaces the `auth` scheme with the caller's identities. Returns null if the ACL is invalid. */
-export function settledAcl(acl: readonly Acl[], who: readonly Identity[]): readonly Acl[] | null {
-  const settled = acl.flatMap((it) => (it.scheme === 'auth' ? who.map((identity) => ({ ...it, ...identity })) : [it]))
+export function resolveAcl(acl: readonly Acl[], who: readonly Identity[]): readonly Acl[] | null {
+  const resolved = acl.flatMap((it) => (it.scheme === 'auth' ? who.map((identity) => ({ ...it, ...identity })) : [it]))
   const isGiven = acl.length > 0 && acl.every((it) => it.scheme !== 'auth' || who.length > 0)
-  return isGiven ? settled : null
+  return isGiven ? resolved : null
 }

@@ -6,7 +6,7 @@ import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
 import { MemoryNetwork } from '../sim/memory-network.ts'
 import { ZooKeeperClient, type ZooKeeperOptions } from './client.ts'
-import { writeAnswer, writeEvent } from './wire/answers.ts'
+import { writeResponse, writeEvent } from './wire/responses.ts'
 import { writeConnectResponse } from './wire/handshake.ts'
 import { readRequest, type Request } from './wire/requests.ts'
 
@@ -16,10 +16,10 @@ class Server {
   readonly network = new MemoryNetwork(this.clock)
   readonly states: string[] = []
   readonly events: string[] = []
-  readonly asked: Request[] = []
+  readonly requests: Request[] = []
   connections = 0
   handshake = writeConnectResponse({ timeoutMs: 3_000, sessionId: 5n, password: Buffer.alloc(16), readOnly: false })
-  answer: (xid: number, request: Request) => Buffer | null = () => null
+  respond: (xid: number, request: Request) => Buffer | null = () => null
   private readonly prng = { uint32: () => 1, uuid: () => '' }
 
   async client(options: Partial<ZooKeeperOptions> = {}): Promise<ZooKeeperClient> {
@@ -51,9 +51,9 @@ class Server {
 
   private onRequest(connection: Connection, frame: Buffer): void {
     const { xid, request } = readRequest(frame)
-    this.asked.push(request)
-    const answer = this.answer(xid, request)
-    if (answer !== null) connection.write([answer])
+    this.requests.push(request)
+    const respond = this.respond(xid, request)
+    if (respond !== null) connection.write([respond])
   }
 
   /** The state of the promise after 200 ms, before the first ping is due. */
@@ -68,11 +68,11 @@ class Server {
   }
 }
 
-const ok = (xid: number): Buffer => writeAnswer({ xid, zxid: 1n, error: 0 }, null)
+const ok = (xid: number): Buffer => writeResponse({ xid, zxid: 1n, error: 0 }, null)
 
 test("a malformed response fails a read, leaves a write's outcome unknown, and closes the connection", async () => {
   const server = new Server()
-  server.answer = ok
+  server.respond = ok
   const client = await server.client()
   assert.equal(await server.outcome(client.get('/a')), 'marshallingError')
   assert.equal(await server.outcome(client.set('/a', Buffer.alloc(0), -1)), 'connectionLoss')
@@ -82,21 +82,21 @@ test("a malformed response fails a read, leaves a write's outcome unknown, and c
 
 test('a response with the wrong xid closes the connection', async () => {
   const server = new Server()
-  server.answer = (xid) => ok(xid + 1)
+  server.respond = (xid) => ok(xid + 1)
   const client = await server.client()
   assert.equal(await server.outcome(client.delete('/a', -1)), 'connectionLoss')
 })
 
 test('an oversized frame closes the connection before its body is received', async () => {
   const server = new Server()
-  server.answer = () => Buffer.from([0x7f, 0xff, 0xff, 0xff])
+  server.respond = () => Buffer.from([0x7f, 0xff, 0xff, 0xff])
   const client = await server.client()
   assert.equal(await server.outcome(client.delete('/a', -1)), 'connectionLoss')
 })
 
 test('a multi response with too few results is rejected', async () => {
   const server = new Server()
-  server.answer = (xid) => writeAnswer({ xid, zxid: 1n, error: 0 }, { op: 'multi', results: [] })
+  server.respond = (xid) => writeResponse({ xid, zxid: 1n, error: 0 }, { op: 'multi', results: [] })
   const client = await server.client()
   assert.equal(await server.outcome(client.multi([{ op: 'check', path: '/a', version: 0 }])), 'marshallingError')
 })
@@ -105,7 +105,7 @@ test('watch events of an unknown type are ignored', async () => {
   const server = new Server()
   const strange = Buffer.from(writeEvent({ type: 'created', path: '/x' }))
   strange.writeInt32BE(-1, 20)
-  server.answer = (xid) => Buffer.concat([strange, writeEvent({ type: 'created', path: '/y' }), ok(xid)])
+  server.respond = (xid) => Buffer.concat([strange, writeEvent({ type: 'created', path: '/y' }), ok(xid)])
   const client = await server.client()
   assert.equal(await server.outcome(client.delete('/a', -1)), 'done')
   assert.deepEqual(server.events, ['/y'])
@@ -113,7 +113,7 @@ test('watch events of an unknown type are ignored', async () => {
 
 test('an authentication failure ends the session', async () => {
   const server = new Server()
-  server.answer = (_, request) => (request.op === 'auth' ? writeAnswer({ xid: -4, zxid: 0n, error: -115 }, null) : null)
+  server.respond = (_, request) => (request.op === 'auth' ? writeResponse({ xid: -4, zxid: 0n, error: -115 }, null) : null)
   const client = await server.client({ digest: 'u:p' })
   assert.equal(await server.outcome(client.exists('/a')), 'connectionLoss')
   assert.equal(await server.outcome(client.exists('/a')), 'authFailed')
@@ -138,14 +138,14 @@ test('requests beyond the pending limit are rejected, and a closed client reject
   const closing = client.close()
   await server.clock.advance(1_500)
   assert.equal(await server.outcome(closing), 'done')
-  assert.equal(server.asked.at(-1)?.op, 'closeSession')
+  assert.equal(server.requests.at(-1)?.op, 'closeSession')
   for (const it of await waiting) assert.match(it.status === 'rejected' ? String(it.reason) : '', /connectionLoss/)
   assert.equal(await server.outcome(client.exists('/a')), 'sessionExpired')
 })
 
 test('an unimplemented request is reported as such when its response overtakes earlier ones', async () => {
   const server = new Server()
-  server.answer = (xid, request) => (request.op === 'addWatch' ? writeAnswer({ xid, zxid: 0n, error: -6 }, null) : null)
+  server.respond = (xid, request) => (request.op === 'addWatch' ? writeResponse({ xid, zxid: 0n, error: -6 }, null) : null)
   const client = await server.client()
   const read = client.get('/a').catch((error: unknown) => String(error))
   assert.equal(await server.outcome(client.watch('/a')), 'unimplemented')
@@ -154,12 +154,12 @@ test('an unimplemented request is reported as such when its response overtakes e
 
 test('the chroot is created from the top down before any queued request is sent', async () => {
   const server = new Server()
-  server.answer = (xid, request) =>
-    writeAnswer({ xid, zxid: 1n, error: request.op === 'exists' ? -101 : request.op === 'create' ? -110 : -6 }, null)
+  server.respond = (xid, request) =>
+    writeResponse({ xid, zxid: 1n, error: request.op === 'exists' ? -101 : request.op === 'create' ? -110 : -6 }, null)
   const client = await server.client({ connect: 'zk:2181/x/y' })
   assert.equal(await server.outcome(client.delete('/a', 3)), 'unimplemented')
   assert.deepEqual(
-    server.asked.map((it) => `${it.op} ${'path' in it ? it.path : ''}`),
+    server.requests.map((it) => `${it.op} ${'path' in it ? it.path : ''}`),
     ['exists /x/y', 'create /x', 'create /x/y', 'delete /x/y/a'],
   )
 })

@@ -1,32 +1,32 @@
 import assert from 'node:assert/strict'
-import type { Stand } from './stand.ts'
-import type { Trial } from './trials.ts'
+import type { ScenarioContext } from './scenario-context.ts'
+import type { Scenario } from './scenarios.ts'
 
 const none = Buffer.alloc(0)
 const text = (it: string): Buffer => Buffer.from(it)
 
-async function servers(stand: Stand): Promise<number[]> {
-  const leader = await stand.ensemble.leader()
+async function servers(context: ScenarioContext): Promise<number[]> {
+  const leader = await context.ensemble.leader()
   return [leader, (leader + 1) % 3]
 }
 
 /** Kills and restarts servers while a client writes. */
-async function deaths(stand: Stand): Promise<void> {
-  const { zk, states } = stand.client()
+async function deaths(context: ScenarioContext): Promise<void> {
+  const { zk, states } = context.client()
   await zk.create('/e', none, 'ephemeral')
   await zk.create('/n', text('0'), 'persistent')
   const { sessionId } = zk
   let written = 0
   for (const which of [0, 1]) {
-    const server = (await servers(stand))[which] ?? 0
-    await stand.ensemble.kill(server)
+    const server = (await servers(context))[which] ?? 0
+    await context.ensemble.kill(server)
     for (let tries = 0; tries < 5; tries += 1) {
       written += 1
       for (let isDone = false; !isDone;) isDone = await atLeastOnce(zk.set('/n', text(`${written}`), -1))
     }
     assert.equal((await zk.get('/n')).data.toString(), `${written}`)
-    stand.ensemble.launch(server)
-    await stand.ensemble.serve()
+    context.ensemble.launch(server)
+    await context.ensemble.serve()
   }
   assert.equal(zk.sessionId, sessionId)
   assert.equal((await zk.exists('/e'))?.ephemeralOwner, sessionId)
@@ -44,27 +44,27 @@ async function atLeastOnce(promise: Promise<unknown>): Promise<boolean> {
 }
 
 /** With two of three servers down, nothing commits. Requests wait, and complete when the servers return. */
-async function majority(stand: Stand): Promise<void> {
-  const { zk, states } = stand.client()
+async function majority(context: ScenarioContext): Promise<void> {
+  const { zk, states } = context.client()
   await zk.create('/n', text('0'), 'persistent')
-  const gone = await servers(stand)
-  for (const server of gone) await stand.ensemble.kill(server)
-  await stand.until('the last server drops its clients', () => states.at(-1) === 'disconnected')
+  const gone = await servers(context)
+  for (const server of gone) await context.ensemble.kill(server)
+  await context.until('the last server drops its clients', () => states.at(-1) === 'disconnected')
   let isDone = false
   const waiting = zk.set('/n', text('1'), 0).then((stat) => {
     isDone = true
     return stat.version
   })
-  await stand.wait(stand.sessionTimeoutMs)
+  await context.wait(context.sessionTimeoutMs)
   assert.ok(!isDone)
-  for (const server of gone) stand.ensemble.launch(server)
+  for (const server of gone) context.ensemble.launch(server)
   assert.equal(await waiting, 1)
-  await stand.ensemble.serve()
+  await context.ensemble.serve()
 }
 
-async function syncs(stand: Stand): Promise<void> {
-  const clients = [stand.client(), stand.client(), stand.client(), stand.client()]
-  const writer = stand.client()
+async function syncs(context: ScenarioContext): Promise<void> {
+  const clients = [context.client(), context.client(), context.client(), context.client()]
+  const writer = context.client()
   await writer.zk.create('/n', none, 'persistent')
   for (let at = 1; at <= 25; at += 1) {
     await writer.zk.set('/n', text(`${at}`), -1)
@@ -73,18 +73,18 @@ async function syncs(stand: Stand): Promise<void> {
   }
 }
 
-async function refusedDials(stand: Stand): Promise<void> {
-  const { zk, network } = stand.client()
+async function refusedDials(context: ScenarioContext): Promise<void> {
+  const { zk, network } = context.client()
   await zk.exists('/')
-  network.refused.add(stand.ensemble.clientPort(0)).add(stand.ensemble.clientPort(1))
+  network.refused.add(context.ensemble.clientPort(0)).add(context.ensemble.clientPort(1))
   for (let round = 0; round < 3; round += 1) {
     network.drop()
     await zk.exists('/')
-    assert.equal(network.connectedTo, stand.ensemble.clientPort(2))
+    assert.equal(network.connectedTo, context.ensemble.clientPort(2))
   }
 }
 
-export const failureTrials: readonly Trial[] = [
+export const failureScenarios: readonly Scenario[] = [
   { name: 'a read after a sync sees all earlier writes', run: syncs },
   { name: 'the client skips servers that refuse connections', run: refusedDials },
   { name: 'sessions and data survive the crash of the leader and then of a follower', run: deaths },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { ZNode, ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
-import type { Stand } from './stand.ts'
-import type { Trial } from './trials.ts'
+import type { ScenarioContext } from './scenario-context.ts'
+import type { Scenario } from './scenarios.ts'
 
 const none = Buffer.alloc(0)
 const text = (it: string): Buffer => Buffer.from(it)
@@ -10,8 +10,8 @@ export function rejectsWith(code: ZooKeeperErrorCode, promise: Promise<unknown>,
   return assert.rejects(promise, { name: 'ZooKeeperError', code, at })
 }
 
-async function nodes(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function nodes(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   assert.equal(await zk.create('/a', text('one'), 'persistent'), '/a')
   const first = await zk.get('/a')
   assert.equal(first.data.toString(), 'one')
@@ -31,8 +31,8 @@ async function nodes(stand: Stand): Promise<void> {
   assert.deepEqual(await zk.children('/'), ['a'])
 }
 
-async function refusals(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function refusals(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   await zk.create('/a', none, 'persistent')
   await zk.create('/a/b', none, 'persistent')
   await zk.create('/e', none, 'ephemeral')
@@ -49,8 +49,8 @@ async function refusals(stand: Stand): Promise<void> {
   for (const path of ['', 'a', '/a/', '//a', '/a/../b', '/a\u0000']) await rejectsWith('badArguments', zk.exists(path))
 }
 
-async function sequences(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function sequences(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   await zk.create('/s', none, 'persistent')
   assert.equal(await zk.create('/s/n-', none, 'persistentSequential'), '/s/n-0000000000')
   assert.equal(await zk.create('/s/m-', none, 'ephemeralSequential'), '/s/m-0000000001')
@@ -62,8 +62,8 @@ async function sequences(stand: Stand): Promise<void> {
   assert.equal((await zk.exists('/s/n-0000000000'))?.ephemeralOwner, 0n)
 }
 
-async function multis(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function multis(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   await zk.create('/epoch', text('1'), 'persistent')
   const done = await zk.multi([
     { op: 'check', path: '/epoch', version: 0 },
@@ -84,8 +84,8 @@ async function multis(stand: Stand): Promise<void> {
   assert.deepEqual(await zk.multi([]), [])
 }
 
-async function refusedMultis(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function refusedMultis(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   await zk.create('/a', text('a'), 'persistent')
   const attempt = zk.multi([
     { op: 'set', path: '/a', data: text('b'), version: 0 },
@@ -101,35 +101,35 @@ async function refusedMultis(stand: Stand): Promise<void> {
   await rejectsWith('badArguments', zk.multi([{ op: 'check', path: 'nothing', version: 0 }]), 0)
 }
 
-async function order(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
-  const settled: number[] = []
-  const asked: Promise<unknown>[] = []
+async function order(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
+  const completed: number[] = []
+  const submitted: Promise<unknown>[] = []
   const reads: Promise<ZNode>[] = []
-  const ask = (promise: Promise<unknown>): void => {
-    const at = asked.length
-    asked.push(
+  const submit = (promise: Promise<unknown>): void => {
+    const at = submitted.length
+    submitted.push(
       promise.then(
-        () => settled.push(at),
-        () => settled.push(at),
+        () => completed.push(at),
+        () => completed.push(at),
       ),
     )
   }
-  ask(zk.create('/o', none, 'persistent'))
+  submit(zk.create('/o', none, 'persistent'))
   for (let at = 0; at < 100; at += 1) {
-    ask(zk.set('/o', text(`${at}`), at))
-    ask(zk.set('/o', none, 1_000))
+    submit(zk.set('/o', text(`${at}`), at))
+    submit(zk.set('/o', none, 1_000))
     const read = zk.get('/o')
-    ask(read)
+    submit(read)
     reads.push(read)
   }
-  await Promise.all(asked)
-  assert.deepEqual(settled, [...settled.keys()])
+  await Promise.all(submitted)
+  assert.deepEqual(completed, [...completed.keys()])
   for (const [at, read] of reads.entries()) assert.equal((await read).data.toString(), `${at}`)
 }
 
-async function sizes(stand: Stand): Promise<void> {
-  const { zk } = stand.client()
+async function sizes(context: ScenarioContext): Promise<void> {
+  const { zk } = context.client()
   const large = Buffer.alloc(700_000, 7)
   await zk.create('/large', large, 'persistent')
   assert.ok((await zk.get('/large')).data.equals(large))
@@ -140,10 +140,10 @@ async function sizes(stand: Stand): Promise<void> {
   assert.deepEqual([...(await zk.children('/many'))].sort(), [...names].sort())
 }
 
-async function rights(stand: Stand): Promise<void> {
-  const owner = stand.client({ digest: 'odradek:secret', isSensitive: (path) => path.startsWith('/users') })
-  const other = stand.client()
-  const same = stand.client({ digest: 'odradek:secret' })
+async function rights(context: ScenarioContext): Promise<void> {
+  const owner = context.client({ digest: 'odradek:secret', isSensitive: (path) => path.startsWith('/users') })
+  const other = context.client()
+  const same = context.client({ digest: 'odradek:secret' })
   await owner.zk.create('/topics', text('t'), 'persistent')
   await owner.zk.create('/users', text('u'), 'persistent')
   await same.zk.sync('/')
@@ -158,7 +158,7 @@ async function rights(stand: Stand): Promise<void> {
   assert.equal((await owner.zk.set('/users', text('w'), -1)).version, 1)
 }
 
-export const requestTrials: readonly Trial[] = [
+export const requestScenarios: readonly Scenario[] = [
   { name: 'znodes are created, read, updated and deleted', run: nodes },
   { name: 'an invalid request is rejected with the matching error code', run: refusals },
   { name: 'sequential znodes are numbered', run: sequences },

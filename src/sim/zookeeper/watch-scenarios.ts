@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
-import type { Stand } from './stand.ts'
-import type { Trial } from './trials.ts'
+import type { ScenarioContext } from './scenario-context.ts'
+import type { Scenario } from './scenarios.ts'
 
 const none = Buffer.alloc(0)
 const text = (it: string): Buffer => Buffer.from(it)
 
-async function below(stand: Stand): Promise<void> {
-  const watcher = stand.client()
-  const writer = stand.client()
+async function below(context: ScenarioContext): Promise<void> {
+  const watcher = context.client()
+  const writer = context.client()
   await watcher.zk.create('/w', none, 'persistent')
   await watcher.zk.create('/other', none, 'persistent')
   await watcher.zk.watch('/w')
@@ -25,9 +25,9 @@ async function below(stand: Stand): Promise<void> {
   assert.deepEqual(watcher.events, expected)
 }
 
-async function beforeItIsRead(stand: Stand): Promise<void> {
-  const watcher = stand.client()
-  const writer = stand.client()
+async function beforeItIsRead(context: ScenarioContext): Promise<void> {
+  const watcher = context.client()
+  const writer = context.client()
   await watcher.zk.create('/w', text('0'), 'persistent')
   await watcher.zk.watch('/w')
   let seen = 0
@@ -42,8 +42,8 @@ async function beforeItIsRead(stand: Stand): Promise<void> {
   assert.equal(watcher.events.length, 50)
 }
 
-async function ofNothing(stand: Stand): Promise<void> {
-  const { zk, events } = stand.client()
+async function missingZnode(context: ScenarioContext): Promise<void> {
+  const { zk, events } = context.client()
   await zk.watch('/later')
   await zk.create('/later', none, 'persistent')
   await zk.create('/later/a', none, 'ephemeral')
@@ -51,9 +51,9 @@ async function ofNothing(stand: Stand): Promise<void> {
   assert.deepEqual(events, ['created /later', 'created /later/a', 'deleted /later/a'])
 }
 
-async function whatWasMissed(stand: Stand): Promise<void> {
-  const watcher = stand.client()
-  const writer = stand.client()
+async function missedEvents(context: ScenarioContext): Promise<void> {
+  const watcher = context.client()
+  const writer = context.client()
   for (const path of ['/w', '/w/kept', '/w/changed', '/w/deleted', '/w/parent']) await writer.zk.create(path, none, 'persistent')
   await watcher.zk.sync('/')
   await watcher.zk.watch('/w')
@@ -70,7 +70,7 @@ async function whatWasMissed(stand: Stand): Promise<void> {
   await writer.zk.create('/z', none, 'persistent')
   assert.equal(watcher.events.length, 0)
   watcher.network.drop()
-  watcher.network.mend()
+  watcher.network.heal()
   assert.equal((await watcher.zk.get('/w/changed')).data.toString(), '1')
   await watcher.zk.sync('/')
   for (const event of ['changed /w/changed', 'deleted /w/deleted', 'childrenChanged /w/parent', 'created /w/missing', 'created /z'])
@@ -79,9 +79,9 @@ async function whatWasMissed(stand: Stand): Promise<void> {
   assert.ok(watcher.events.includes('childrenChanged /w'))
 }
 
-async function afterwards(stand: Stand): Promise<void> {
-  const watcher = stand.client()
-  const writer = stand.client()
+async function afterwards(context: ScenarioContext): Promise<void> {
+  const watcher = context.client()
+  const writer = context.client()
   await writer.zk.create('/w', none, 'persistent')
   await writer.zk.create('/w/a', none, 'persistent')
   await watcher.zk.sync('/')
@@ -95,15 +95,15 @@ async function afterwards(stand: Stand): Promise<void> {
     await writer.zk.set('/w/a', text(`${round}`), -1)
     await writer.zk.create(`/w/b${round}`, none, 'persistent')
     await watcher.zk.sync('/')
-    const told = watcher.events.filter((it) => !it.startsWith('childrenChanged'))
-    assert.deepEqual(told, ['changed /w/a', 'changed /w/a', `created /w/b${round}`])
+    const received = watcher.events.filter((it) => !it.startsWith('childrenChanged'))
+    assert.deepEqual(received, ['changed /w/a', 'changed /w/a', `created /w/b${round}`])
   }
 }
 
-export const watchTrials: readonly Trial[] = [
+export const watchScenarios: readonly Scenario[] = [
   { name: 'a watch reports all changes to a znode and its descendants, and no others', run: below },
   { name: 'a watch event precedes the read that shows its change', run: beforeItIsRead },
-  { name: 'a znode can be watched before it exists', run: ofNothing },
-  { name: 'changes missed while disconnected are reported after the reconnect', run: whatWasMissed },
+  { name: 'a znode can be watched before it exists', run: missingZnode },
+  { name: 'changes missed while disconnected are reported after the reconnect', run: missedEvents },
   { name: 'watches survive a lost connection', run: afterwards },
 ]

@@ -5,11 +5,11 @@ import type { Millis } from '../base/units.ts'
  * Partitions whose high watermark has advanced since it was last sent to a follower. The next records usually carry it; a separate entry
  * for every batch would double the entries sent to followers. Without new records, it is sent after the fetch's maximum wait.
  */
-export class UntoldWatermarks<Partition> {
+export class DeferredWatermarks<Partition> {
   /** The time of the first unsent advance, or slightly earlier. Oldest first. */
   private readonly since = new TurnoverMap<Partition, Millis>()
 
-  note(partition: Partition, now: Millis): void {
+  add(partition: Partition, now: Millis): void {
     if (!this.since.has(partition)) this.since.set(partition, now)
   }
 

@@ -10,7 +10,7 @@ export interface ReplyHeader {
   readonly error: number
 }
 
-export type Answer =
+export type Response =
   | OperationResult
   | { readonly op: 'get'; readonly data: Buffer; readonly stat: Stat }
   | { readonly op: 'exists'; readonly stat: Stat }
@@ -36,7 +36,7 @@ export function readReplyHeader(from: JuteReader): ReplyHeader {
 }
 
 /** Reads the body of a successful response. @throws ZooKeeperError (`marshallingError`) */
-export function readAnswer(request: Request, from: JuteReader): Answer {
+export function readResponse(request: Request, from: JuteReader): Response {
   switch (request.op) {
     case 'create':
     case 'set':
@@ -67,30 +67,30 @@ export function readEvent(from: JuteReader): WatchEvent | null {
 }
 
 /** Encodes a server's response, including the size prefix. An error response has no body. */
-export function writeAnswer(header: ReplyHeader, answer: Answer | null): Buffer {
+export function writeResponse(header: ReplyHeader, response: Response | null): Buffer {
   const to = new JuteWriter().int(header.xid).long(header.zxid).int(header.error)
-  switch (answer?.op) {
+  switch (response?.op) {
     case 'create':
     case 'set':
     case 'delete':
     case 'check':
-      writeResult(to, answer)
+      writeResult(to, response)
       break
     case 'get':
-      writeStat(to.buffer(answer.data), answer.stat)
+      writeStat(to.buffer(response.data), response.stat)
       break
     case 'exists':
-      writeStat(to, answer.stat)
+      writeStat(to, response.stat)
       break
     case 'children':
-      to.vector(answer.children, (name) => void to.text(name))
-      writeStat(to, answer.stat)
+      to.vector(response.children, (name) => void to.text(name))
+      writeStat(to, response.stat)
       break
     case 'sync':
-      to.text(answer.path)
+      to.text(response.path)
       break
     case 'multi':
-      writeResults(to, answer.results)
+      writeResults(to, response.results)
       break
     default:
   }
@@ -107,11 +107,11 @@ export function writeEvent(event: WatchEvent): Buffer {
 }
 
 /** Narrows a response to the type that its request expects. @throws ZooKeeperError (`marshallingError`) for another type */
-export function expectOp<Op extends Answer['op']>(answer: Answer, op: Op): Extract<Answer, { readonly op: Op }> {
-  if (!isOf(answer, op)) throw malformed()
-  return answer
+export function expectOp<Op extends Response['op']>(response: Response, op: Op): Extract<Response, { readonly op: Op }> {
+  if (!isOf(response, op)) throw malformed()
+  return response
 }
 
-function isOf<Op extends Answer['op']>(answer: Answer, op: Op): answer is Extract<Answer, { readonly op: Op }> {
-  return answer.op === op
+function isOf<Op extends Response['op']>(response: Response, op: Op): response is Extract<Response, { readonly op: Op }> {
+  return response.op === op
 }

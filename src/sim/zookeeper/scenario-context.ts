@@ -1,7 +1,7 @@
 import type { Clock, Entropy, Network } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { ZooKeeperClient, type ZooKeeperOptions } from '../../zookeeper/client.ts'
-import type { WatchEvent } from '../../zookeeper/wire/answers.ts'
+import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
 import type { SessionState } from '../../zookeeper/zookeeper.ts'
 import { BreakableNetwork } from './breakable-network.ts'
 
@@ -24,7 +24,7 @@ export interface Ensemble {
 }
 
 /** A client with the session states and watch events that it has received. */
-export interface Witness {
+export interface RecordingClient {
   readonly zk: ZooKeeperClient
   readonly network: BreakableNetwork
   readonly states: SessionState[]
@@ -33,10 +33,10 @@ export interface Witness {
 }
 
 /** The clients of one scenario. They share a separate chroot, and are all closed at the end. */
-export class Stand {
+export class ScenarioContext {
   readonly ensemble: Ensemble
   private readonly chroot: string
-  private readonly witnesses: Witness[] = []
+  private readonly clients: RecordingClient[] = []
 
   constructor(ensemble: Ensemble, chroot: string) {
     this.ensemble = ensemble
@@ -52,25 +52,25 @@ export class Stand {
   }
 
   /** Starts a client. `onEvent` is called for each of its watch events. */
-  client(options: Partial<ZooKeeperOptions> = {}, onEvent: (event: WatchEvent) => void = () => {}): Witness {
+  client(options: Partial<ZooKeeperOptions> = {}, onEvent: (event: WatchEvent) => void = () => {}): RecordingClient {
     const network = new BreakableNetwork(this.ensemble.ports.network)
     const connect = `${this.ensemble.connect}${this.chroot}`
     const zk = new ZooKeeperClient({ ...this.ensemble.ports, network }, { connect, sessionTimeoutMs: this.sessionTimeoutMs, ...options })
-    const witness: Witness = { zk, network, states: [], events: [] }
-    this.witnesses.push(witness)
+    const client: RecordingClient = { zk, network, states: [], events: [] }
+    this.clients.push(client)
     zk.start({
-      onSession: (state) => void witness.states.push(state),
+      onSession: (state) => void client.states.push(state),
       onWatch: (event) => {
-        witness.events.push(`${event.type} ${event.path}`)
+        client.events.push(`${event.type} ${event.path}`)
         onEvent(event)
       },
     })
-    return witness
+    return client
   }
 
   /** All clients created so far. */
-  get all(): readonly Witness[] {
-    return this.witnesses
+  get all(): readonly RecordingClient[] {
+    return this.clients
   }
 
   wait(ms: Millis): Promise<void> {
@@ -78,14 +78,14 @@ export class Stand {
   }
 
   /** Polls until the condition holds. Rejects on timeout. */
-  async until(what: string, isSo: () => boolean | Promise<boolean>, timeoutMs: Millis = 30_000): Promise<void> {
-    for (const deadline = this.now() + timeoutMs; !(await isSo()); await this.wait(10)) {
+  async until(what: string, condition: () => boolean | Promise<boolean>, timeoutMs: Millis = 30_000): Promise<void> {
+    for (const deadline = this.now() + timeoutMs; !(await condition()); await this.wait(10)) {
       if (this.now() > deadline) throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`)
     }
   }
 
   async end(): Promise<void> {
-    for (const { network } of this.witnesses) network.mend()
-    await Promise.all(this.witnesses.map((it) => it.zk.close()))
+    for (const { network } of this.clients) network.heal()
+    await Promise.all(this.clients.map((it) => it.zk.close()))
   }
 }
