@@ -33,10 +33,10 @@ const load = (path) => import(pathToFileURL(join(dist, path)).href)
 const { layOut } = await load('cli/dev/layout.js')
 const { NodeProcess } = await load('cli/dev/node-process.js')
 const { prepareStorage } = await load('cli/dev/prepare-storage.js')
-const { Story } = await load('cli/dev/story.js')
+const { EventPrinter } = await load('cli/dev/event-printer.js')
 
 const directory = mkdtempSync(join(tmpdir(), 'odradek-demo-'))
-const story = new Story((text) => process.stdout.write(text), process.stdout.isTTY === true)
+const story = new EventPrinter((text) => process.stdout.write(text), process.stdout.isTTY === true)
 const since = (start) => `${Math.round(performance.now() - start)} ms`
 
 // --- Cleanup: no node or file outlives this process ---
@@ -96,7 +96,7 @@ async function freePort() {
 async function startCluster() {
   const layout = layOut({ nodes: 3, port: await freePort(), data: join(directory, 'data'), memory: false, fresh: false, set: [] })
   prepareStorage(layout)
-  nodes = layout.places.map(
+  nodes = layout.nodes.map(
     (place) =>
       new NodeProcess(place, program, {
         onEvent: (node, event) => isEnding || story.event(node.place.id, event),

@@ -83,7 +83,9 @@ function bundle() {
   try {
     createRequire(import.meta.url)('esbuild').buildSync({
       absWorkingDir: root,
-      entryPoints: ['cli/main.js', 'node/controller-thread.js', 'node/deputy/deputy-thread.js'].map((name) => join(dist, name)),
+      entryPoints: ['cli/main.js', 'node/controller-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'].map((name) =>
+        join(dist, name),
+      ),
       bundle: true,
       splitting: true,
       packages: 'external',

@@ -7,7 +7,7 @@ import { FrameReader } from '../generator/connection.mjs'
 
 // Not by the rig, which loads half of a broker: a start of these processes is timed
 const dist = process.env.ODRADEK_DIST ?? fileURLToPath(new URL('../../dist', import.meta.url))
-const { Receiving } = await import(pathToFileURL(resolve(dist, 'node', 'system', 'receiving.js')).href)
+const { SocketReader } = await import(pathToFileURL(resolve(dist, 'node', 'system', 'socket-reader.js')).href)
 
 const sizeBytes = 4
 /** No piece that the broker's own way to receive gives is larger. */
@@ -27,7 +27,7 @@ export class Copies {
   constructor(files) {
     this.files = files
     /** The broker's own way to receive. */
-    this.receiving = new Receiving()
+    this.receiving = new SocketReader()
     this.passedOn = 0
     /** @type {{ socket: import('node:net').Socket, confirmed: number }[]} */
     this.others = []
@@ -92,7 +92,7 @@ export class Copies {
   takeFrom(port) {
     /** @type {import('node:net').Socket | null} */
     let socket = null
-    socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: this.receiving.optionsOf(() => socket) })
+    socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: this.receiving.onReadOptions(() => socket) })
     socket.unref().on('error', () => socket?.destroy())
     const onData = (/** @type {Buffer} */ bytes) => {
       this.files.write(bytes)

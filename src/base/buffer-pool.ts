@@ -46,12 +46,12 @@ export class BufferPool {
   giveBack(block: Buffer): void {
     markReleased(block)
     const power = powerOf(block.length)
-    if (!this.keeps(block.length) || block.length !== 2 ** power || !this.hasRoomFor(block)) return
+    if (!this.keeps(block.length) || block.length !== 2 ** power || !this.makeCapacityFor(block)) return
     this.kept[power]?.push(block)
     this.keptBytes += block.length
   }
 
-  private hasRoomFor(block: Buffer): boolean {
+  private makeCapacityFor(block: Buffer): boolean {
     const most = this.limits.keptBytesMax - block.length
     if (this.keptBytes <= most) return true
     for (const [power, others] of this.kept.entries()) {

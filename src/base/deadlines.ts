@@ -59,13 +59,13 @@ export class Deadlines<T> {
   }
 
   wakeAt(): Millis {
-    this.settle()
+    this.dropStaleEntries()
     return this.heap.peek()?.at ?? NEVER
   }
 
   /** Removes and returns the earliest due entry, or null. */
   take(now: Millis): T | null {
-    this.settle()
+    this.dropStaleEntries()
     const next = this.heap.peek()
     if (next === undefined || next.at > now) return null
     this.heap.pop()
@@ -93,7 +93,7 @@ export class Deadlines<T> {
   }
 
   /** Drops cancelled entries from the top of the heap, and reinserts extended ones. */
-  private settle(): void {
+  private dropStaleEntries(): void {
     for (let top = this.heap.peek(); top !== undefined; top = this.heap.peek()) {
       const deadline = this.byKey.get(top.key)
       if (deadline !== undefined && deadline.enteredAt === top.at && deadline.at === top.at) return

@@ -15,8 +15,8 @@ export interface Machine<Input, Effect> {
 /** Identifies a request that waits for a response. Only the host that issued the ticket interprets it. */
 export type Ticket = number
 
-export interface Decision<Fact, Reply> {
-  readonly records: readonly Fact[]
+export interface Decision<LogRecord, Reply> {
+  readonly records: readonly LogRecord[]
   readonly answers: readonly { readonly to: Ticket; readonly reply: Reply }[]
 }
 
@@ -24,9 +24,9 @@ export interface Decision<Fact, Reply> {
  * State derived from a log. `decide` proposes records without changing the state; only `replay` changes it. Responses are sent after the
  * decision's records are committed or, if it has none, after all records that it may have read are.
  */
-export interface StateMachine<Command, Fact, Reply> {
-  decide(now: Millis, ticket: Ticket, command: Command): Decision<Fact, Reply>
-  replay(fact: Fact): void
+export interface StateMachine<Command, LogRecord, Reply> {
+  decide(now: Millis, ticket: Ticket, command: Command): Decision<LogRecord, Reply>
+  replay(record: LogRecord): void
   wakeAt(): Millis
-  wake(now: Millis): Decision<Fact, Reply>
+  wake(now: Millis): Decision<LogRecord, Reply>
 }

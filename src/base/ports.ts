@@ -197,7 +197,7 @@ export interface ConnectionEvents {
   /** The bytes are valid until this returns. Their memory is then reused for the next read, on any connection. */
   readonly onData: (bytes: BorrowedBytes) => void
   /** Offers a buffer for the next read, valid until the next `onData`; null for no preference. A connection need not call it. */
-  roomForMore?(): Buffer | null
+  nextReadBuffer?(): Buffer | null
   /** Called after `write` has returned false, once the pending bytes have been sent. */
   onDrain(): void
   /** Called exactly once, as the last event. `code` is null for a graceful close. */

@@ -6,7 +6,7 @@ import { Prng } from './prng.ts'
 import { TurnoverMap } from './turnover-map.ts'
 
 /** Records everything observable about a map during random changes, some of which happen during iteration. */
-function storyOf(map: Map<number, number> | TurnoverMap<number, number>, seed: number): unknown[] {
+function traceOf(map: Map<number, number> | TurnoverMap<number, number>, seed: number): unknown[] {
   const prng = new Prng(seed)
   const seen: unknown[] = []
   const change = (): void => {
@@ -29,7 +29,7 @@ function storyOf(map: Map<number, number> | TurnoverMap<number, number>, seed: n
 }
 
 test('it behaves like a Map, even when it is changed during iteration', () => {
-  for (let seed = 1; seed <= 20; seed += 1) assert.deepEqual(storyOf(new TurnoverMap(), seed), storyOf(new Map(), seed))
+  for (let seed = 1; seed <= 20; seed += 1) assert.deepEqual(traceOf(new TurnoverMap(), seed), traceOf(new Map(), seed))
 })
 
 test('entries passing through a long-lived map leave almost no old-generation garbage, even after an aborted iteration', () => {

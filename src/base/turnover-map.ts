@@ -14,7 +14,7 @@ export class TurnoverMap<Key, Value> {
   private map = new Map<Key, Value>()
   private removals = 0
   /** Iterations in progress. They prevent a copy, because they would not see changes to it. */
-  private walks = 0
+  private iterations = 0
 
   get size(): number {
     return this.map.size
@@ -29,7 +29,7 @@ export class TurnoverMap<Key, Value> {
   }
 
   set(key: Key, value: Value): void {
-    if (this.removals > removalsMin + this.map.size && this.walks === 0) {
+    if (this.removals > removalsMin + this.map.size && this.iterations === 0) {
       this.map = new Map(this.map)
       this.removals = 0
     }
@@ -46,11 +46,11 @@ export class TurnoverMap<Key, Value> {
   }
 
   *[Symbol.iterator](): Generator<[Key, Value], void> {
-    this.walks += 1
+    this.iterations += 1
     try {
       yield* this.map
     } finally {
-      this.walks -= 1
+      this.iterations -= 1
     }
   }
 

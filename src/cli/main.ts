@@ -12,7 +12,7 @@ const program = new Command('odradek')
   .showHelpAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
 
-function wholeNumber(low: number, high: number): (text: string) => number {
+function integerParser(low: number, high: number): (text: string) => number {
   return (text) => {
     const value = Number(text)
     if (!Number.isInteger(value) || value < low || value > high)
@@ -38,8 +38,8 @@ function repeated(flags: string, description: string): Option {
 program
   .command('dev')
   .description('run a local cluster for development, one process per node')
-  .option('--nodes <n>', 'number of nodes; each is both broker and controller', wholeNumber(1, 9), 3)
-  .option('--port <port>', 'port of the first node; the other nodes use the following ports', wholeNumber(1, 64_000), 9092)
+  .option('--nodes <n>', 'number of nodes; each is both broker and controller', integerParser(1, 9), 3)
+  .option('--port <port>', 'port of the first node; the other nodes use the following ports', integerParser(1, 64_000), 9092)
   .option('--data <directory>', 'data directory', './data')
   .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
   .option('--fresh', 'delete the data of an earlier run before starting', false)

@@ -19,14 +19,14 @@ export interface FromZooKeeperFlags extends MigrateFlags {
 }
 
 export function migrateFromZooKeeper(flags: FromZooKeeperFlags): Promise<void> {
-  return migrate(flags, (ports, options) => fromZooKeeper(ports, { ...options, acceptUnenforced: flags.acceptUnenforced }, say))
+  return migrate(flags, (ports, options) => fromZooKeeper(ports, { ...options, acceptUnenforced: flags.acceptUnenforced }, print))
 }
 
 export function migrateToZooKeeper(flags: MigrateFlags): Promise<void> {
-  return migrate(flags, (ports, options) => toZooKeeper(ports, options, say))
+  return migrate(flags, (ports, options) => toZooKeeper(ports, options, print))
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 

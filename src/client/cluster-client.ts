@@ -81,7 +81,7 @@ export class ClusterClient {
   private readonly leaders = new Map<string, NodeId>()
   private nextBootstrap = 0
   private producer: Promise<Producer> | null = null
-  private readonly underWay = new Map<string, Promise<unknown>>()
+  private readonly inFlight = new Map<string, Promise<unknown>>()
 
   constructor(ports: Pick<Ports, 'clock' | 'entropy' | 'network'>, options: ClusterClientOptions) {
     this.ports = ports
@@ -91,9 +91,9 @@ export class ClusterClient {
   /** Null requests all topics. */
   async metadata(topics: readonly string[] | null, options: RequestOptions): Promise<MetadataResponse> {
     const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
-    const answer = await this.retrying(options, (left) => this.askAny(apis.metadata, body, left))
-    this.learn(answer)
-    return answer
+    const response = await this.retrying(options, (left) => this.sendToAny(apis.metadata, body, left))
+    this.updateMetadata(response)
+    return response
   }
 
   /** Resolves when the controller has created all topics. Rejects with TOPIC_ALREADY_EXISTS if one exists. */
@@ -105,12 +105,12 @@ export class ClusterClient {
       assignments: [],
       configs: [...(topic.configs ?? [])].map(([name, value]) => ({ name, value })),
     }))
-    let askedBefore = false
+    let wasSent = false
     await this.retrying(options, async (left) => {
-      const again = askedBefore
-      askedBefore = true
-      const answer = await this.askAny(apis.createTopics, { topics: wanted, timeoutMs: Math.ceil(left.timeoutMs) }, left)
-      for (const topic of answer.topics) {
+      const again = wasSent
+      wasSent = true
+      const response = await this.sendToAny(apis.createTopics, { topics: wanted, timeoutMs: Math.ceil(left.timeoutMs) }, left)
+      for (const topic of response.topics) {
         // An earlier attempt whose response was lost may have created it.
         if (again && topic.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
         check(topic.errorCode, `create topic ${topic.name}`, topic.errorMessage)
@@ -121,9 +121,9 @@ export class ClusterClient {
   /** Sends one batch with acks=all, and resolves with its base offset. */
   produce(at: TopicPartition, records: readonly NewRecord[], options: RequestOptions): Promise<Offset> {
     const key = partitionName(at.topic, at.partition)
-    const before = this.underWay.get(key) ?? Promise.resolve()
+    const before = this.inFlight.get(key) ?? Promise.resolve()
     const own = before.catch(() => {}).then(() => this.produceNow(at, key, records, options))
-    this.underWay.set(key, own)
+    this.inFlight.set(key, own)
     return own
   }
 
@@ -132,9 +132,9 @@ export class ClusterClient {
     const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: fetchBytesMax }]
     const body = { maxWaitMs: options.maxWaitMs, minBytes: 1, maxBytes: fetchBytesMax, topics: [{ topic, partitions }] }
     return this.retrying(options, async (left) => {
-      const answer = await this.askLeader(at, apis.fetch, body, left, fetchByNameMax)
-      const found = answer.responses[0]?.partitions[0]
-      check(answer.errorCode, 'fetch')
+      const response = await this.sendToLeader(at, apis.fetch, body, left, fetchByNameMax)
+      const found = response.responses[0]?.partitions[0]
+      check(response.errorCode, 'fetch')
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch from ${partitionName(topic, partition)}`)
       const bytes = found?.records ?? null
       const decoded = bytes === null ? [] : dataRecords(bytes).filter((record) => record.offset >= offset)
@@ -147,7 +147,7 @@ export class ClusterClient {
     const { topic, partition } = at
     const body = { replicaId: -1, topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }] }
     return this.retrying(options, async (left) => {
-      const found = (await this.askLeader(at, apis.listOffsets, body, left)).topics[0]?.partitions[0]
+      const found = (await this.sendToLeader(at, apis.listOffsets, body, left)).topics[0]?.partitions[0]
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `list offsets of ${partitionName(topic, partition)}`)
       return found?.offset ?? -1
     })
@@ -164,14 +164,14 @@ export class ClusterClient {
     const batch = buildBatch({ producerId: id, producerEpoch: epoch, baseSequence, timestamp }, records)
     const offset = await this.retrying(options, async (left) => {
       const topicData = [{ name: at.topic, partitionData: [{ index: at.partition, records: batch }] }]
-      const answer = await this.askLeader(
+      const response = await this.sendToLeader(
         at,
         apis.produce,
         { acks: -1, timeoutMs: Math.ceil(left.timeoutMs), topicData },
         left,
         produceByNameMax,
       )
-      const found = answer.responses[0]?.partitionResponses[0]
+      const found = response.responses[0]?.partitionResponses[0]
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `produce to ${key}`, found?.errorMessage ?? null)
       return found?.baseOffset ?? -1
     }).catch((error: unknown) => {
@@ -185,9 +185,9 @@ export class ClusterClient {
 
   private producerIdentity(options: RequestOptions): Promise<Producer> {
     this.producer ??= this.retrying(options, async (left) => {
-      const answer = await this.askAny(apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, left)
-      check(answer.errorCode, 'get a producer id')
-      return { id: answer.producerId, epoch: answer.producerEpoch, sequences: new Map<string, number>() }
+      const response = await this.sendToAny(apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, left)
+      check(response.errorCode, 'get a producer id')
+      return { id: response.producerId, epoch: response.producerEpoch, sequences: new Map<string, number>() }
     }).catch((error: unknown) => {
       this.producer = null
       throw error
@@ -195,15 +195,15 @@ export class ClusterClient {
     return this.producer
   }
 
-  private learn(answer: MetadataResponse): void {
-    this.brokers = new Map(answer.brokers.map((it) => [it.nodeId, { host: it.host, port: it.port }]))
-    for (const topic of answer.topics) {
+  private updateMetadata(response: MetadataResponse): void {
+    this.brokers = new Map(response.brokers.map((it) => [it.nodeId, { host: it.host, port: it.port }]))
+    for (const topic of response.topics) {
       for (const partition of topic.partitions)
         this.leaders.set(partitionName(topic.name ?? '', partition.partitionIndex), partition.leaderId)
     }
   }
 
-  private async askLeader<Req extends Schema, Res extends Schema>(
+  private async sendToLeader<Req extends Schema, Res extends Schema>(
     at: TopicPartition,
     api: Api<Req, Res>,
     body: Draft<Req>,
@@ -213,10 +213,10 @@ export class ClusterClient {
     const key = partitionName(at.topic, at.partition)
     const known = this.leaderEndpoint(key)
     if (known === undefined)
-      this.learn(await this.askAny(apis.metadata, { topics: [{ name: at.topic }], allowAutoTopicCreation: false }, options))
+      this.updateMetadata(await this.sendToAny(apis.metadata, { topics: [{ name: at.topic }], allowAutoTopicCreation: false }, options))
     const leader = known ?? this.leaderEndpoint(key)
     if (leader === undefined) throw new ApiError(ErrorCode.LEADER_NOT_AVAILABLE, `find the leader of ${key}`)
-    return this.ask(leader, api, body, options, versionMax)
+    return this.send(leader, api, body, options, versionMax)
   }
 
   private leaderEndpoint(key: string): Endpoint | undefined {
@@ -224,7 +224,7 @@ export class ClusterClient {
   }
 
   /** Sends to any broker, starting with the one that responded last and moving on after a failure. */
-  private async askAny<Req extends Schema, Res extends Schema>(
+  private async sendToAny<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     body: Draft<Req>,
     options: RequestOptions,
@@ -233,14 +233,14 @@ export class ClusterClient {
     const endpoint = all[this.nextBootstrap % all.length]
     if (endpoint === undefined) throw new PeerError('EUNREACHABLE', 'no broker is known')
     try {
-      return await this.ask(endpoint, api, body, options, api.versionMax)
+      return await this.send(endpoint, api, body, options, api.versionMax)
     } catch (error) {
       this.nextBootstrap += 1
       throw error
     }
   }
 
-  private async ask<Req extends Schema, Res extends Schema>(
+  private async send<Req extends Schema, Res extends Schema>(
     endpoint: Endpoint,
     api: Api<Req, Res>,
     body: Draft<Req>,
@@ -276,7 +276,7 @@ export class ClusterClient {
         return await attempt({ timeoutMs: Math.min(attemptMsMax, deadline - this.ports.clock.mono()) })
       } catch (error) {
         const backoff = this.options.retryBackoffMs ?? retryBackoffMs
-        if (!mayPass(error) || this.ports.clock.mono() + backoff >= deadline) throw error
+        if (!isRetriableError(error) || this.ports.clock.mono() + backoff >= deadline) throw error
         this.leaders.clear()
         await new Promise<void>((resolve) => void this.ports.clock.after(backoff, resolve))
       }
@@ -284,7 +284,7 @@ export class ClusterClient {
   }
 }
 
-function mayPass(error: unknown): boolean {
+function isRetriableError(error: unknown): boolean {
   if (error instanceof ApiError) return isRetriable(ErrorCode[error.error])
   return error instanceof PeerError && error.code !== 'ESHUTDOWN' && error.code !== 'EUNSUPPORTED'
 }

@@ -13,20 +13,20 @@ export interface Outstanding {
   /** On the monotonic clock. */
   readonly deadline: Millis
   /** If false, there is no response, and the request completes when it is written to the connection. */
-  readonly expectsAnswer: boolean
+  readonly expectsResponse: boolean
   /** The frame is valid until this returns. @throws MalformedError */
-  readonly onAnswer: (frame: BorrowedBytes) => void
+  readonly onResponse: (frame: BorrowedBytes) => void
   readonly onError: (error: PeerError) => void
 }
 
 export interface LinkEvents {
   /** The first response has arrived, which shows that the peer works. */
-  onFirstAnswer(): void
+  onFirstResponse(): void
   /** Called once, as the last event. */
   onLost(code: string | null): void
 }
 
-const noAnswer = Buffer.alloc(0)
+const noResponse = Buffer.alloc(0)
 /** The longest allowed pause within a partly received response. */
 const arrivalPauseMsMax: Millis = 1_000
 
@@ -40,10 +40,10 @@ export class Link {
   private outgoing: Outstanding[] = []
   private flushDue = false
   private awaitsDrain = false
-  private answered = false
+  private hasResponded = false
   private lost = false
   /** No request times out before this time. It is extended while a response keeps arriving, however slow the link is. */
-  private patientUntil: Millis = -Infinity
+  private noTimeoutBefore: Millis = -Infinity
 
   constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents) {
     this.clock = clock
@@ -52,7 +52,7 @@ export class Link {
     this.assembler = new FrameAssembler(responseBytesMax)
     connection.start({
       onData: (bytes) => this.onData(bytes),
-      roomForMore: () => this.assembler.room(),
+      nextReadBuffer: () => this.assembler.nextReadBuffer(),
       onDrain: () => this.onDrain(),
       onClose: (code) => this.lose(code, 'ECLOSED', 'the connection was closed'),
     })
@@ -65,7 +65,7 @@ export class Link {
 
   get earliestDeadline(): Millis {
     const earliest = [...this.inFlight, ...this.outgoing].reduce((least, it) => Math.min(least, it.deadline), Infinity)
-    return Math.max(earliest, this.patientUntil)
+    return Math.max(earliest, this.noTimeoutBefore)
   }
 
   send(request: Outstanding): void {
@@ -78,7 +78,7 @@ export class Link {
 
   /** An overdue request blocks all later ones, so the connection is closed. */
   checkDeadlines(now: Millis): void {
-    if (this.earliestDeadline <= now) this.giveUp('ETIMEDOUT', 'the request timed out', now)
+    if (this.earliestDeadline <= now) this.abort('ETIMEDOUT', 'the request timed out', now)
   }
 
   /** Closes the connection immediately, and rejects all pending requests. */
@@ -95,10 +95,10 @@ export class Link {
     const buffers: Buffer[] = []
     for (const request of sent) {
       for (const part of request.frame) buffers.push(part)
-      if (request.expectsAnswer) this.inFlight.push(request)
+      if (request.expectsResponse) this.inFlight.push(request)
     }
     this.awaitsDrain = !this.connection.write(buffers)
-    for (const request of sent) if (!request.expectsAnswer) request.onAnswer(noAnswer)
+    for (const request of sent) if (!request.expectsResponse) request.onResponse(noResponse)
   }
 
   private onDrain(): void {
@@ -112,10 +112,10 @@ export class Link {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && !this.lost; frame = this.assembler.next()) this.take(frame)
       this.assembler.settle()
-      this.patientUntil = this.assembler.incompleteBytes > 0 ? this.clock.mono() + arrivalPauseMsMax : -Infinity
+      this.noTimeoutBefore = this.assembler.incompleteBytes > 0 ? this.clock.mono() + arrivalPauseMsMax : -Infinity
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error
-      this.giveUp('EMALFORMED', error.message, -Infinity)
+      this.abort('EMALFORMED', error.message, -Infinity)
     }
   }
 
@@ -125,15 +125,15 @@ export class Link {
     const correlationId = frame.readInt32BE(0)
     if (correlationId !== request.correlationId)
       throw new MalformedError(`received a response with correlation id ${correlationId}, expected ${request.correlationId}`)
-    request.onAnswer(frame)
+    request.onResponse(frame)
     this.inFlight.shift()
-    if (!this.answered) {
-      this.answered = true
-      this.events.onFirstAnswer()
+    if (!this.hasResponded) {
+      this.hasResponded = true
+      this.events.onFirstResponse()
     }
   }
 
-  private giveUp(code: 'ETIMEDOUT' | 'EMALFORMED', message: string, now: Millis): void {
+  private abort(code: 'ETIMEDOUT' | 'EMALFORMED', message: string, now: Millis): void {
     this.connection.destroy()
     const { inFlight } = this
     if (code === 'EMALFORMED') this.lose(code, code, message, inFlight[0])

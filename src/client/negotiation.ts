@@ -36,14 +36,14 @@ const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0'
 
 /** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
 export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {
-  const newest = await newestAnswer(peer, options)
-  const answer = newest ?? (await peer.request(apis.apiVersions, 0, {}, options))
-  if (answer.errorCode !== ErrorCode.NONE) throw new PeerError('EUNSUPPORTED', `ApiVersions failed with ${errorName(answer.errorCode)}`)
-  return new PeerVersions(answer.apiKeys)
+  const newest = await requestLatestVersion(peer, options)
+  const response = newest ?? (await peer.request(apis.apiVersions, 0, {}, options))
+  if (response.errorCode !== ErrorCode.NONE) throw new PeerError('EUNSUPPORTED', `ApiVersions failed with ${errorName(response.errorCode)}`)
+  return new PeerVersions(response.apiKeys)
 }
 
 /** Null if the peer does not support the latest version. It then responds in version 0. */
-async function newestAnswer(peer: Peer, options: RequestOptions) {
+async function requestLatestVersion(peer: Peer, options: RequestOptions) {
   const version = apis.apiVersions.versionMax
   const frame = await peer.requestFrame(apis.apiVersions, version, software, options)
   if (frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === ErrorCode.UNSUPPORTED_VERSION) return null

@@ -55,7 +55,7 @@ const requestsWaitingMax = 1_000
 /** The slack of the deadline timer. It saves wake-ups, because most requests complete long before their deadline. */
 const deadlineLatenessMsMax: Millis = 50
 /** A deadline check that is this late means that the local thread stalled. It then reads for a moment before timing out any request. */
-const stoodStillMsMin: Millis = 150
+const stallMsMin: Millis = 150
 const readAgainMs: Millis = 5
 const responseBytesMax = 1_073_741_824
 const correlationIdMax = 0x7fff_ffff
@@ -109,7 +109,7 @@ export class Peer {
     body: Draft<Req>,
     options: RequestOptions,
   ): Promise<Message<Res>> {
-    return this.ask(api, version, body, options, true, (frame) => readResponse(api, version, copyBytes(frame)).body)
+    return this.enqueue(api, version, body, options, true, (frame) => readResponse(api, version, copyBytes(frame)).body)
   }
 
   /** Like `request`, without copying the response. `take` receives it in the receive buffer, and must not keep its bytes. */
@@ -118,19 +118,19 @@ export class Peer {
     version: number,
     body: Draft<Req>,
     options: RequestOptions,
-    take: (answer: Borrowed<Message<Res>>) => T,
+    take: (response: Borrowed<Message<Res>>) => T,
   ): Promise<T> {
-    return this.ask(api, version, body, options, true, (frame) => take(readResponseInPlace(api, version, frame)))
+    return this.enqueue(api, version, body, options, true, (frame) => take(readResponseInPlace(api, version, frame)))
   }
 
   /** Like `request`, but returns the raw response frame, with its header and without its size prefix. */
   requestFrame<Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>, options: RequestOptions): Promise<Buffer> {
-    return this.ask(api, version, body, options, true, (frame) => copyBytes(frame))
+    return this.enqueue(api, version, body, options, true, (frame) => copyBytes(frame))
   }
 
   /** Sends a request that has no response (Produce with acks=0). Resolves when it is written to the connection. */
   send<Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>, options: RequestOptions): Promise<void> {
-    return this.ask(api, version, body, options, false, () => undefined)
+    return this.enqueue(api, version, body, options, false, () => undefined)
   }
 
   /** Connects, unless already connected. Rejects with PeerError. */
@@ -157,12 +157,12 @@ export class Peer {
     this.rejectWaiting('ESHUTDOWN', 'the peer was closed')
   }
 
-  private ask<Req extends Schema, T>(
+  private enqueue<Req extends Schema, T>(
     api: Api<Req>,
     version: number,
     body: Draft<Req>,
     options: RequestOptions,
-    expectsAnswer: boolean,
+    expectsResponse: boolean,
     read: (frame: BorrowedBytes) => T,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -175,8 +175,8 @@ export class Peer {
         correlationId,
         frame: writeRequest(api, version, correlationId, this.options.clientId, body),
         deadline: this.ports.clock.mono() + options.timeoutMs,
-        expectsAnswer,
-        onAnswer: (frame) => resolve(read(frame)),
+        expectsResponse,
+        onResponse: (frame) => resolve(read(frame)),
         onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`)),
       })
     })
@@ -217,7 +217,7 @@ export class Peer {
 
   private onDialled(connection: Connection): void {
     const link: Link = new Link(this.ports.clock, connection, this.options.responseBytesMax ?? responseBytesMax, {
-      onFirstAnswer: () => void (this.failures = 0),
+      onFirstResponse: () => void (this.failures = 0),
       onLost: (code) => this.onLost(link, code),
     })
     if (this.state === 'closed') return link.close()
@@ -252,9 +252,9 @@ export class Peer {
   private backOff(): void {
     const { reconnectBackoffMs: first = reconnectBackoffMs, reconnectBackoffMaxMs: most = reconnectBackoffMaxMs } = this.options
     const plain = Math.min(most, first * 2 ** Math.min(this.failures, 20))
-    const chance = 0.8 + (0.4 * this.ports.entropy.uint32()) / 2 ** 32
+    const jitter = 0.8 + (0.4 * this.ports.entropy.uint32()) / 2 ** 32
     this.failures += 1
-    this.dialNotBefore = this.ports.clock.mono() + plain * chance
+    this.dialNotBefore = this.ports.clock.mono() + plain * jitter
   }
 
   private rejectWaiting(code: PeerError['code'], message: string): void {
@@ -274,7 +274,7 @@ export class Peer {
 
   private checkDeadlines(): void {
     const now = this.ports.clock.mono()
-    if (now - this.deadlineAt > stoodStillMsMin) {
+    if (now - this.deadlineAt > stallMsMin) {
       // Nothing was read during the stall, so a response that arrived in time may still be unread.
       this.deadlineAt = now
       this.deadlineTimer = this.ports.clock.after(readAgainMs, () => this.checkDeadlines())

@@ -4,8 +4,8 @@ import type { Log } from '../base/ports.ts'
 import { type FromController, isToController, type ThreadStart } from './controller-messages.ts'
 import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
-import { makeController } from './parts.ts'
-import { collectNowAndThen } from './system/collecting.ts'
+import { createController } from './parts.ts'
+import { collectPeriodically } from './system/periodic-gc.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { nodePorts } from './system/ports.ts'
 
@@ -14,26 +14,26 @@ const parent = parentPort
 assert(parent !== null, 'the controller must run in a worker thread')
 // Messages between the threads are not validated, because both run the same program.
 const start = workerData as ThreadStart
-const say = (message: FromController): void => parent.postMessage(message)
-const log: Log = { write: (level, event, message, fields) => say({ kind: 'log', level, event, message, fields: fields ?? {} }) }
+const post = (message: FromController): void => parent.postMessage(message)
+const log: Log = { write: (level, event, message, fields) => post({ kind: 'log', level, event, message, fields: fields ?? {} }) }
 const ports = nodePorts(log, new DescriptorBudget(start.descriptorCounters), start.config.socketListenBacklogSize)
 // The quorum cannot skip a write to its log or its state. While this thread waits, the other voters elect a new leader.
 ports.disk.descriptors.alwaysWait()
 ports.disk.descriptors.onShortage(() => {
-  say({ kind: 'out-of-descriptors' })
+  post({ kind: 'out-of-descriptors' })
   return false
 })
 
 async function run(): Promise<void> {
-  const controller = await makeController(ports, start)
-  collectNowAndThen(ports.clock)
+  const controller = await createController(ports, start)
+  collectPeriodically(ports.clock)
   parent?.on('message', (message: unknown) => {
     if (!isToController(message)) return
-    void controller.stop().then(() => say({ kind: 'stopped' }))
+    void controller.stop().then(() => post({ kind: 'stopped' }))
   })
   await controller.start()
   watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
-  say({ kind: 'started' })
+  post({ kind: 'started' })
 }
 
-run().catch((error: unknown) => say({ kind: 'failed', ...failureOf(error) }))
+run().catch((error: unknown) => post({ kind: 'failed', ...failureOf(error) }))

@@ -8,7 +8,7 @@ export interface Failure {
 }
 
 /** Errors whose message is a complete explanation. They are matched by name, because their modules are loaded lazily. */
-const saysAll: ReadonlySet<string> = new Set([
+const selfExplanatoryErrors: ReadonlySet<string> = new Set([
   'RegistrationRefusedError',
   'ForeignEnsembleError',
   'EnsembleUnreachableError',
@@ -26,7 +26,7 @@ export function failureOf(error: unknown): Failure {
   if (error instanceof NetworkError) return { exitCode: exitCodes.port, message: networkAdvice(error) }
   if (error instanceof DiskError) return { exitCode: exitCodes.directory, message: diskAdvice(error) }
   // These errors are not bugs, and a stack trace would bury their message.
-  if (error instanceof Error && saysAll.has(error.name)) return { exitCode: exitCodes.failed, message: error.message }
+  if (error instanceof Error && selfExplanatoryErrors.has(error.name)) return { exitCode: exitCodes.failed, message: error.message }
   return { exitCode: exitCodes.failed, message: error instanceof Error ? (error.stack ?? error.message) : String(error) }
 }
 

@@ -59,7 +59,7 @@ export function checkDirectories(disk: Disk, config: ServerConfig, propertiesPat
     }
     identities.set(directory, identity)
   }
-  refuseOtherQuorum(config, identities, propertiesPath)
+  checkQuorumType(config, identities, propertiesPath)
   return identities
 }
 
@@ -68,9 +68,9 @@ export function checkDirectories(disk: Disk, config: ServerConfig, propertiesPat
  * ISR could become leader without acknowledged records. After an interrupted migration to ZooKeeper, the metadata log directory decides the
  * mode. @throws StartProblem
  */
-function refuseOtherQuorum(config: ServerConfig, identities: Identities, propertiesPath: string): void {
-  const looked = config.zookeeper === null ? [...identities.values()] : [identities.get(config.metadataLogDir)]
-  const isOverZooKeeper = looked.some((it) => it?.quorum === 'zookeeper')
+function checkQuorumType(config: ServerConfig, identities: Identities, propertiesPath: string): void {
+  const checked = config.zookeeper === null ? [...identities.values()] : [identities.get(config.metadataLogDir)]
+  const isOverZooKeeper = checked.some((it) => it?.quorum === 'zookeeper')
   if (isOverZooKeeper === (config.zookeeper !== null)) return
   const [is, wants, direction] = isOverZooKeeper ? ['ZooKeeper', 'KRaft', 'from-zookeeper'] : ['KRaft', 'ZooKeeper', 'to-zookeeper']
   throw new StartProblem(
@@ -115,18 +115,18 @@ export function lockDirectories(lock: (path: string) => void, config: ServerConf
 
 /** Like `lockDirectories`, but skips log directories on failed disks, including disks that only fail on writes. @throws StartProblem */
 export function lockWorkingDirectories(lock: (path: string) => void, config: ServerConfig): void {
-  const lockIfItWorks = (path: string): void => {
+  const lockUnlessDiskFailed = (path: string): void => {
     try {
       lock(path)
     } catch (error) {
       if (path === join(config.metadataLogDir, lockName) || !isDeadDisk(error)) throw error
     }
   }
-  lockDirectories(lockIfItWorks, config)
+  lockDirectories(lockUnlessDiskFailed, config)
 }
 
 /** Whether this start opens many partitions after a clean shutdown, so that each of them needs almost no reading. */
-export function isOfManyClosed(disk: Disk, { logDirs }: ServerConfig): boolean {
+export function isLargeCleanStart(disk: Disk, { logDirs }: ServerConfig): boolean {
   try {
     const names = logDirs.map((directory) => disk.list(directory))
     return names.every((it) => it.includes(cleanShutdownName)) && names.flat().length >= manyPartitions

@@ -8,12 +8,12 @@ import { largeFrames } from '../protocol/frame-memory.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
-import { checkDirectories, type Identities, isOfManyClosed, lockWorkingDirectories } from './log-directories.ts'
+import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
-import { makeBroker, type NodePart } from './parts.ts'
-import { collectNowAndThen } from './system/collecting.ts'
+import { createBroker, type NodePart } from './parts.ts'
+import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
-import { holdOptimizing } from './system/optimizing.ts'
+import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
 
 /** A graceful shutdown is abandoned after this time. */
@@ -48,8 +48,8 @@ export class NodeRun {
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
-    collectNowAndThen(ports.clock, () => largeFrames.hasUncounted)
-    const optimize = isOfManyClosed(ports.disk, config) ? holdOptimizing() : null
+    collectPeriodically(ports.clock, () => largeFrames.hasUncounted)
+    const optimize = isLargeCleanStart(ports.disk, config) ? suspendOptimizer() : null
     // Start both concurrently. The broker waits for the cluster metadata anyway.
     const starting = [this.startController(identities), this.startBroker()]
     try {
@@ -65,11 +65,11 @@ export class NodeRun {
 
   /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false on timeout. */
   stop(): Promise<boolean> {
-    this.stopping ??= this.stopInOrder()
+    this.stopping ??= this.stopGracefully()
     return this.stopping
   }
 
-  private async stopInOrder(): Promise<boolean> {
+  private async stopGracefully(): Promise<boolean> {
     const late = new Promise<boolean>((resolve) => void setTimeout(() => resolve(false), stopMsMax))
     const orderly = async (): Promise<boolean> => {
       await this.broker?.stop()
@@ -96,7 +96,7 @@ export class NodeRun {
   private async startBroker(): Promise<void> {
     const { config } = this
     if (!config.processRoles.includes('broker')) return
-    const broker = await makeBroker(this.ports, config, (reason) => this.onFailed(new StartProblem(exitCodes.failed, reason)))
+    const broker = await createBroker(this.ports, config, (reason) => this.onFailed(new StartProblem(exitCodes.failed, reason)))
     this.broker = broker
     if (this.stopping === null) await broker.start()
   }

@@ -3,7 +3,7 @@ import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { PortsWithEnsemble } from '../quorum/zookeeper/for-node.ts'
 import type { ThreadStart } from './controller-messages.ts'
-import { holdOptimizing } from './system/optimizing.ts'
+import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
 
 /** A broker or a controller. */
@@ -16,7 +16,7 @@ export interface NodePart {
 
 // The imports are lazy, so a node loads only the code of its roles, and each thread only its own.
 
-export async function makeController(ports: Ports, start: ThreadStart): Promise<NodePart> {
+export async function createController(ports: Ports, start: ThreadStart): Promise<NodePart> {
   const [{ ControllerNode }, { configRules }] = await Promise.all([
     import('../quorum/controller-node.ts'),
     import('../config/config-rules.ts'),
@@ -24,29 +24,35 @@ export async function makeController(ports: Ports, start: ThreadStart): Promise<
   const options = { ...start, rules: configRules(start.config.given) }
   const { zookeeper } = start.config
   if (zookeeper === null) return new ControllerNode(ports, options)
-  const [{ quorumFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
+  const [{ quorumFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), withEnsembleDialer(ports, zookeeper)])
   return new ControllerNode(ports, { ...options, quorum: quorumFor(withEnsemble, start.config, zookeeper, start.identity.clusterId) })
 }
 
 /** `onFatal` is called if the broker cannot continue. @throws DirectoryProblem */
-export async function makeBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
-  const [{ BrokerNode }, { DeputyWorker }] = await Promise.all([import('../broker/broker-node.ts'), import('./deputy/deputy-worker.ts')])
+export async function createBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
+  const [{ BrokerNode }, { BackupHeartbeatWorker }] = await Promise.all([
+    import('../broker/broker-node.ts'),
+    import('./backup-heartbeat/backup-heartbeat-worker.ts'),
+  ])
   const { zookeeper } = config
   const options = {
     onFatal,
-    deputy: new DeputyWorker(ports, config),
-    onBurst: holdOptimizing,
+    deputy: new BackupHeartbeatWorker(ports, config),
+    onBurst: suspendOptimizer,
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
   // A log directory whose meta.properties cannot be opened would count as failed.
   const create = (all: BrokerNodeOptions): NodePart => ports.disk.descriptors.waitingIfShort(() => new BrokerNode(ports, config, all))
   if (zookeeper === null) return create(options)
-  const [{ observerFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), reachEnsemble(ports, zookeeper)])
+  const [{ observerFor }, withEnsemble] = await Promise.all([
+    import('../quorum/zookeeper/for-node.ts'),
+    withEnsembleDialer(ports, zookeeper),
+  ])
   return create({ ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
 }
 
 /** Adds a TLS dialer if the ensemble needs one. Rejects with StartProblem if a keystore or truststore cannot be read. */
-async function reachEnsemble(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
+async function withEnsembleDialer(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
   if (tls === null) return ports
   const { TlsDialer } = await import('./system/tls-dialer.ts')
   return { ...ports, toEnsemble: new TlsDialer(ports.log, tls) }

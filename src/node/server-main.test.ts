@@ -11,19 +11,19 @@ import { systemPorts } from './system/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { formatStorage } from './storage-format.ts'
 
-const quiet: Log = { write: () => {} }
+const silentLog: Log = { write: () => {} }
 const entry = `const { runServer } = await import(${JSON.stringify(new URL('./server-main.js', import.meta.url).href)}); await runServer(process.argv[1], [])`
 
 async function freePort(): Promise<number> {
-  const { port, close } = await systemPorts(quiet).network.listen('127.0.0.1', 0, () => {})
+  const { port, close } = await systemPorts(silentLog).network.listen('127.0.0.1', 0, () => {})
   await close()
   return port
 }
 
 async function node(t: TestContext, format: boolean) {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-server-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
-  const path = join(folder, 'server.properties')
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-server-'))
+  t.after(() => rmSync(directory, { recursive: true, force: true }))
+  const path = join(directory, 'server.properties')
   const [port, controllerPort] = [await freePort(), await freePort()]
   writeFileSync(
     path,
@@ -34,37 +34,37 @@ async function node(t: TestContext, format: boolean) {
       `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
       'controller.listener.names=CONTROLLER',
       'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-      `log.dirs=${join(folder, 'data')}`,
+      `log.dirs=${join(directory, 'data')}`,
     ].join('\n'),
   )
-  if (format) formatStorage(systemPorts(quiet), loadServerConfig(path, [], quiet), { clusterId: 'test', ignoreFormatted: false })
-  return { folder, path, port }
+  if (format) formatStorage(systemPorts(silentLog), loadServerConfig(path, [], silentLog), { clusterId: 'test', ignoreFormatted: false })
+  return { directory, path, port }
 }
 
 function start(t: TestContext, path: string) {
   const child = spawn(process.execPath, ['--input-type=module', '-e', entry, path], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.after(() => child.kill('SIGKILL'))
   let output = ''
-  let look: () => void = () => {}
+  let check: () => void = () => {}
   child.stdout.on('data', (bytes: Buffer) => {
     output += bytes.toString()
-    look()
+    check()
   })
   const ended = new Promise<number | null>((resolve) => child.once('close', (code) => resolve(code)))
-  const says = (what: RegExp): Promise<void> =>
+  const waitForOutput = (what: RegExp): Promise<void> =>
     new Promise((resolve, reject) => {
-      look = () => {
+      check = () => {
         if (what.test(output)) resolve()
       }
-      look()
+      check()
       void ended.then(() => reject(new Error(`exited without printing ${what}:\n${output}`)))
     })
-  return { child, ended, says, output: () => output }
+  return { child, ended, waitForOutput, output: () => output }
 }
 
 /** Creates a topic, produces records and reads them back over the network. */
 async function useCluster(t: TestContext, port: number): Promise<void> {
-  const client = new ClusterClient(systemPorts(quiet), { bootstrap: [{ host: '127.0.0.1', port }], clientId: 'test' })
+  const client = new ClusterClient(systemPorts(silentLog), { bootstrap: [{ host: '127.0.0.1', port }], clientId: 'test' })
   t.after(() => client.close())
   const options = { timeoutMs: 10_000 }
   await client.createTopics(
@@ -85,9 +85,9 @@ async function useCluster(t: TestContext, port: number): Promise<void> {
 }
 
 test('a node starts, serves, locks a second node out of its directory, and shuts down cleanly', async (t) => {
-  const { folder, path, port } = await node(t, true)
+  const { directory, path, port } = await node(t, true)
   const first = start(t, path)
-  await first.says(/node-started/)
+  await first.waitForOutput(/node-started/)
   await useCluster(t, port)
   const second = start(t, path)
   assert.equal(await second.ended, 70)
@@ -95,7 +95,7 @@ test('a node starts, serves, locks a second node out of its directory, and shuts
   first.child.kill('SIGTERM')
   assert.equal(await first.ended, 0, first.output())
   assert.match(first.output(), /Shutdown completed/)
-  assert.equal(existsSync(join(folder, 'data', '.lock')), false)
+  assert.equal(existsSync(join(directory, 'data', '.lock')), false)
 })
 
 test('a node exits with status 71 and advice if its port is in use', async (t) => {

@@ -20,7 +20,7 @@ export async function runServer(propertiesPath: string, overrides: readonly stri
   try {
     const config = loadServerConfig(propertiesPath, overrides, log)
     const run = new NodeRun(log, config, propertiesPath, (error) => fail(log, error))
-    takeSignals(log, run)
+    handleSignals(log, run)
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,
@@ -38,7 +38,7 @@ function fail(log: LogLines, error: unknown): never {
   process.exit(exitCode)
 }
 
-function takeSignals(log: LogLines, run: NodeRun): void {
+function handleSignals(log: LogLines, run: NodeRun): void {
   const requests = listenForStop(new SystemClock(), 'server', {
     onStop: (why) => {
       log.write('info', 'node-stopping', `Shutting down gracefully (${why}). Send the signal again to exit immediately.`)

@@ -6,22 +6,22 @@ import { test } from 'node:test'
 import type { Log } from '../base/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
 
-const quiet: Log = { write: () => {} }
+const silentLog: Log = { write: () => {} }
 
 test('a listener without a host binds to all interfaces and advertises the host name; a controller advertises its voter address', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-properties-'))
-  const file = join(folder, 'server.properties')
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-properties-'))
+  const file = join(directory, 'server.properties')
   const lines = [
     'process.roles=broker,controller',
     'node.id=1',
     'controller.quorum.voters=1@localhost:9093',
     'listeners=PLAINTEXT://:9092,CONTROLLER://:9093',
     'controller.listener.names=CONTROLLER',
-    `log.dirs=${folder}`,
+    `log.dirs=${directory}`,
   ]
   writeFileSync(file, lines.join('\n'))
-  const config = loadServerConfig(file, [], quiet)
-  rmSync(folder, { recursive: true })
+  const config = loadServerConfig(file, [], silentLog)
+  rmSync(directory, { recursive: true })
   assert.deepEqual(
     config.listeners.map((it) => it.host),
     ['', ''],

@@ -9,7 +9,7 @@ import { decodeRecord } from '../metadata/record-frame.ts'
 import { readBootstrap } from '../quorum/bootstrap.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { StartProblem } from './exit-codes.ts'
-import { checkDirectories, isOfManyClosed, lockDirectories, lockWorkingDirectories } from './log-directories.ts'
+import { checkDirectories, isLargeCleanStart, lockDirectories, lockWorkingDirectories } from './log-directories.ts'
 import { systemPorts } from './system/ports.ts'
 import { loadServerConfig, readProperties } from './server-properties.ts'
 import { describeStorage, formatStorage } from './storage-format.ts'
@@ -19,9 +19,9 @@ const log: Log = { write: (_level, _event, message) => void lines.push(message) 
 const ports = systemPorts(log)
 
 function node(t: TestContext, ...more: readonly string[]) {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-node-'))
-  t.after(() => rmSync(folder, { recursive: true, force: true }))
-  const path = join(folder, 'server.properties')
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-node-'))
+  t.after(() => rmSync(directory, { recursive: true, force: true }))
+  const path = join(directory, 'server.properties')
   const own = [
     'process.roles=broker,controller',
     'node.id=1',
@@ -29,10 +29,10 @@ function node(t: TestContext, ...more: readonly string[]) {
     'listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092',
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${join(folder, 'a')},${join(folder, 'b')}`,
+    `log.dirs=${join(directory, 'a')},${join(directory, 'b')}`,
   ]
   writeFileSync(path, [...own, ...more].join('\n'))
-  return { folder, path }
+  return { directory, path }
 }
 
 const problem = (run: () => unknown): StartProblem => {
@@ -46,21 +46,21 @@ const problem = (run: () => unknown): StartProblem => {
 }
 
 test('format writes meta.properties to each directory, and the bootstrap records to the metadata directory', (t) => {
-  const { folder, path } = node(t)
+  const { directory, path } = node(t)
   const config = loadServerConfig(path, [], log)
   const done = formatStorage(ports, config, { clusterId: 'MkU3OEVBNTcwNTJENDM2Qg', ignoreFormatted: false })
   assert.deepEqual(
     done.map((it) => [it.directory, it.what, it.metadataVersion]),
     [
-      [join(folder, 'a'), 'formatted', '4.3-IV0'],
-      [join(folder, 'b'), 'formatted', '4.3-IV0'],
+      [join(directory, 'a'), 'formatted', '4.3-IV0'],
+      [join(directory, 'b'), 'formatted', '4.3-IV0'],
     ],
   )
   assert.match(
-    readFileSync(join(folder, 'a', 'meta.properties'), 'utf8'),
+    readFileSync(join(directory, 'a', 'meta.properties'), 'utf8'),
     /cluster\.id=MkU3OEVBNTcwNTJENDM2Qg\n.*directory\.id=[\w-]{22}\nnode\.id=1\nversion=1\n/,
   )
-  const values = readBootstrap(ports.disk, join(folder, 'a')) ?? []
+  const values = readBootstrap(ports.disk, join(directory, 'a')) ?? []
   assert.deepEqual(
     values.map((value) => decodeRecord(value).message),
     [
@@ -69,8 +69,8 @@ test('format writes meta.properties to each directory, and the bootstrap records
       { name: 'eligible.leader.replicas.version', featureLevel: 1 },
     ],
   )
-  assert.equal(readBootstrap(ports.disk, join(folder, 'b')), null)
-  assert.deepEqual([...checkDirectories(ports.disk, config, path).keys()], [join(folder, 'a'), join(folder, 'b')])
+  assert.equal(readBootstrap(ports.disk, join(directory, 'b')), null)
+  assert.deepEqual([...checkDirectories(ports.disk, config, path).keys()], [join(directory, 'a'), join(directory, 'b')])
   assert.equal(describeStorage(ports.disk, config).ok, true)
 })
 
@@ -97,17 +97,17 @@ test('a release is found by name, and an unknown release is reported', (t) => {
 })
 
 test('unformatted directories, those of another node and copies are rejected with advice', (t) => {
-  const { folder, path } = node(t)
+  const { directory, path } = node(t)
   const config = loadServerConfig(path, [], log)
   assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /not formatted.*storage format/)
   formatStorage(ports, config, { clusterId: 'one', ignoreFormatted: false })
   const other = { ...config, nodeId: 2 }
   assert.match(problem(() => checkDirectories(ports.disk, other, path)).message, /belongs to node 1/)
-  const meta = readFileSync(join(folder, 'a', 'meta.properties'), 'utf8')
-  writeFileSync(join(folder, 'b', 'meta.properties'), meta)
+  const meta = readFileSync(join(directory, 'a', 'meta.properties'), 'utf8')
+  writeFileSync(join(directory, 'b', 'meta.properties'), meta)
   assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /copy of the other/)
   writeFileSync(
-    join(folder, 'b', 'meta.properties'),
+    join(directory, 'b', 'meta.properties'),
     meta.replace('one', 'two').replace(/directory.id=.*/, 'directory.id=MkU3OEVBNTcwNTJENDM2Qg'),
   )
   assert.match(problem(() => checkDirectories(ports.disk, config, path)).message, /belongs to cluster two/)
@@ -122,8 +122,8 @@ test('a node rejects a ZooKeeper configuration for KRaft data, and the reverse',
   const other = node(t)
   const [config, configOverZooKeeper] = [kraft, overZooKeeper].map((it) => ({
     ...it,
-    logDirs: [join(other.folder, 'a')],
-    metadataLogDir: join(other.folder, 'a'),
+    logDirs: [join(other.directory, 'a')],
+    metadataLogDir: join(other.directory, 'a'),
   }))
   assert.ok(config !== undefined && configOverZooKeeper !== undefined)
   formatStorage(ports, configOverZooKeeper, { clusterId: 'one', ignoreFormatted: false })
@@ -207,11 +207,11 @@ test('a start counts as a large clean start with 200 partitions and a clean shut
     mkdirSync(directory)
     for (let partition = 0; partition < 100; partition++) mkdirSync(join(directory, `many-${partition}`))
   }
-  assert.equal(isOfManyClosed(ports.disk, config), false)
+  assert.equal(isLargeCleanStart(ports.disk, config), false)
   writeFileSync(join(first, '.kafka_cleanshutdown'), '')
-  assert.equal(isOfManyClosed(ports.disk, config), false)
+  assert.equal(isLargeCleanStart(ports.disk, config), false)
   writeFileSync(join(second, '.kafka_cleanshutdown'), '')
-  assert.equal(isOfManyClosed(ports.disk, config), true)
+  assert.equal(isLargeCleanStart(ports.disk, config), true)
   rmSync(second, { recursive: true })
-  assert.equal(isOfManyClosed(ports.disk, config), false)
+  assert.equal(isLargeCleanStart(ports.disk, config), false)
 })

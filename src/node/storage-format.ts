@@ -36,7 +36,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
   for (const directory of fresh) {
-    const made = missingOf(disk, directory)
+    const created = missingAncestors(disk, directory)
     disk.makeDirectory(directory)
     if (directory === config.metadataLogDir) {
       writeBootstrap(disk, directory, bootstrapRecords(version.level), clock.wall())
@@ -46,7 +46,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
     // Written last, so that a directory with meta.properties is complete.
     disk.replaceSmallSync(join(directory, metaPropertiesName), formatMetaProperties(identity))
     // Otherwise a power loss could remove the directory of a node that has already voted.
-    for (const path of made) disk.syncDirectoryNow(dirname(path))
+    for (const path of created) disk.syncDirectoryNow(dirname(path))
   }
   return directories.map((directory) => ({
     directory,
@@ -56,9 +56,9 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
 }
 
 /** The directory and its ancestors, as far as they do not exist yet. */
-function missingOf(disk: StoragePorts['disk'], directory: string): readonly string[] {
+function missingAncestors(disk: StoragePorts['disk'], directory: string): readonly string[] {
   if (disk.exists(directory) || dirname(directory) === directory) return []
-  return [...missingOf(disk, dirname(directory)), directory]
+  return [...missingAncestors(disk, dirname(directory)), directory]
 }
 
 /** Kafka accepts any text, but clients and tools expect the format that `random-uuid` generates. */

@@ -1,6 +1,6 @@
 import { MalformedError, type Reader, unknownTagCost } from './reader.ts'
 import type { UnknownTag } from './schema.ts'
-import { UnsayableError, Writer } from './writer.ts'
+import { EncodingError, Writer } from './writer.ts'
 
 /** Helpers that the generated codecs call. */
 
@@ -71,7 +71,7 @@ function isDefault(value: unknown, fallback: unknown): boolean {
 
 /** Checks a field that this version lacks. @throws EncodingError if its value would be lost */
 export function checkOmittable(value: unknown, fallback: unknown, path: string, version: number): void {
-  if (!isOmitted(value, fallback)) throw new UnsayableError(`${path} cannot be sent in version ${version}`)
+  if (!isOmitted(value, fallback)) throw new EncodingError(`${path} cannot be sent in version ${version}`)
 }
 
 /** Checks a decoded non-nullable value. @throws MalformedError */
@@ -82,6 +82,6 @@ export function notNull<T>(value: T | null, path: string): T {
 
 /** Checks a non-nullable value before it is written. @throws EncodingError */
 export function requireNonNull<T>(value: T | null, path: string): T {
-  if (value === null) throw new UnsayableError(`${path} may not be null in this version`)
+  if (value === null) throw new EncodingError(`${path} may not be null in this version`)
   return value
 }

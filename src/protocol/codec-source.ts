@@ -194,18 +194,18 @@ class Source {
 
 /** Returns the statements that write the non-default tagged fields of `message`, and its unknown tags. */
 function tagsOf(tagged: readonly FieldPlan[]): readonly string[] {
-  const said = tagged.map(({ tag }) => `has${tag}`)
+  const present = tagged.map(({ tag }) => `has${tag}`)
   const each = tagged.map((it, at) => {
     const value =
       it.width === undefined
         ? `writeMeasured(writer, (writer, value) => ${it.write('value')}, ${it.access})`
         : `writer.unsignedVarint(${it.width}); ${it.write(it.access)}`
-    return `if (${said[at]}) { at = writeUnknownTags(writer, unknown, at, ${it.tag}); writer.unsignedVarint(${it.tag}); ${value} }`
+    return `if (${present[at]}) { at = writeUnknownTags(writer, unknown, at, ${it.tag}); writer.unsignedVarint(${it.tag}); ${value} }`
   })
   return [
     'const unknown = message.unknownTags ?? noUnknownTags',
-    ...tagged.map((it, at) => `const ${said[at]} = !isOmitted(${it.access}, ${it.fallback})`),
-    `const count = ${[...said, 'unknown.length'].join(' + ')}`,
+    ...tagged.map((it, at) => `const ${present[at]} = !isOmitted(${it.access}, ${it.fallback})`),
+    `const count = ${[...present, 'unknown.length'].join(' + ')}`,
     'writer.unsignedVarint(count)',
     'if (count === 0) return',
     'let at = 0',

@@ -4,7 +4,7 @@ import { Prng } from '../base/prng.ts'
 import { NO_UUID } from '../base/units.ts'
 import { isTagged, randomMessage } from '../sim/wire/random-message.ts'
 import { apis } from './apis.ts'
-import { codec, decode, encode, UnsayableError } from './codec.ts'
+import { codec, decode, encode, EncodingError } from './codec.ts'
 import { requestHeader, responseHeader } from './messages/header.ts'
 import { metadataRequest, metadataResponse } from './messages/metadata.ts'
 import { leaderChangeMessage, votersRecord } from './messages/control-records.ts'
@@ -37,7 +37,7 @@ const schemas: readonly Schema[] = [
 ]
 
 /** Asserts that the decoded struct has every field, and that the given fields have the given values. */
-function agrees(
+function assertMatches(
   fields: Fields,
   version: number,
   flexible: boolean,
@@ -51,12 +51,12 @@ function agrees(
       assert.ok(!within(versions(field.versions), version) || isTagged(field, version, flexible), `${path}.${name} was not given`)
       continue
     }
-    agreesValue(field.shape, version, flexible, given[name], got[name], `${path}.${name}`)
+    assertValueMatches(field.shape, version, flexible, given[name], got[name], `${path}.${name}`)
   }
   assert.deepEqual(got['unknownTags'], given['unknownTags'], `unknown tags of ${path}`)
 }
 
-function agreesValue(shape: Shape, version: number, flexible: boolean, given: unknown, got: unknown, path: string): void {
+function assertValueMatches(shape: Shape, version: number, flexible: boolean, given: unknown, got: unknown, path: string): void {
   if (given === null || (shape.kind !== 'structs' && shape.kind !== 'struct')) {
     assert.deepEqual(got, given, path)
     return
@@ -64,7 +64,7 @@ function agreesValue(shape: Shape, version: number, flexible: boolean, given: un
   const givenItems = (shape.kind === 'struct' ? [given] : given) as Record<string, unknown>[]
   const gotItems = (shape.kind === 'struct' ? [got] : got) as Record<string, unknown>[]
   assert.equal(gotItems.length, givenItems.length, path)
-  givenItems.forEach((item, i) => agrees(shape.fields, version, flexible, item, gotItems[i] ?? {}, path))
+  givenItems.forEach((item, i) => assertMatches(shape.fields, version, flexible, item, gotItems[i] ?? {}, path))
 }
 
 test('every message round-trips in every version', () => {
@@ -76,7 +76,7 @@ test('every message round-trips in every version', () => {
         const bytes = encode(schema, version, given)
         const got = decode(schema, version, bytes)
         const flexible = within(schema.flexibleVersions, version)
-        agrees(schema.fields, version, flexible, given, got, `${schema.name} v${version}`)
+        assertMatches(schema.fields, version, flexible, given, got, `${schema.name} v${version}`)
         assert.deepEqual(encode(schema, version, got), bytes)
       }
     }
@@ -113,9 +113,9 @@ const sample = message(
 test('a field that the version lacks decodes as its default, and encodes only if it is default or ignorable', () => {
   const got = decode(sample, 0, encode(sample, 0, { plain: 5, dropped: 'gone', later: -1 }))
   assert.deepEqual(got, { plain: 5, later: -1, dropped: '', tagged: 7, list: [], nested: { id: 0, name: 'x' }, maybe: null })
-  assert.throws(() => encode(sample, 0, { plain: 5, later: 0 }), UnsayableError)
-  assert.throws(() => encode(sample, 1, { plain: 5, later: 0, tagged: 8 }), UnsayableError)
-  assert.throws(() => encode(sample, 1, { plain: 5, later: 0, nested: { id: 1 } }), UnsayableError)
+  assert.throws(() => encode(sample, 0, { plain: 5, later: 0 }), EncodingError)
+  assert.throws(() => encode(sample, 1, { plain: 5, later: 0, tagged: 8 }), EncodingError)
+  assert.throws(() => encode(sample, 1, { plain: 5, later: 0, nested: { id: 1 } }), EncodingError)
 })
 
 test('tagged fields are written only if they differ from their default', () => {
@@ -149,7 +149,7 @@ test('tags must ascend and match their lengths, and unknown tags are preserved',
 test('null in a non-nullable field fails both decoding and encoding', () => {
   assert.throws(() => decode(metadataRequest, 0, Buffer.from('ffffffff', 'hex')), MalformedError)
   assert.equal(decode(metadataRequest, 1, Buffer.from('ffffffff', 'hex')).topics, null)
-  assert.throws(() => encode(metadataRequest, 0, { topics: null }), UnsayableError)
+  assert.throws(() => encode(metadataRequest, 0, { topics: null }), EncodingError)
 })
 
 test('an array count is checked against the remaining bytes before allocating', () => {

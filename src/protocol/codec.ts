@@ -5,7 +5,7 @@ import { Reader } from './reader.ts'
 import { type Draft, type Message, type Schema, within } from './schema.ts'
 import { Writer } from './writer.ts'
 
-export { UnsayableError } from './writer.ts'
+export { EncodingError } from './writer.ts'
 
 /**
  * Reads and writes one version of a message. It is compiled from the schema on first use. A decoded struct always has all fields of the

@@ -21,8 +21,8 @@ function withSize(frame: Buffer): Buffer {
 
 test('frames are intact however the stream is split, even though the receive buffer is reused', () => {
   for (let seed = 1; seed <= 200; seed += 1) {
-    const chance = new Prng(seed)
-    const frames = Array.from({ length: 12 }, (_, number) => frameOf(number, chance.below(seed % 3 === 0 ? 40_000 : 30)))
+    const random = new Prng(seed)
+    const frames = Array.from({ length: 12 }, (_, number) => frameOf(number, random.below(seed % 3 === 0 ? 40_000 : 30)))
     const stream = Buffer.concat(frames.map(withSize))
     const received = Buffer.alloc(16_384)
     const assembler = new FrameAssembler(1 << 20)
@@ -31,11 +31,11 @@ test('frames are intact however the stream is split, even though the receive buf
       for (let taken = 0, frame = null; taken < atMost && (frame = assembler.next()) !== null; taken += 1) seen.push(copyBytes(frame))
     }
     for (let at = 0; at < stream.length;) {
-      const length = Math.min(1 + chance.below(chance.below(2) === 0 ? 7 : received.length), stream.length - at)
+      const length = Math.min(1 + random.below(random.below(2) === 0 ? 7 : received.length), stream.length - at)
       stream.copy(received, 0, at, at + length)
       assembler.push(received.subarray(0, length))
       // A paused connection consumes its frames later.
-      take(chance.below(4))
+      take(random.below(4))
       assembler.settle()
       received.fill(0xdb)
       at += length
@@ -53,8 +53,8 @@ test('large frames are intact whether or not they are received in place, and a h
     part.equals(counting.subarray((number * 31) & 0xff).subarray(0, part.length))
   const met = { inPlace: 0, held: 0 }
   for (let seed = 1; seed <= 30; seed += 1) {
-    const chance = new Prng(seed)
-    const frames = Array.from({ length: 8 }, (_, number) => frameOf(seed + number, chance.below(seed % 2 === 0 ? 900_000 : 150_000)))
+    const random = new Prng(seed)
+    const frames = Array.from({ length: 8 }, (_, number) => frameOf(seed + number, random.below(seed % 2 === 0 ? 900_000 : 150_000)))
     const stream = Buffer.concat(frames.map(withSize))
     const assembler = new FrameAssembler(1 << 20)
     const seen: Buffer[] = []
@@ -66,17 +66,17 @@ test('large frames are intact whether or not they are received in place, and a h
       }
     }
     for (let at = 0; at < stream.length;) {
-      const room = chance.below(4) === 0 ? null : assembler.room()
-      const place = room ?? received
-      const length = Math.min(chance.below(3) === 0 ? 1 + chance.below(place.length) : place.length, stream.length - at)
+      const offered = random.below(4) === 0 ? null : assembler.nextReadBuffer()
+      const place = offered ?? received
+      const length = Math.min(random.below(3) === 0 ? 1 + random.below(place.length) : place.length, stream.length - at)
       stream.copy(place, 0, at, at + length)
       assembler.push(place.subarray(0, length))
-      take(chance.below(6) === 0 ? 0 : Infinity)
+      take(random.below(6) === 0 ? 0 : Infinity)
       assembler.settle()
       received.fill(0xdb)
-      if (room !== null) met.inPlace += 1
+      if (offered !== null) met.inPlace += 1
       at += length
-      while (held.length > chance.below(12)) {
+      while (held.length > random.below(12)) {
         const oldest = held.shift()
         assert.ok(oldest !== undefined && isWhole(oldest), `seed ${seed}: a held frame has changed`)
         letGo(oldest.block)
@@ -96,7 +96,7 @@ test('a frame with a huge declared size allocates only for the bytes received', 
   const before = process.memoryUsage().arrayBuffers
   assembler.push(Buffer.concat([size, Buffer.alloc(100_000)]))
   assert.equal(assembler.next(), null)
-  assert.ok(assembler.room() !== null)
+  assert.ok(assembler.nextReadBuffer() !== null)
   assert.equal(assembler.incompleteBytes, 100_004)
   assert.equal(assembler.claimedBytes, 1 << 30)
   assert.ok(process.memoryUsage().arrayBuffers - before < 1 << 20)

@@ -12,16 +12,16 @@ const growth = 4
 const growthOfLarge = 64
 const firstBytes = 4 * 1024
 /** For fewer bytes than this, receiving in place costs more than a copy. */
-const roomBytesMin = 64 * 1024
+const inPlaceBytesMin = 64 * 1024
 /** Up to this size, a frame that is at most twice as large as the connection's previous one gets its whole buffer immediately. */
 const usualBytesMax = 2 * 1024 * 1024
 /**
  * Receives the start of a frame that is expected to be large. It is small, so that almost all of the frame is received in place. All
  * connections of a thread share it, because a piece is valid only until `copyUnread`.
  */
-const beginning = Buffer.allocUnsafeSlow(4 * 1024)
+const frameStartBuffer = Buffer.allocUnsafeSlow(4 * 1024)
 
-const nothing = Buffer.alloc(0)
+const empty = Buffer.alloc(0)
 
 /**
  * Splits a byte stream into frames, without their size prefixes. Both the pushed pieces and the frames are borrowed: a piece is read in
@@ -40,10 +40,10 @@ export class FrameAssembler {
   /** The size of the current frame; -1 until it is known. */
   private size = -1
   private readonly sizeBytes = Buffer.alloc(frameSizeBytes)
-  private sizeHave = 0
+  private receivedSizeBytes = 0
   /** Holds the partial frame, or the frame that was returned last. */
-  private gathered: Buffer = nothing
-  private have = 0
+  private assembled: Buffer = empty
+  private receivedBytes = 0
   /** Size of the last frame. */
   private lastBytes = 0
 
@@ -61,13 +61,13 @@ export class FrameAssembler {
     for (; this.ownPieces < this.pieces.length; this.ownPieces += 1) {
       const from = this.ownPieces === 0 ? this.at : 0
       if (from > 0) this.at = 0
-      this.pieces[this.ownPieces] = Buffer.from((this.pieces[this.ownPieces] ?? nothing).subarray(from))
+      this.pieces[this.ownPieces] = Buffer.from((this.pieces[this.ownPieces] ?? empty).subarray(from))
     }
   }
 
   /** The bytes consumed of an incomplete frame, including its size prefix; 0 between frames. */
   get incompleteBytes(): number {
-    return this.size === -1 ? this.sizeHave : frameSizeBytes + this.have
+    return this.size === -1 ? this.receivedSizeBytes : frameSizeBytes + this.receivedBytes
   }
 
   /** The declared size of the incomplete frame; -1 between frames. */
@@ -79,13 +79,13 @@ export class FrameAssembler {
    * Returns the destination of the next bytes if much of a frame is outstanding, or else null. Receiving into it before `push` saves a
    * copy. It is valid until the next `push`.
    */
-  room(): Buffer | null {
-    const { have, size } = this
+  nextReadBuffer(): Buffer | null {
+    const { receivedBytes, size } = this
     if (this.pieces.length > 0) return null
-    if (size === -1) return this.sizeHave === 0 && this.lastBytes >= roomBytesMin ? beginning : null
-    if (have === 0 || size - have < roomBytesMin) return null
-    if (this.gathered.length - have < roomBytesMin) this.grow(have + roomBytesMin, have)
-    return this.gathered.subarray(have, size)
+    if (size === -1) return this.receivedSizeBytes === 0 && this.lastBytes >= inPlaceBytesMin ? frameStartBuffer : null
+    if (receivedBytes === 0 || size - receivedBytes < inPlaceBytesMin) return null
+    if (this.assembled.length - receivedBytes < inPlaceBytesMin) this.grow(receivedBytes + inPlaceBytesMin, receivedBytes)
+    return this.assembled.subarray(receivedBytes, size)
   }
 
   /** The next complete frame, or null until more is pushed. @throws MalformedError for a negative size or one above the maximum */
@@ -105,23 +105,23 @@ export class FrameAssembler {
 
   /** Releases the buffer of the frame that was returned last. */
   private release(): void {
-    if (this.size !== -1 || this.gathered === nothing) return
-    letGo(this.gathered)
-    this.gathered = nothing
+    if (this.size !== -1 || this.assembled === empty) return
+    letGo(this.assembled)
+    this.assembled = empty
   }
 
   private takeSize(piece: Buffer): Buffer | null {
-    if (this.sizeHave === 0 && piece.length - this.at >= frameSizeBytes) {
+    if (this.receivedSizeBytes === 0 && piece.length - this.at >= frameSizeBytes) {
       this.size = piece.readInt32BE(this.at)
       this.at += frameSizeBytes
     } else {
-      const taken = piece.copy(this.sizeBytes, this.sizeHave, this.at)
-      this.sizeHave += taken
+      const taken = piece.copy(this.sizeBytes, this.receivedSizeBytes, this.at)
+      this.receivedSizeBytes += taken
       this.at += taken
-      if (this.sizeHave < frameSizeBytes) return null
+      if (this.receivedSizeBytes < frameSizeBytes) return null
       this.size = this.sizeBytes.readInt32BE(0)
     }
-    this.sizeHave = 0
+    this.receivedSizeBytes = 0
     if (this.size < 0 || this.size > this.frameBytesMax) {
       throw new MalformedError(`invalid frame size ${this.size}; the maximum is ${this.frameBytesMax} bytes`)
     }
@@ -129,26 +129,26 @@ export class FrameAssembler {
   }
 
   private takeBody(piece: Buffer): Buffer | null {
-    const length = Math.min(this.size - this.have, piece.length - this.at)
+    const length = Math.min(this.size - this.receivedBytes, piece.length - this.at)
     const part = piece.subarray(this.at, this.at + length)
     this.at += length
-    if (length === this.size) return this.begin(part)
+    if (length === this.size) return this.completeFrame(part)
     this.gather(part)
-    return this.have === this.size ? this.begin(this.gathered.subarray(0, this.size)) : null
+    return this.receivedBytes === this.size ? this.completeFrame(this.assembled.subarray(0, this.size)) : null
   }
 
   /** Resets the state after a complete frame. */
-  private begin(frame: Buffer): Buffer {
+  private completeFrame(frame: Buffer): Buffer {
     this.lastBytes = this.size
     this.size = -1
-    this.have = 0
+    this.receivedBytes = 0
     return frame
   }
 
   /**
    * Capacities are counted back from the frame size, so the last and largest step copies at most a quarter of it (1/64 for large frames).
    */
-  private roomFor(needed: number): number {
+  private capacityFor(needed: number): number {
     let bytes = this.size
     if (bytes <= Math.min(this.lastBytes * 2, usualBytesMax)) return bytes
     if (bytes > sharedBytesMax && bytes / growthOfLarge < needed) return bytes
@@ -157,18 +157,18 @@ export class FrameAssembler {
   }
 
   private gather(part: Buffer): void {
-    const { have } = this
-    this.have += part.length
-    if (this.have > this.gathered.length) this.grow(this.have, have)
+    const { receivedBytes } = this
+    this.receivedBytes += part.length
+    if (this.receivedBytes > this.assembled.length) this.grow(this.receivedBytes, receivedBytes)
     // Bytes that were received in place (`nextReadBuffer`) need no copy.
-    else if (part.buffer === this.gathered.buffer && part.byteOffset === this.gathered.byteOffset + have) return
-    part.copy(this.gathered, have)
+    else if (part.buffer === this.assembled.buffer && part.byteOffset === this.assembled.byteOffset + receivedBytes) return
+    part.copy(this.assembled, receivedBytes)
   }
 
-  private grow(needed: number, have: number): void {
-    const larger = takeForFrame(this.roomFor(needed))
-    this.gathered.copy(larger, 0, 0, have)
-    if (this.gathered !== nothing) letGo(this.gathered)
-    this.gathered = larger
+  private grow(needed: number, receivedBytes: number): void {
+    const larger = takeForFrame(this.capacityFor(needed))
+    this.assembled.copy(larger, 0, 0, receivedBytes)
+    if (this.assembled !== empty) letGo(this.assembled)
+    this.assembled = larger
   }
 }

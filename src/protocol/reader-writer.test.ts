@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
 import { MalformedError, Reader } from './reader.ts'
-import { stringBytesMax, UnsayableError, Writer } from './writer.ts'
+import { stringBytesMax, EncodingError, Writer } from './writer.ts'
 
 const written = (write: (writer: Writer) => void): Buffer => {
   const writer = new Writer()
@@ -129,5 +129,5 @@ test('a decoded string can always be encoded again, even if its bytes were not U
   const text = new Reader(Buffer.concat([Buffer.from('2aaa', 'hex'), Buffer.alloc(0x2aaa, 0xff)])).string(false)
   assert.equal(written((it) => it.string(text, false)).length, 2 + 3 * 0x2aaa)
   assert.throws(() => new Reader(Buffer.concat([Buffer.from('2aab', 'hex'), Buffer.alloc(0x2aab, 0xff)])).string(false), MalformedError)
-  assert.throws(() => written((it) => it.string('x'.repeat(stringBytesMax + 1), false)), UnsayableError)
+  assert.throws(() => written((it) => it.string('x'.repeat(stringBytesMax + 1), false)), EncodingError)
 })

@@ -7,7 +7,7 @@ import { putInt32, putInt64 } from '../base/big-endian.ts'
  * The value cannot be encoded, either in this version or in Kafka's types at all. Senders must check beforehand. If a client can cause it,
  * for example through an overlong string, it fails that request and not the process.
  */
-export class UnsayableError extends Error {
+export class EncodingError extends Error {
   override readonly name = 'UnsayableError'
 }
 
@@ -38,7 +38,7 @@ export class Writer {
   }
 
   /** Reserves `length` bytes and returns their position. It may replace `this.chunk`, so call it before reading that field. */
-  private room(length: number): number {
+  private reserve(length: number): number {
     const from = this.at
     if (from + length > this.chunk.length) return this.grow(length)
     this.at = from + length
@@ -63,13 +63,13 @@ export class Writer {
 
   int8(value: number): void {
     if ((value << 24) >> 24 !== value) throw new RangeError(`${value} is not an int8`)
-    const from = this.room(1)
+    const from = this.reserve(1)
     this.chunk[from] = value
   }
 
   uint8(value: number): void {
     if ((value & 0xff) !== value) throw new RangeError(`${value} is not a uint8`)
-    const from = this.room(1)
+    const from = this.reserve(1)
     this.chunk[from] = value
   }
 
@@ -88,25 +88,25 @@ export class Writer {
   }
 
   private put16(bits: number): void {
-    const from = this.room(2)
+    const from = this.reserve(2)
     this.chunk[from] = bits >> 8
     this.chunk[from + 1] = bits
   }
 
   int32(value: number): void {
     if ((value | 0) !== value) throw new RangeError(`${value} is not an int32`)
-    const from = this.room(4)
+    const from = this.reserve(4)
     putInt32(this.chunk, from, value)
   }
 
   uint32(value: number): void {
     if (value >>> 0 !== value) throw new RangeError(`${value} is not a uint32`)
-    const from = this.room(4)
+    const from = this.reserve(4)
     putInt32(this.chunk, from, value | 0)
   }
 
   int64(value: number): void {
-    const from = this.room(8)
+    const from = this.reserve(8)
     if (Number.isSafeInteger(value)) {
       putInt64(this.chunk, from, value)
     } else {
@@ -120,17 +120,17 @@ export class Writer {
       this.int64(value)
       return
     }
-    const from = this.room(8)
+    const from = this.reserve(8)
     this.chunk.writeBigInt64BE(value, from)
   }
 
   float64(value: number): void {
-    const from = this.room(8)
+    const from = this.reserve(8)
     this.chunk.writeDoubleBE(value, from)
   }
 
   uuid(value: Uuid): void {
-    const from = this.room(16)
+    const from = this.reserve(16)
     const written = this.chunk.write(value, from, 16, 'base64url')
     if (written !== 16) throw new AssertionError(`'${value}' is not the text of a UUID`)
   }
@@ -168,18 +168,18 @@ export class Writer {
       this.parts.push(bytes)
       this.doneBytes += bytes.length
     } else if (bytes.length > 0) {
-      const from = this.room(bytes.length)
+      const from = this.reserve(bytes.length)
       bytes.copy(this.chunk, from)
     }
   }
 
   string(value: string | null, flexible: boolean): void {
     const length = value === null ? -1 : Buffer.byteLength(value)
-    if (length > stringBytesMax) throw new UnsayableError(`a string of ${length} bytes; at most ${stringBytesMax} can be sent`)
+    if (length > stringBytesMax) throw new EncodingError(`a string of ${length} bytes; at most ${stringBytesMax} can be sent`)
     if (flexible) this.unsignedVarint(length + 1)
     else this.int16(length)
     if (value !== null && length > 0) {
-      const from = this.room(length)
+      const from = this.reserve(length)
       this.chunk.write(value, from, length, 'utf8')
     }
   }

@@ -28,7 +28,8 @@ const nodeClientId =
 const clientIdAt = 8
 const nodeClientIdBytesMax = 64
 
-type Standing = { readonly kind: ConnectionKind } | { readonly kind: 'unidentified'; readonly refusal: string; readonly deadline: Timer }
+type AdmissionState =
+  { readonly kind: ConnectionKind } | { readonly kind: 'unidentified'; readonly refusal: string; readonly deadline: Timer }
 
 /**
  * Decides which connections one listener keeps. Clients are limited by `max.connections` and by the descriptor budget of the process. Other
@@ -45,7 +46,7 @@ export class Admission {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
   private readonly budget: ConnectionBudget | undefined
   private readonly options: AdmissionOptions
-  private readonly standings = new Map<AdmittedConnection, Standing>()
+  private readonly states = new Map<AdmittedConnection, AdmissionState>()
   /** Oldest first. */
   private readonly unidentified = new Set<AdmittedConnection>()
   private readonly perIp = new Map<string, number>()
@@ -82,15 +83,15 @@ export class Admission {
 
   /** `frame` is the first request, without its size prefix. Returns false if the connection has been closed. */
   onFirstRequest(connection: AdmittedConnection, frame: BorrowedBytes): boolean {
-    const standing = this.standings.get(connection)
-    if (standing === undefined || !this.options.acceptsNodes) return true
+    const state = this.states.get(connection)
+    if (state === undefined || !this.options.acceptsNodes) return true
     if (isFromNode(frame)) {
       this.leave(connection)
       this.enter(connection, { kind: 'node' })
       return true
     }
-    if (standing.kind === 'unidentified') this.evict(connection)
-    return standing.kind !== 'unidentified'
+    if (state.kind === 'unidentified') this.evict(connection)
+    return state.kind !== 'unidentified'
   }
 
   onClosed(connection: AdmittedConnection): void {
@@ -108,27 +109,27 @@ export class Admission {
   }
 
   private evict(connection: AdmittedConnection): void {
-    const standing = this.standings.get(connection)
-    if (standing?.kind !== 'unidentified') return
-    this.refuse(connection.clientHost, standing.refusal)
+    const state = this.states.get(connection)
+    if (state?.kind !== 'unidentified') return
+    this.refuse(connection.clientHost, state.refusal)
     connection.destroy()
   }
 
-  private enter(connection: AdmittedConnection, standing: Standing): void {
-    this.standings.set(connection, standing)
-    if (standing.kind === 'client') this.clients += 1
-    if (standing.kind === 'unidentified') this.unidentified.add(connection)
-    this.budget?.add(standing.kind === 'client' ? 'client' : 'node', 1)
+  private enter(connection: AdmittedConnection, state: AdmissionState): void {
+    this.states.set(connection, state)
+    if (state.kind === 'client') this.clients += 1
+    if (state.kind === 'unidentified') this.unidentified.add(connection)
+    this.budget?.add(state.kind === 'client' ? 'client' : 'node', 1)
   }
 
   private leave(connection: AdmittedConnection): void {
-    const standing = this.standings.get(connection)
-    if (standing === undefined) return
-    this.standings.delete(connection)
-    if (standing.kind === 'client') this.clients -= 1
-    if (standing.kind === 'unidentified') standing.deadline.cancel()
+    const state = this.states.get(connection)
+    if (state === undefined) return
+    this.states.delete(connection)
+    if (state.kind === 'client') this.clients -= 1
+    if (state.kind === 'unidentified') state.deadline.cancel()
     this.unidentified.delete(connection)
-    this.budget?.add(standing.kind === 'client' ? 'client' : 'node', -1)
+    this.budget?.add(state.kind === 'client' ? 'client' : 'node', -1)
   }
 
   private refuse(remoteHost: string, reason: string): false {

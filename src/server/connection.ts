@@ -9,13 +9,13 @@ import type { ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import type { Admission } from './admission.ts'
-import { dispatch, RefusedRequest } from './dispatch.ts'
-import type { AnswerMemory, ConnectionContext, HandlerTable } from './handlers.ts'
+import { dispatch, UnsupportedRequestError } from './dispatch.ts'
+import type { ResponseMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
 import type { MemoryBudget } from './memory-budget.ts'
-import { type InWork, Pipeline } from './pipeline.ts'
+import { type InFlightRequest, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
-import type { TurnBudget } from './turn-budget.ts'
+import type { TimeBudget } from './time-budget.ts'
 
 /** The listener's services for its connections. */
 export interface ConnectionHost {
@@ -25,7 +25,7 @@ export interface ConnectionHost {
   readonly admission: Admission
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
-  readonly turn: TurnBudget
+  readonly timeBudget: TimeBudget
   readonly metrics: RequestMetrics
   readonly containedErrors: ContainedErrors
   now(): Millis
@@ -37,14 +37,14 @@ export interface ConnectionHost {
 }
 
 /** A dispatched request. It stays queued until its response and all earlier ones are ready. */
-interface Slot extends InWork {
+interface Slot extends InFlightRequest {
   readonly receivedAt: Millis
   /** Undefined while the request is pending, and empty if it has no response. */
-  answer: readonly Buffer[] | undefined
-  answerBytes: number
+  response: readonly Buffer[] | undefined
+  responseBytes: number
 }
 
-const silence: readonly Buffer[] = []
+const emptyResponse: readonly Buffer[] = []
 
 /**
  * One accepted connection. open → draining (no more requests are read, responses are sent) → ending (the last bytes are sent) → closed. Any
@@ -89,7 +89,7 @@ export class ServerConnection implements ConnectionContext {
   private lastPending = 0
   private endingSince: Millis = 0
   private closers: TurnoverMap<() => void, true> | null = null
-  private readonly goOn = (): void => this.takeRequests()
+  private readonly resumeReading = (): void => this.takeRequests()
 
   constructor(host: ConnectionHost, connection: Connection, id: number) {
     this.host = host
@@ -105,7 +105,7 @@ export class ServerConnection implements ConnectionContext {
     this.lastActivity = host.now()
     connection.start({
       onData: (bytes) => this.onData(bytes),
-      roomForMore: () => (this.state === 'open' ? this.assembler.room() : null),
+      nextReadBuffer: () => (this.state === 'open' ? this.assembler.nextReadBuffer() : null),
       onDrain: () => this.onDrain(),
       onClose: () => this.closed(),
     })
@@ -115,7 +115,7 @@ export class ServerConnection implements ConnectionContext {
     return this.state === 'open' || this.state === 'draining'
   }
 
-  get answerMemory(): AnswerMemory {
+  get answerMemory(): ResponseMemory {
     return this.host.memory
   }
 
@@ -178,7 +178,7 @@ export class ServerConnection implements ConnectionContext {
         if (frame === null) break
         const begin = this.host.now()
         this.take(frame)
-        if (this.isClient) this.host.turn.spend(this.host.now() - begin)
+        if (this.isClient) this.host.timeBudget.spend(this.host.now() - begin)
       }
     } catch (error) {
       this.fail(error)
@@ -195,7 +195,7 @@ export class ServerConnection implements ConnectionContext {
   private mayTake(): boolean {
     if (this.state !== 'open' || this.holding > 0 || this.pipeline.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
-    if (this.isClient && (this.host.turn.isSpent || this.pipeline.isFullForClient)) return false
+    if (this.isClient && (this.host.timeBudget.isSpent || this.pipeline.isFullForClient)) return false
     return this.exempt || this.host.memory.admits(this, this.assembler.claimedBytes)
   }
 
@@ -208,8 +208,8 @@ export class ServerConnection implements ConnectionContext {
       this.pausedAt = null
       this.connection.resume()
     } else {
-      if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes)) this.host.memory.onRoom(this, this.goOn)
-      if (this.isClient && this.host.turn.isSpent) this.host.turn.onTime(this.goOn)
+      if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes)) this.host.memory.onCapacity(this, this.resumeReading)
+      if (this.isClient && this.host.timeBudget.isSpent) this.host.timeBudget.onRenewed(this.resumeReading)
       if (this.pausedAt !== null) return
       this.pausedAt = now
       this.connection.pause()
@@ -242,42 +242,42 @@ export class ServerConnection implements ConnectionContext {
       apiKey: frame.length >= 2 ? frame.readInt16BE(0) : -1,
       requestBytes: frame.length,
       receivedAt: this.lastActivity,
-      answer: undefined,
-      answerBytes: 0,
+      response: undefined,
+      responseBytes: 0,
     }
     this.slots.push(slot)
     this.pipeline.add(slot)
-    const answer = dispatch(this.host.handlers, this, frame, slot.receivedAt)
-    if (answer instanceof Promise) {
-      answer.then(
-        (later) => this.answered(slot, later),
+    const response = dispatch(this.host.handlers, this, frame, slot.receivedAt)
+    if (response instanceof Promise) {
+      response.then(
+        (later) => this.onResponse(slot, later),
         (error: unknown) => this.fail(error),
       )
     } else {
-      this.answered(slot, answer)
+      this.onResponse(slot, response)
     }
   }
 
-  private answered(slot: Slot, answer: readonly Buffer[] | null): void {
+  private onResponse(slot: Slot, response: readonly Buffer[] | null): void {
     if (this.state === 'closed' || this.state === 'ending') return
-    assert(slot.answer === undefined, 'a request gets only one response')
-    slot.answer = answer ?? silence
-    for (const part of slot.answer) slot.answerBytes += part.length
-    this.unsentBytes += slot.answerBytes
+    assert(slot.response === undefined, 'a request gets only one response')
+    slot.response = response ?? emptyResponse
+    for (const part of slot.response) slot.responseBytes += part.length
+    this.unsentBytes += slot.responseBytes
     this.pipeline.remove(slot)
     const now = this.host.now()
     this.host.metrics.record(slot.apiKey, now - slot.receivedAt)
     this.lastActivity = now
     this.chargeUnread()
-    this.moveAnswered()
+    this.moveCompleted()
     this.takeRequests()
   }
 
   /** Invariant 1. */
-  private moveAnswered(): void {
-    for (let slot = this.slots[0]; slot?.answer !== undefined; slot = this.slots[0]) {
+  private moveCompleted(): void {
+    for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {
       this.slots.shift()
-      this.outgoing.push(...slot.answer)
+      this.outgoing.push(...slot.response)
     }
     if (this.outgoing.length > 0 || this.state === 'draining') this.flushSoon()
   }
@@ -327,7 +327,7 @@ export class ServerConnection implements ConnectionContext {
 
   private fail(error: unknown): void {
     const from = `from ${this.clientHost}:${this.clientPort} on ${this.listenerName}`
-    if (error instanceof MalformedError || error instanceof RefusedRequest) {
+    if (error instanceof MalformedError || error instanceof UnsupportedRequestError) {
       const event = error instanceof MalformedError ? 'malformed-request' : 'unsupported-request'
       if (this.isOpen) this.host.report('warn', event, `Closed the connection ${from}: ${error.message}.`)
     } else {

@@ -7,7 +7,7 @@ import type { RequestHeader } from '../protocol/messages/header.ts'
 import type { ConnectionContext, HandlerTable, ServedApi } from './handlers.ts'
 
 /** An unsupported API or version. Kafka has no response for it and closes the connection (SocketServer.parseRequestHeader). */
-export class RefusedRequest extends Error {
+export class UnsupportedRequestError extends Error {
   override readonly name = 'RefusedRequest'
 }
 
@@ -26,7 +26,7 @@ export function dispatch(
   const { requestApiKey: apiKey, requestApiVersion: apiVersion, correlationId } = header
   const served = table.get(apiKey)
   if (served === undefined || !served.api.listeners.includes(connection.listenerKind)) {
-    throw new RefusedRequest(`API ${apiKey} is not supported on a ${connection.listenerKind} listener`)
+    throw new UnsupportedRequestError(`API ${apiKey} is not supported on a ${connection.listenerKind} listener`)
   }
   if (apiVersion < served.api.versionMin || apiVersion > served.api.versionMax) return unsupportedVersion(served, header)
   return served.serve(body, { connection, apiKey, apiVersion, correlationId, clientId: header.clientId ?? '', receivedAt })
@@ -38,7 +38,7 @@ function unsupportedVersion({ api }: ServedApi, { requestApiVersion, correlation
     const apiKeys = [{ apiKey: api.key, minVersion: api.versionMin, maxVersion: api.versionMax }]
     return writeResponse(apis.apiVersions, 0, correlationId, { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys })
   }
-  throw new RefusedRequest(
+  throw new UnsupportedRequestError(
     `${api.name} version ${requestApiVersion} is not supported; the supported versions are ${api.versionMin} to ${api.versionMax}`,
   )
 }

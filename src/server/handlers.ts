@@ -7,7 +7,7 @@ import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import type { Millis } from '../base/units.ts'
 
 /** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
-export interface AnswerMemory {
+export interface ResponseMemory {
   readonly responseBytesLeft: number
   /** A handler that adds bytes must subtract them again when it returns the response. */
   addResponse(bytes: number): void
@@ -25,7 +25,7 @@ export interface ConnectionContext {
   /** From the connection's ApiVersions request (KIP-511); empty before it. */
   readonly softwareName: string
   readonly softwareVersion: string
-  readonly answerMemory: AnswerMemory
+  readonly answerMemory: ResponseMemory
   /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
@@ -59,7 +59,7 @@ export type RequestOf<Name extends ApiName> = Message<(typeof apis)[Name]['reque
 export type ResponseDraftOf<Name extends ApiName> = Draft<(typeof apis)[Name]['response']>
 /** Only a Produce request may be decoded in place, so only its handler sees borrowed bytes. */
 type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<RequestOf<Name>> : RequestOf<Name>
-type Answer<Response> = Response | typeof noResponse
+type HandlerResult<Response> = Response | typeof noResponse
 
 /**
  * Handles one API, synchronously or asynchronously. It may keep the request's Buffers, but not the borrowed bytes of a Produce request.
@@ -71,7 +71,7 @@ type Answer<Response> = Response | typeof noResponse
 export type Handler<Name extends ApiName> = (
   request: HandlerRequest<Name>,
   context: RequestContext,
-) => Answer<ResponseDraftOf<Name>> | Promise<Answer<ResponseDraftOf<Name>>>
+) => HandlerResult<ResponseDraftOf<Name>> | Promise<HandlerResult<ResponseDraftOf<Name>>>
 
 /** Handlers by API name. Combine several sets with `{ ...a, ...b }`. */
 export type Handlers = { readonly [Name in ApiName]?: Handler<Name> }
@@ -110,21 +110,21 @@ function servedApi(name: ApiName, handlers: Handlers, keepsBytes: () => boolean)
 type AnyHandler<Request extends Schema, Response extends Schema> = (
   request: Message<Request>,
   context: RequestContext,
-) => Answer<Draft<Response>> | Promise<Answer<Draft<Response>>>
+) => HandlerResult<Draft<Response>> | Promise<HandlerResult<Draft<Response>>>
 
 function bind<Request extends Schema, Response extends Schema>(
   api: Api<Request, Response>,
   handler: AnyHandler<Request, Response>,
   keepsBytes: () => boolean,
 ): ServedApi {
-  const frame = (answer: Answer<Draft<Response>>, context: RequestContext): Buffer[] | null =>
-    answer === noResponse ? null : writeResponse(api, context.apiVersion, context.correlationId, answer)
+  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null =>
+    response === noResponse ? null : writeResponse(api, context.apiVersion, context.correlationId, response)
   return {
     api,
     keepsBytes,
     serve(body, context) {
-      const answer = handler(codec(api.request, context.apiVersion).read(body), context)
-      return answer instanceof Promise ? answer.then((later) => frame(later, context)) : frame(answer, context)
+      const response = handler(codec(api.request, context.apiVersion).read(body), context)
+      return response instanceof Promise ? response.then((later) => frame(later, context)) : frame(response, context)
     },
   }
 }

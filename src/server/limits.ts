@@ -32,7 +32,7 @@ export interface ServerLimits extends ConnectionLimits {
    */
   readonly pipelinedBytesMax: number
   /** The time for client requests in one event-loop iteration. Further clients wait in order for the next iteration. */
-  readonly turnMsMax: Millis
+  readonly iterationMsMax: Millis
   /** The unsent response bytes of one connection above which no further request is dispatched. */
   readonly pendingResponseBytesMax: number
   /** How long a peer may read nothing while the process-wide response budget is exceeded. */
@@ -50,7 +50,7 @@ export const defaultLimits: ServerLimits = {
   inFlightRequestsMax: 32,
   inFlightFetchesMax: 2,
   pipelinedBytesMax: 8_388_608,
-  turnMsMax: 8,
+  iterationMsMax: 8,
   pendingResponseBytesMax: 1_048_576,
   stalledReaderMsMax: 2_000,
 }

@@ -9,13 +9,13 @@ test('the oldest partial request resumes when in-flight requests leave capacity,
     memory.addIncomplete(600)
     memory.hasIncomplete(owner, true)
   }
-  memory.addInWork(1_000)
+  memory.addInFlight(1_000)
   const woken: object[] = []
   for (const owner of [younger, oldest]) {
     assert.equal(memory.admits(owner, 100_000), false)
-    memory.onRoom(owner, () => woken.push(owner))
+    memory.onCapacity(owner, () => woken.push(owner))
   }
-  memory.addInWork(-1_000)
+  memory.addInFlight(-1_000)
   assert.ok(woken.length === 1 && woken[0] === oldest)
   assert.equal(memory.admits(oldest, 100_000), true)
 })

@@ -1,4 +1,4 @@
-import type { AnswerMemory } from './handlers.ts'
+import type { ResponseMemory } from './handlers.ts'
 import { requestMemoryBytesMax, responseMemoryBytesMax } from './limits.ts'
 
 /** Requests up to this size bypass the budget. The limits on connections and in-flight requests bound their number. */
@@ -15,10 +15,10 @@ const smallRequestBytes = 65_536
  * which has its own time limit, may continue regardless of the other partial ones. The budget is therefore exceeded by at most one request,
  * plus the small ones.
  */
-export class MemoryBudget implements AnswerMemory {
+export class MemoryBudget implements ResponseMemory {
   readonly requestBytesMax: number
   readonly responseBytesMax: number
-  private inWork = 0
+  private inFlight = 0
   private incompleteBytes = 0
   private responses = 0
   private waking = false
@@ -32,11 +32,11 @@ export class MemoryBudget implements AnswerMemory {
   }
 
   get requestBytes(): number {
-    return this.inWork + this.incompleteBytes
+    return this.inFlight + this.incompleteBytes
   }
 
-  get inWorkBytes(): number {
-    return this.inWork
+  get inFlightBytes(): number {
+    return this.inFlight
   }
 
   get responseBytes(): number {
@@ -55,12 +55,12 @@ export class MemoryBudget implements AnswerMemory {
   admits(owner: object, claimedBytes: number): boolean {
     if (claimedBytes <= tinyRequestBytes) return true
     const limit = claimedBytes <= smallRequestBytes ? 2 * this.requestBytesMax : this.requestBytesMax
-    return this.requestBytes < limit || (this.inWork < limit && this.oldestIncomplete() === owner)
+    return this.requestBytes < limit || (this.inFlight < limit && this.oldestIncomplete() === owner)
   }
 
   /** Counts complete requests that have no response yet. */
-  addInWork(bytes: number): void {
-    this.inWork += bytes
+  addInFlight(bytes: number): void {
+    this.inFlight += bytes
     if (bytes < 0) this.wakeWaiting()
   }
 
@@ -84,7 +84,7 @@ export class MemoryBudget implements AnswerMemory {
   }
 
   /** Calls `run` once when `admits` may have become true. */
-  onRoom(owner: object, run: () => void): void {
+  onCapacity(owner: object, run: () => void): void {
     this.waiting.set(owner, run)
   }
 
@@ -109,7 +109,7 @@ export class MemoryBudget implements AnswerMemory {
     }
     // The oldest partial request may continue regardless of the others, which may be waiting for it.
     const oldest = this.oldestIncomplete()
-    if (oldest !== undefined && this.inWork < this.requestBytesMax) this.wake(oldest)
+    if (oldest !== undefined && this.inFlight < this.requestBytesMax) this.wake(oldest)
     this.waking = false
   }
 

@@ -2,7 +2,7 @@ import { apis } from '../protocol/apis.ts'
 import type { ServerLimits } from './limits.ts'
 import { type MemoryBudget, tinyRequestBytes } from './memory-budget.ts'
 
-export interface InWork {
+export interface InFlightRequest {
   readonly apiKey: number
   readonly requestBytes: number
 }
@@ -33,26 +33,26 @@ export class Pipeline {
   /** Clients have lower limits than other nodes, because there may be thousands of them. */
   get isFullForClient(): boolean {
     const { inFlightFetchesMax, pipelinedBytesMax } = this.limits
-    return this.fetches >= inFlightFetchesMax || (this.bytes > tinyRequestBytes && this.memory.inWorkBytes >= pipelinedBytesMax)
+    return this.fetches >= inFlightFetchesMax || (this.bytes > tinyRequestBytes && this.memory.inFlightBytes >= pipelinedBytesMax)
   }
 
-  add({ apiKey, requestBytes }: InWork): void {
+  add({ apiKey, requestBytes }: InFlightRequest): void {
     this.requests += 1
     if (apiKey === apis.fetch.key) this.fetches += 1
     this.bytes += requestBytes
-    this.memory.addInWork(requestBytes)
+    this.memory.addInFlight(requestBytes)
   }
 
-  remove({ apiKey, requestBytes }: InWork): void {
+  remove({ apiKey, requestBytes }: InFlightRequest): void {
     this.requests -= 1
     if (apiKey === apis.fetch.key) this.fetches -= 1
     this.bytes -= requestBytes
-    this.memory.addInWork(-requestBytes)
+    this.memory.addInFlight(-requestBytes)
   }
 
   /** Releases the memory of all requests, after the connection has closed. */
   abandon(): void {
-    this.memory.addInWork(-this.bytes)
+    this.memory.addInFlight(-this.bytes)
     this.bytes = 0
   }
 }

@@ -47,11 +47,11 @@ test('a request without a response sends nothing and does not block later ones',
 
 test('holdRequests blocks later requests on the same connection only', async () => {
   const world = new World()
-  const goOn: (() => void)[] = []
+  const resumeReading: (() => void)[] = []
   await world.serve({
     produce: async (_request, { connection }) => {
       const release = connection.holdRequests()
-      await new Promise<void>((resolve) => void goOn.push(resolve))
+      await new Promise<void>((resolve) => void resumeReading.push(resolve))
       release()
       return { responses: [] }
     },
@@ -61,12 +61,12 @@ test('holdRequests blocks later requests on the same connection only', async () 
   client.connection.write([...produce(1, 10), ...produce(2, 10), ...listOffsets(3)].flat())
   other.listOffsets(4)
   await world.clock.settle()
-  assert.equal(goOn.length, 1)
+  assert.equal(resumeReading.length, 1)
   assert.deepEqual(other.ids(), [4])
-  goOn[0]?.()
+  resumeReading[0]?.()
   await world.clock.settle()
-  assert.deepEqual([goOn.length, client.ids()], [2, [1]])
-  goOn[1]?.()
+  assert.deepEqual([resumeReading.length, client.ids()], [2, [1]])
+  resumeReading[1]?.()
   await world.clock.settle()
   assert.deepEqual(client.ids(), [1, 2, 3])
 })
@@ -195,7 +195,7 @@ test('ApiVersions lists the APIs with a handler for this listener kind, and Prod
 
 test('a handler that throws closes the connection with one log line', async () => {
   for (const [error, event] of [
-    [new MalformedError('lies'), 'malformed-request'],
+    [new MalformedError('invalid'), 'malformed-request'],
     [new TypeError('bug'), 'request-failed'],
   ] as const) {
     for (const later of [false, true]) {

@@ -9,7 +9,7 @@ import type { HandlerTable } from './handlers.ts'
 import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limits.ts'
 import { MemoryBudget } from './memory-budget.ts'
 import { RequestMetrics } from './request-metrics.ts'
-import { TurnBudget } from './turn-budget.ts'
+import { TimeBudget } from './time-budget.ts'
 
 export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log' | 'connectionBudget'>
 
@@ -65,7 +65,7 @@ class ListeningServer implements Server, ConnectionHost {
   readonly admission: Admission
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
-  readonly turn: TurnBudget
+  readonly timeBudget: TimeBudget
   readonly metrics: RequestMetrics
   readonly containedErrors: ContainedErrors
   private readonly ports: ServerPorts
@@ -93,7 +93,7 @@ class ListeningServer implements Server, ConnectionHost {
     })
     this.handlers = handlers
     this.memory = options.memory ?? new MemoryBudget()
-    this.turn = new TurnBudget(ports.clock, this.limits.turnMsMax)
+    this.timeBudget = new TimeBudget(ports.clock, this.limits.iterationMsMax)
     this.metrics = options.metrics ?? new RequestMetrics()
     this.containedErrors = options.containedErrors ?? new ContainedErrors(ports.log)
   }
@@ -160,19 +160,19 @@ class ListeningServer implements Server, ConnectionHost {
     const { idleMsMax, incompleteFrameMsMax, stalledReaderMsMax } = this.limits
     const finest = Math.min(idleMsMax < 0 ? Infinity : idleMsMax, incompleteFrameMsMax, stalledReaderMsMax) / 4
     const every = Math.max(checkEveryMsMin, Math.min(checkEveryMsMax, finest))
-    const look = (): void => {
+    const runCheck = (): void => {
       this.check()
       this.checkLater()
     }
-    this.checkTimer = this.ports.clock.after(every, look, every / 2)
+    this.checkTimer = this.ports.clock.after(every, runCheck, every / 2)
   }
 
   private check(): void {
     const now = this.now()
     for (const connection of this.connections) connection.check(now)
     if (this.reports > reportsPerCheckMax) {
-      const unsaid = this.reports - reportsPerCheckMax
-      this.ports.log.write('warn', 'reports-suppressed', `Suppressed ${unsaid} more lines about connections on ${this.listenerName}.`)
+      const suppressed = this.reports - reportsPerCheckMax
+      this.ports.log.write('warn', 'reports-suppressed', `Suppressed ${suppressed} more lines about connections on ${this.listenerName}.`)
     }
     this.reports = 0
   }

@@ -9,8 +9,8 @@ import { removeFolder, temporaryFolder, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { DevProcess, freeDevPort, processesOf } from './dev-process.mjs'
 
-const folder = temporaryFolder('dev')
-after(() => removeFolder(folder))
+const directory = temporaryFolder('dev')
+after(() => removeFolder(directory))
 
 /** @param {string} data @param {number} port @param {string[]} more */
 const dev = (data, port, ...more) => DevProcess.odradek(['dev', '--data', data, '--port', String(port), ...more])
@@ -19,11 +19,11 @@ const topicNames = async (port) => (await ask(port, 'metadata', 12, { topics: nu
 
 describe('a three-node cluster', () => {
   test('prints plain lines, shuts down on SIGINT, and keeps its data across restarts', async () => {
-    const data = join(folder, 'again')
+    const data = join(directory, 'again')
     const port = await freeDevPort()
     const first = dev(data, port)
-    const said = await first.says(/Send SIGINT or SIGTERM to shut down all nodes\./)
-    assert.doesNotMatch(said, /keys:/)
+    const output = await first.says(/Send SIGINT or SIGTERM to shut down all nodes\./)
+    assert.doesNotMatch(output, /keys:/)
     const created = await ask(port, 'createTopics', 7, {
       topics: [{ name: 'kept', numPartitions: 3, replicationFactor: 3 }],
       timeoutMs: 5000,
@@ -53,7 +53,7 @@ describe('a three-node cluster', () => {
   })
 
   test('no process is left after SIGKILL', async () => {
-    const data = join(folder, 'killed')
+    const data = join(directory, 'killed')
     const it = dev(data, await freeDevPort())
     await it.says(/Ready in/)
     // Count only the nodes: `dev` and its launcher also have the data directory in their command lines.
@@ -64,7 +64,7 @@ describe('a three-node cluster', () => {
   })
 
   test('SIGTERM to `npm start` stops all nodes, although npm forwards it only to its shell', async () => {
-    const data = join(folder, 'npm')
+    const data = join(directory, 'npm')
     const argv = ['npm', 'start', '--', '--data', data, '--port', String(await freeDevPort()), '--nodes', '1']
     const it = new DevProcess(argv, { env: { npm_config_prefix: root, npm_config_update_notifier: 'false' } })
     await it.says(/Ready in/)
@@ -75,8 +75,8 @@ describe('a three-node cluster', () => {
 
   test('--memory deletes the data on exit', async () => {
     const it = DevProcess.odradek(['dev', '--memory', '--nodes', '1', '--port', String(await freeDevPort())])
-    const said = await it.says(/Data in (\S+) \(deleted on exit\)/)
-    const place = /Data in (\S+)/.exec(said)?.[1] ?? ''
+    const output = await it.says(/Data in (\S+) \(deleted on exit\)/)
+    const place = /Data in (\S+)/.exec(output)?.[1] ?? ''
     assert.ok(existsSync(place))
     it.child.kill('SIGTERM')
     assert.equal((await it.ended).code, 0)
@@ -84,7 +84,7 @@ describe('a three-node cluster', () => {
   })
 
   test('an unexpected node exit is reported with its cause, and the other nodes keep running', async () => {
-    const data = join(folder, 'ends')
+    const data = join(directory, 'ends')
     const it = dev(data, await freeDevPort())
     await it.says(/Ready in/)
     const victim = processesOf(join(data, 'node-2'))[0]
@@ -98,11 +98,11 @@ describe('a three-node cluster', () => {
 })
 
 describe('start-up errors explain what to do', () => {
-  /** @param {string[]} args @param {number} status @param {RegExp} says */
-  async function refused(args, status, says) {
+  /** @param {string[]} args @param {number} status @param {RegExp} waitForOutput */
+  async function refused(args, status, waitForOutput) {
     const it = DevProcess.odradek(args)
     const { code } = await it.ended
-    assert.match(it.errors + it.output, says)
+    assert.match(it.errors + it.output, waitForOutput)
     assert.equal(code, status)
     assert.doesNotMatch(it.errors + it.output, /\n\s+at /, 'no stack trace')
   }
@@ -113,13 +113,13 @@ describe('start-up errors explain what to do', () => {
       const server = createServer()
       await new Promise((resolve) => server.listen(taken, '127.0.0.1', () => resolve(undefined)))
       const advice = new RegExp(`Port ${taken} is in use\\. Stop the process .*or use other ports: --port ${port + 100}`)
-      await refused(['dev', '--data', join(folder, 'port'), '--port', String(port)], 71, advice)
+      await refused(['dev', '--data', join(directory, 'port'), '--port', String(port)], 71, advice)
       await new Promise((resolve) => server.close(() => resolve(undefined)))
     }
   })
 
   test('a running cluster uses the data directory, even on other ports, and is not disturbed', async () => {
-    const data = join(folder, 'used')
+    const data = join(directory, 'used')
     const port = await freeDevPort()
     const first = dev(data, port, '--nodes', '1')
     await first.says(/Ready in/)
@@ -158,7 +158,7 @@ describe('start-up errors explain what to do', () => {
   })
 
   test('a node directory belongs to another cluster', async () => {
-    const [one, other] = [join(folder, 'one'), join(folder, 'other')]
+    const [one, other] = [join(directory, 'one'), join(directory, 'other')]
     for (const data of [one, other]) {
       const it = dev(data, await freeDevPort())
       await it.says(/Ready in/)
@@ -182,10 +182,10 @@ describe('start-up errors explain what to do', () => {
   })
 
   test('the data path is a file, or was not created by dev', async () => {
-    const file = join(folder, 'file')
+    const file = join(directory, 'file')
     writeFileSync(file, 'x')
     await refused(['dev', '--data', file], 70, /Cannot create or use the directory/)
-    const theirs = join(folder, 'theirs')
+    const theirs = join(directory, 'theirs')
     mkdirSync(theirs)
     writeFileSync(join(theirs, 'precious'), 'x')
     await refused(['dev', '--data', theirs, '--fresh'], 70, /was not created by 'odradek dev'.*--fresh will not empty it/)
@@ -195,14 +195,14 @@ describe('start-up errors explain what to do', () => {
   })
 
   test('an argument or a property is invalid', async () => {
-    const data = join(folder, 'wrong')
+    const data = join(directory, 'wrong')
     await refused(['dev', '--nodes', '10'], 64, /an integer from 1 to 9/)
     await refused(['dev', '--sett', 'a=b'], 64, /unknown option/)
     await refused(['dev', '--data', data, '--set', 'node.id=4'], 64, /'odradek dev' manages this property/)
     await refused(['dev', '--data', data, '--set', 'min.insync.replica=2'], 64, /min\.insync\.replicas/)
     await refused(['dev', '--data', data, '--set', 'log.segment.bytes=many'], 64, /log\.segment\.bytes/)
-    await refused(['server', join(folder, 'nowhere.properties')], 64, /nowhere\.properties/)
-    const wrong = join(folder, 'wrong.properties')
+    await refused(['server', join(directory, 'nowhere.properties')], 64, /nowhere\.properties/)
+    const wrong = join(directory, 'wrong.properties')
     writeFileSync(wrong, 'process.roles=broker,controller\nnode.id=1\nlog.dir.s=/nowhere\n')
     await refused(['server', wrong], 64, /wrong\.properties:3/)
   })

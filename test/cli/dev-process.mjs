@@ -28,8 +28,8 @@ export async function freeDevPort() {
   }
 }
 
-/** Lists the processes whose command line contains the path (Linux only). @param {string} folder */
-export function processesOf(folder) {
+/** Lists the processes whose command line contains the path (Linux only). @param {string} directory */
+export function processesOf(directory) {
   return readdirSync('/proc')
     .filter((it) => /^\d+$/.test(it))
     .map((pid) => {
@@ -39,7 +39,7 @@ export function processesOf(folder) {
         return { pid: 0, command: '' }
       }
     })
-    .filter(({ pid, command }) => pid !== process.pid && command.includes(folder))
+    .filter(({ pid, command }) => pid !== process.pid && command.includes(directory))
 }
 
 /** @type {Set<DevProcess>} */

@@ -9,9 +9,9 @@ import { DevProcess, freeDevPort, processesOf } from './dev-process.mjs'
 const skip = onPath('script') === undefined && 'needs script(1) to create a terminal (Debian: bsdutils)'
 
 test('keys kill, pause, stop and restart nodes, show the status and quit', { skip }, async () => {
-  const folder = temporaryFolder('keys')
+  const directory = temporaryFolder('keys')
   const port = await freeDevPort()
-  const dev = DevProcess.odradek(['dev', '--data', folder, '--port', String(port)], { terminal: true })
+  const dev = DevProcess.odradek(['dev', '--data', directory, '--port', String(port)], { terminal: true })
   await dev.says(/Ready in \d+\.\d+ s: 3 nodes at 127\.0\.0\.1:\d+,/)
   await dev.says(/keys: k 1 kill/)
 
@@ -54,19 +54,19 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   await dev.says(/stopping all nodes/)
   await dev.says(/all nodes are down/)
   assert.equal((await dev.ended).code, 0)
-  assert.deepEqual(processesOf(folder), [])
-  removeFolder(folder)
+  assert.deepEqual(processesOf(directory), [])
+  removeFolder(directory)
 })
 
 test('Ctrl-C quits, and a paused node does not delay the shutdown', { skip }, async () => {
-  const folder = temporaryFolder('paused')
-  const dev = DevProcess.odradek(['dev', '--data', folder, '--port', String(await freeDevPort())], { terminal: true })
+  const directory = temporaryFolder('paused')
+  const dev = DevProcess.odradek(['dev', '--data', directory, '--port', String(await freeDevPort())], { terminal: true })
   await dev.says(/keys: k 1 kill/)
   dev.press('p3')
   await dev.says(/node 3 is paused/)
   dev.press('\u0003')
   await dev.says(/all nodes are down/, 20_000)
   assert.equal((await dev.ended).code, 0)
-  assert.deepEqual(processesOf(folder), [])
-  removeFolder(folder)
+  assert.deepEqual(processesOf(directory), [])
+  removeFolder(directory)
 })

@@ -19,13 +19,13 @@ const launcherNoticedMs = 700
  * @param {import('node:test').TestContext} t @param {'server' | 'dev'} command
  */
 async function project(t, command) {
-  const folder = temporaryFolder('signals')
+  const directory = temporaryFolder('signals')
   const port = await freeDevPort()
-  const bin = join(folder, 'node_modules', '.bin')
+  const bin = join(directory, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
-  writeFileSync(join(folder, 'package.json'), '{}')
+  writeFileSync(join(directory, 'package.json'), '{}')
   writeFileSync(join(bin, 'odradek'), `#!/bin/sh\nexec "${process.execPath}" "${main}" "$@"\n`, { mode: 0o755 })
-  const data = join(folder, 'data')
+  const data = join(directory, 'data')
   const properties = `${data}.properties`
   if (command === 'server') {
     const lines = [
@@ -44,18 +44,18 @@ async function project(t, command) {
   })
   const read = (/** @type {string} */ path) => (existsSync(path) ? readFileSync(path, 'utf8') : '')
   return {
-    folder,
+    directory,
     data,
     line: command === 'server' ? `odradek server ${properties}` : `odradek dev --nodes 1 --port ${port} --data ${data}`,
     ready: command === 'server' ? /node-started/ : /Ready in/,
     /** @param {string} line */
     run: (line, terminal = false) =>
-      new DevProcess(['sh', '-c', `cd ${folder} && ${line}`], {
+      new DevProcess(['sh', '-c', `cd ${directory} && ${line}`], {
         terminal,
         env: { PATH: `${bin}:${process.env.PATH}`, npm_config_update_notifier: 'false', npm_config_offline: 'true' },
       }),
     /** @param {string} name */
-    file: (name) => read(join(folder, name)),
+    file: (name) => read(join(directory, name)),
     nodeLog: () => read(join(data, 'node-1', 'server.log')),
     pid: () => processesOf(data).find((it) => it.command.includes(`${main} ${command}`))?.pid ?? assert.fail(`no odradek ${command}`),
     gone: () => until('no process is left', () => processesOf(data).length === 0),
@@ -126,7 +126,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
 test('a server that an npm script puts in the background outlives npm', { skip }, async (t) => {
   const it = await project(t, 'server')
   const up = `${it.line} > out 2>&1 & until grep -qs node-started out; do sleep 0.1; done`
-  writeFileSync(join(it.folder, 'package.json'), JSON.stringify({ scripts: { up } }))
+  writeFileSync(join(it.directory, 'package.json'), JSON.stringify({ scripts: { up } }))
   assert.equal((await it.run('exec npm run up').ended).code, 0)
   await sleep(launcherNoticedMs)
   await it.createTopic('detached')

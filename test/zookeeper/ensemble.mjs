@@ -30,7 +30,7 @@ export async function startEnsemble({ size = 3, tickMs = 500, ...rest } = {}) {
     quorumPort: found[at * 3 + 1],
     electionPort: found[at * 3 + 2],
   }))
-  const ensemble = new ZooKeeperEnsemble({ folder, members, tickMs, ...rest })
+  const ensemble = new ZooKeeperEnsemble({ directory: folder, members, tickMs, ...rest })
   const remove = async () => {
     await ensemble.stop()
     removeFolder(folder)

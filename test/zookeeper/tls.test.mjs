@@ -12,7 +12,7 @@ import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
 import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensemble.mjs'
 
 const { TlsDialer } = await import(pathToFileURL(join(dist, 'node', 'system', 'tls-dialer.js')).href)
-const { findZooKeeperHere } = await import(pathToFileURL(join(dist, 'cli', 'ensemble', 'install.js')).href)
+const { findLocalZooKeeper } = await import(pathToFileURL(join(dist, 'cli', 'ensemble', 'install.js')).href)
 const sessionTimeoutMs = 3000
 const password = 'not a secret'
 
@@ -37,7 +37,7 @@ function createCertificates(directory, authority, names) {
 
 /** ZooKeeper's TLS needs Netty, but the manifest of Debian's package lists only some of Netty's jars. */
 function installWithNetty() {
-  const found = findZooKeeperHere()
+  const found = findLocalZooKeeper()
   const missing = ['codec', 'resolver', 'transport-native-unix-common'].map((name) => join(dirname(found.classPath), `netty-${name}.jar`))
   return { classPath: [found.classPath, ...missing.filter((path) => existsSync(path))].join(delimiter) }
 }

@@ -2,13 +2,13 @@ import { exitCodes } from '../../node/exit-codes.ts'
 import { listenForStop } from '../../node/stop-requests.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
-import { agreementOf, agreementPorts, connectOf } from './agreement.ts'
-import { keyHelp, type KeyCommand, takeKeys } from './keys.ts'
+import { quorumOf, ensemblePorts, zookeeperConnect } from './metadata-quorum.ts'
+import { keyHelp, type KeyCommand, readKeys } from './keys.ts'
 import { formatOf, layOut, type Layout, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 import { hasSignals, NodeProcess } from './node-process.ts'
 import { checkPortsAreFree } from './ports-free.ts'
-import { Story } from './story.ts'
+import { EventPrinter } from './event-printer.ts'
 
 /** Nodes that take longer than this to stop are killed, so that no process is left behind. */
 const stopTimeoutMs = 30_000
@@ -16,7 +16,7 @@ const stopTimeoutMs = 30_000
 /** Runs the cluster until the quit key or a signal stops it. `program` is the CLI entry file that the nodes run. */
 export async function runDev(options: LayoutOptions, program: string): Promise<void> {
   const started = performance.now()
-  const story = new Story((text) => writeOut(text), process.stdout.isTTY)
+  const printer = new EventPrinter((text) => writeOut(text), process.stdout.isTTY)
   // A closed pipe or terminal must not end the cluster.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
   const stopped = new AbortController()
@@ -24,17 +24,17 @@ export async function runDev(options: LayoutOptions, program: string): Promise<v
   const requests = listenForStop(new SystemClock(), 'dev', {
     onStop: () => stopped.abort(),
     onForce: () => (cluster === null ? process.exit(exitCodes.failed) : cluster.killAll()),
-    onHangupIgnored: () => story.note('ignoring SIGHUP: not attached to a terminal'),
+    onHangupIgnored: () => printer.note('ignoring SIGHUP: not attached to a terminal'),
   })
   let prepared: Prepared
   try {
-    prepared = await prepare(options, story, stopped.signal)
+    prepared = await prepare(options, printer, stopped.signal)
   } catch (error) {
     if (!(error instanceof LayoutProblem)) throw error
     process.stderr.write(`${error.message}\n`)
     process.exit(error.exitCode)
   }
-  cluster = new DevCluster(prepared, story, started, program)
+  cluster = new DevCluster(prepared, printer, started, program)
   cluster.start(stopped.signal, () => requests.onUserRequest('quit key'))
   await cluster.ended
   process.exit(cluster.exitCode)
@@ -47,14 +47,14 @@ interface Prepared {
   readonly ensemble: ZooKeeperEnsemble | null
 }
 
-async function prepare(options: LayoutOptions, story: Story, stopped: AbortSignal): Promise<Prepared> {
-  if (agreementOf(options).through === 'kraft') return { layout: await layOutAndFormat(options, () => {}), ensemble: null }
+async function prepare(options: LayoutOptions, printer: EventPrinter, stopped: AbortSignal): Promise<Prepared> {
+  if (quorumOf(options).kind === 'kraft') return { layout: await layOutAndFormat(options, () => {}), ensemble: null }
   const { layOutOverZooKeeper } = await import('./ensemble.ts')
   return layOutOverZooKeeper(options, {
     stopped,
     layOut: (check) => layOutAndFormat(options, check),
-    onStarting: (what) => story.note(what),
-    onEnd: (server, logFile) => story.note(`ZooKeeper server ${server} exited unexpectedly; see ${logFile}`, 'red'),
+    onStarting: (what) => printer.note(what),
+    onEnd: (server, logFile) => printer.note(`ZooKeeper server ${server} exited unexpectedly; see ${logFile}`, 'red'),
   })
 }
 
@@ -64,7 +64,7 @@ async function layOutAndFormat(options: LayoutOptions, check: (layout: Layout) =
     check(layout)
     const { formatted } = formatOf(layout)
     if (options.set.length > 0 || !formatted) await prepareNodes(layout)
-    await checkPortsAreFree(layout.places, agreementPorts(layout.agreement))
+    await checkPortsAreFree(layout.nodes, ensemblePorts(layout.quorum))
     return layout
   } catch (error) {
     layout.release()
@@ -89,7 +89,7 @@ class DevCluster {
   exitCode: number = exitCodes.ok
   private readonly layout: Layout
   private readonly ensemble: ZooKeeperEnsemble | null
-  private readonly story: Story
+  private readonly printer: EventPrinter
   private readonly started: number
   private readonly nodes: readonly NodeProcess[]
   private readonly ready = new Set<number>()
@@ -99,20 +99,20 @@ class DevCluster {
   private releaseKeys: () => void = () => {}
   private end: () => void = () => {}
 
-  constructor({ layout, ensemble }: Prepared, story: Story, started: number, program: string) {
+  constructor({ layout, ensemble }: Prepared, printer: EventPrinter, started: number, program: string) {
     this.layout = layout
     this.ensemble = ensemble
-    this.story = story
+    this.printer = printer
     this.started = started
     this.ended = new Promise((resolve) => {
       this.end = resolve
     })
-    this.nodes = layout.places.map(
+    this.nodes = layout.nodes.map(
       (place) =>
         new NodeProcess(place, program, {
           onEvent: (node, event) => {
             // During shutdown the nodes report losing each other, which is expected.
-            if (!this.ending || event.level === 'error') this.story.event(node.place.id, event)
+            if (!this.ending || event.level === 'error') this.printer.event(node.place.id, event)
             if (event.event === 'broker-ready') this.onReady(node.place.id)
           },
           onExit: (node, { how, wanted }) => this.onExit(node, wanted, how),
@@ -124,7 +124,8 @@ class DevCluster {
     if (stopped.aborted) return void this.quit()
     stopped.addEventListener('abort', () => void this.quit())
     for (const node of this.nodes) node.start()
-    if (process.stdin.isTTY) this.releaseKeys = takeKeys(process.stdin, this.nodes.length, (command) => void this.obey(command, onQuitKey))
+    if (process.stdin.isTTY)
+      this.releaseKeys = readKeys(process.stdin, this.nodes.length, (command) => void this.runCommand(command, onQuitKey))
   }
 
   killAll(): void {
@@ -139,43 +140,43 @@ class DevCluster {
   }
 
   private announce(): void {
-    const { story, layout } = this
+    const { printer, layout } = this
     const seconds = ((performance.now() - this.started) / 1000).toFixed(2)
-    const first = `127.0.0.1:${layout.places[0]?.port}`
-    story.line('')
-    story.line(story.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
-    story.line(`Data in ${layout.folder}${layout.forget ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
-    const connect = connectOf(layout.agreement)
-    if (connect !== null) story.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
-    story.line('')
-    story.line(`  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`)
-    story.line(`  consume   kcat -b ${first} -t greetings -C -o beginning`)
-    story.line(`  Java      props.put("bootstrap.servers", "${layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`)
-    if (process.stdin.isTTY) story.line(`\n${keyHelp}`)
-    else story.line('\nSend SIGINT or SIGTERM to shut down all nodes.')
-    story.line('')
+    const first = `127.0.0.1:${layout.nodes[0]?.port}`
+    printer.line('')
+    printer.line(printer.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
+    printer.line(`Data in ${layout.directory}${layout.isTemporary ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
+    const connect = zookeeperConnect(layout.quorum)
+    if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
+    printer.line('')
+    printer.line(`  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`)
+    printer.line(`  consume   kcat -b ${first} -t greetings -C -o beginning`)
+    printer.line(`  Java      props.put("bootstrap.servers", "${layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`)
+    if (process.stdin.isTTY) printer.line(`\n${keyHelp}`)
+    else printer.line('\nSend SIGINT or SIGTERM to shut down all nodes.')
+    printer.line('')
   }
 
   private onExit(node: NodeProcess, wanted: boolean, how: string): void {
     this.ready.delete(node.place.id)
     if (this.ending) return
     if (this.restarting.has(node)) return
-    if (wanted) this.story.note(`node ${node.place.id} is down. Restart it with r ${node.place.id}.`, 'yellow')
-    else this.story.note(`node ${node.place.id} exited unexpectedly (${how}); see ${node.place.logFile}`, 'red')
+    if (wanted) this.printer.note(`node ${node.place.id} is down. Restart it with r ${node.place.id}.`, 'yellow')
+    else this.printer.note(`node ${node.place.id} exited unexpectedly (${how}); see ${node.place.logFile}`, 'red')
     if (!this.announced) {
       this.exitCode = exitCodes.failed
-      this.story.line('The cluster failed to start.')
+      this.printer.line('The cluster failed to start.')
       void this.quit()
     }
   }
 
-  private async obey(command: KeyCommand, onQuitKey: () => void): Promise<void> {
+  private async runCommand(command: KeyCommand, onQuitKey: () => void): Promise<void> {
     const node = this.nodes[command.node - 1]
     switch (command.action) {
       case 'help':
-        return this.story.line(keyHelp)
+        return this.printer.line(keyHelp)
       case 'status':
-        return this.story.line((await this.status()).join('\n'))
+        return this.printer.line((await this.status()).join('\n'))
       case 'quit':
         return onQuitKey()
       default:
@@ -185,21 +186,21 @@ class DevCluster {
 
   private async act(action: 'kill' | 'pause' | 'stop' | 'restart', node: NodeProcess): Promise<void> {
     const { id } = node.place
-    if (action !== 'restart' && node.state === 'down') return this.story.note(`node ${id} is already down`)
+    if (action !== 'restart' && node.state === 'down') return this.printer.note(`node ${id} is already down`)
     switch (action) {
       case 'kill':
-        this.story.note(`kill -9 node ${id}`)
+        this.printer.note(`kill -9 node ${id}`)
         return node.kill()
       case 'pause':
-        if (!hasSignals()) return this.story.note('pausing a node is not supported on Windows')
+        if (!hasSignals()) return this.printer.note('pausing a node is not supported on Windows')
         if (node.state === 'paused') {
-          this.story.note(`node ${id} is resumed (SIGCONT)`)
+          this.printer.note(`node ${id} is resumed (SIGCONT)`)
           return node.resume()
         }
-        this.story.note(`node ${id} is paused (SIGSTOP)`)
+        this.printer.note(`node ${id} is paused (SIGSTOP)`)
         return node.pause()
       case 'stop':
-        this.story.note(`node ${id} is shutting down (SIGTERM)`)
+        this.printer.note(`node ${id} is shutting down (SIGTERM)`)
         return node.stop()
       case 'restart':
         return this.restart(node)
@@ -212,7 +213,7 @@ class DevCluster {
     await node.stop()
     this.restarting.delete(node)
     if (this.ending) return
-    this.story.note(`node ${node.place.id} is starting`)
+    this.printer.note(`node ${node.place.id} is starting`)
     node.start()
   }
 
@@ -225,13 +226,13 @@ class DevCluster {
     if (this.ending) return
     this.ending = true
     this.releaseKeys()
-    this.story.note('stopping all nodes')
+    this.printer.note('stopping all nodes')
     const deadline = setTimeout(() => this.killAll(), stopTimeoutMs)
     await Promise.all(this.nodes.map((node) => node.stop()))
     clearTimeout(deadline)
     await this.ensemble?.stop()
     this.layout.release()
-    this.story.note('all nodes are down')
+    this.printer.note('all nodes are down')
     this.end()
   }
 }

@@ -5,23 +5,23 @@ import type { Millis } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
-import { findZooKeeperHere, type ZooKeeperInstall } from '../ensemble/install.ts'
+import { findLocalZooKeeper, type ZooKeeperInstall } from '../ensemble/install.ts'
 import { paths } from '../../znodes/paths.ts'
 import { clusterIdIn } from '../../znodes/registration.ts'
 import { ZooKeeperClient } from '../../zookeeper/client.ts'
 import { parseConnectString } from '../../zookeeper/connect-string.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
-import { type Agreement, agreementOf, ensembleFolder } from './agreement.ts'
+import { type MetadataQuorum, quorumOf, ensembleDirectory } from './metadata-quorum.ts'
 import { formatOf, type Layout, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
-const quiet: Log = { write: () => {} }
+const silentLog: Log = { write: () => {} }
 /** A running ensemble responds well within this time. */
-const answerWithinMs: Millis = 10_000
+const responseTimeoutMs: Millis = 10_000
 const sessionTimeoutMs: Millis = 10_000
 
 /** The cluster that an existing ensemble holds, which may be a different one. The check only reads. */
-interface HeldCluster {
+interface EnsembleCluster {
   /** `zookeeper.connect` */
   readonly connect: string
   /** Null if the ensemble holds no cluster yet. */
@@ -43,11 +43,11 @@ export async function layOutOverZooKeeper(
   options: LayoutOptions,
   steps: EnsembleSteps,
 ): Promise<{ readonly layout: Layout; readonly ensemble: ZooKeeperEnsemble | null }> {
-  const agreement = agreementOf(options)
-  const install = installOf(agreement)
-  const held = await askEnsemble(agreement)
-  checkForgetting(held, options)
-  const layout = await steps.layOut((it) => checkBelongs(held, it))
+  const quorum = quorumOf(options)
+  const install = installOf(quorum)
+  const existing = await inspectEnsemble(quorum)
+  checkDiscardable(existing, options)
+  const layout = await steps.layOut((it) => checkSameCluster(existing, it))
   if (install === null) return { layout, ensemble: null }
   try {
     return { layout, ensemble: await startEnsemble(layout, install, steps) }
@@ -58,15 +58,15 @@ export async function layOutOverZooKeeper(
 }
 
 /** Null without --zookeeper. Rejects with LayoutProblem if no server responds, or if the ensemble holds an Apache Kafka cluster. */
-async function askEnsemble(agreement: Agreement): Promise<HeldCluster | null> {
-  if (agreement.through !== 'ensemble') return null
-  const { connect } = agreement
+async function inspectEnsemble(quorum: MetadataQuorum): Promise<EnsembleCluster | null> {
+  if (quorum.kind !== 'ensemble') return null
+  const { connect } = quorum
   const { chroot } = parseConnectString(connect)
   // Connect without the chroot: a client would create it, and only the nodes should.
-  const zk = new ZooKeeperClient(systemPorts(quiet), { connect: connect.split('/')[0] ?? '', sessionTimeoutMs })
+  const zk = new ZooKeeperClient(systemPorts(silentLog), { connect: connect.split('/')[0] ?? '', sessionTimeoutMs })
   zk.start({ onSession: () => {}, onWatch: () => {} })
   try {
-    return { connect, clusterId: await answered(clusterIn(zk, chroot, connect), connect) }
+    return { connect, clusterId: await withTimeout(clusterIn(zk, chroot, connect), connect) }
   } finally {
     await zk.close()
   }
@@ -90,11 +90,11 @@ async function textAt(zk: ZooKeeper, path: string): Promise<string | null> {
   }
 }
 
-async function answered<T>(answer: Promise<T>, connect: string): Promise<T> {
+async function withTimeout<T>(response: Promise<T>, connect: string): Promise<T> {
   const over = new AbortController()
-  const late = sleep(answerWithinMs, null, { signal: over.signal }).catch(() => null)
+  const late = sleep(responseTimeoutMs, null, { signal: over.signal }).catch(() => null)
   try {
-    const first = await Promise.race([answer.then((value) => ({ value })), late])
+    const first = await Promise.race([response.then((value) => ({ value })), late])
     if (first !== null) return first.value
   } catch (error) {
     if (!(error instanceof ZooKeeperError)) throw error
@@ -102,48 +102,48 @@ async function answered<T>(answer: Promise<T>, connect: string): Promise<T> {
   } finally {
     over.abort()
   }
-  answer.catch(() => {})
+  response.catch(() => {})
   throw new LayoutProblem(
-    `No ZooKeeper server at ${connect} responded within ${answerWithinMs / 1000} s. Check --zookeeper, start the servers, or use --with-zookeeper.`,
+    `No ZooKeeper server at ${connect} responded within ${responseTimeoutMs / 1000} s. Check --zookeeper, start the servers, or use --with-zookeeper.`,
   )
 }
 
 /** --fresh and --memory discard the data directory, but would leave the cluster's znodes behind. @throws LayoutProblem */
-function checkForgetting(held: HeldCluster | null, options: { readonly fresh: boolean; readonly memory: boolean }): void {
-  const id = held?.clusterId ?? null
-  if (held === null || id === null || !(options.fresh || options.memory)) return
-  const { chroot } = parseConnectString(held.connect)
+function checkDiscardable(existing: EnsembleCluster | null, options: { readonly fresh: boolean; readonly memory: boolean }): void {
+  const id = existing?.clusterId ?? null
+  if (existing === null || id === null || !(options.fresh || options.memory)) return
+  const { chroot } = parseConnectString(existing.connect)
   throw new LayoutProblem(
-    `The ensemble at ${held.connect} holds cluster ${id}, which ${options.fresh ? '--fresh' : '--memory'} does not remove. Remove it with zkCli (${chroot === '' ? 'deleteall of /odradek, /brokers, /config and so on' : `deleteall ${chroot}`}), or use another chroot.`,
+    `The ensemble at ${existing.connect} holds cluster ${id}, which ${options.fresh ? '--fresh' : '--memory'} does not remove. Remove it with zkCli (${chroot === '' ? 'deleteall of /odradek, /brokers, /config and so on' : `deleteall ${chroot}`}), or use another chroot.`,
   )
 }
 
 /** The data directory and the ensemble must belong to the same cluster. @throws LayoutProblem */
-function checkBelongs(held: HeldCluster | null, layout: Layout): void {
-  if (held === null || held.clusterId === null) return
+function checkSameCluster(existing: EnsembleCluster | null, layout: Layout): void {
+  if (existing === null || existing.clusterId === null) return
   const { clusterId } = formatOf(layout)
-  if (clusterId === held.clusterId) return
+  if (clusterId === existing.clusterId) return
   throw new LayoutProblem(
-    `The ensemble at ${held.connect} holds cluster ${held.clusterId}, but ${layout.folder} holds ${clusterId === null ? 'none yet' : `cluster ${clusterId}`}. Point --data at that cluster's directory, or use another chroot: host:port/chroot.`,
+    `The ensemble at ${existing.connect} holds cluster ${existing.clusterId}, but ${layout.directory} holds ${clusterId === null ? 'none yet' : `cluster ${clusterId}`}. Point --data at that cluster's directory, or use another chroot: host:port/chroot.`,
   )
 }
 
 /** Finds the ZooKeeper installation before anything is written. @throws LayoutProblem */
-function installOf(agreement: Agreement): ZooKeeperInstall | null {
-  if (agreement.through !== 'own-ensemble') return null
-  const found = findZooKeeperHere(agreement.home)
+function installOf(quorum: MetadataQuorum): ZooKeeperInstall | null {
+  if (quorum.kind !== 'own-ensemble') return null
+  const found = findLocalZooKeeper(quorum.home)
   if ('problem' in found) throw new LayoutProblem(found.problem, exitCodes.usage)
   return found
 }
 
 async function startEnsemble(layout: Layout, install: ZooKeeperInstall, steps: EnsembleSteps): Promise<ZooKeeperEnsemble> {
-  const members = layout.agreement.through === 'own-ensemble' ? layout.agreement.members : []
-  const folder = join(layout.folder, ensembleFolder)
+  const members = layout.quorum.kind === 'own-ensemble' ? layout.quorum.members : []
+  const directory = join(layout.directory, ensembleDirectory)
   const ensemble = new ZooKeeperEnsemble({
-    folder,
+    directory,
     members,
     install,
-    onEnd: (at) => steps.onEnd(at + 1, join(folder, `server-${at + 1}`, 'out.log')),
+    onEnd: (at) => steps.onEnd(at + 1, join(directory, `server-${at + 1}`, 'out.log')),
   })
   steps.onStarting(members.length === 1 ? 'starting 1 ZooKeeper server' : `starting ${members.length} ZooKeeper servers`)
   const stop = (): void => void ensemble.stop()

@@ -6,8 +6,8 @@ export interface KeyCommand {
   readonly node: number
 }
 
-const needsNode: Readonly<Record<string, KeyCommand['action']>> = { k: 'kill', p: 'pause', t: 'stop', r: 'restart' }
-const alone: Readonly<Record<string, KeyCommand['action']>> = { s: 'status', h: 'help', '?': 'help', q: 'quit' }
+const nodeCommands: Readonly<Record<string, KeyCommand['action']>> = { k: 'kill', p: 'pause', t: 'stop', r: 'restart' }
+const clusterCommands: Readonly<Record<string, KeyCommand['action']>> = { s: 'status', h: 'help', '?': 'help', q: 'quit' }
 const controlC = '\u0003'
 const controlD = '\u0004'
 
@@ -31,14 +31,14 @@ export class KeyReader {
       this.pending = null
       return command
     }
-    this.pending = needsNode[key] ?? null
-    const action = alone[key]
+    this.pending = nodeCommands[key] ?? null
+    const action = clusterCommands[key]
     return action === undefined ? null : { action, node: 0 }
   }
 }
 
 /** Reads single keys from a terminal until the returned function is called. */
-export function takeKeys(input: ReadStream, nodes: number, onCommand: (command: KeyCommand) => void): () => void {
+export function readKeys(input: ReadStream, nodes: number, onCommand: (command: KeyCommand) => void): () => void {
   const reader = new KeyReader(nodes)
   const onData = (bytes: Buffer): void => {
     for (const key of bytes.toString('utf8')) {

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { agreementPorts } from './agreement.ts'
+import { ensemblePorts } from './metadata-quorum.ts'
 import { layOut, type LayoutOptions } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 import { checkProperties, prepareStorage } from './prepare-storage.ts'
 
-function folder(t: TestContext): string {
+function directory(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), 'odradek-layout-'))
   t.after(() => rmSync(path, { recursive: true, force: true }))
   return path
@@ -29,13 +29,13 @@ function properties(file: string): ReadonlyMap<string, string> {
 }
 
 test('three nodes get consecutive ports, replication factor 3 and min.insync.replicas=2', (t) => {
-  const layout = layOut(options(folder(t)))
+  const layout = layOut(options(directory(t)))
   assert.equal(layout.bootstrap, '127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094')
   assert.deepEqual(
-    layout.places.map((it) => it.id),
+    layout.nodes.map((it) => it.id),
     [1, 2, 3],
   )
-  const third = properties(layout.places[2]?.propertiesFile ?? '')
+  const third = properties(layout.nodes[2]?.propertiesFile ?? '')
   assert.equal(third.get('node.id'), '3')
   assert.equal(third.get('default.replication.factor'), '3')
   assert.equal(third.get('offsets.topic.replication.factor'), '3')
@@ -45,8 +45,8 @@ test('three nodes get consecutive ports, replication factor 3 and min.insync.rep
 })
 
 test('a single node gets replication factor 1, and --set overrides the generated properties', (t) => {
-  const layout = layOut(options(folder(t), { nodes: 1, set: ['min.insync.replicas=1', 'num.partitions=7', 'min.insync.replicas=1'] }))
-  const only = properties(layout.places[0]?.propertiesFile ?? '')
+  const layout = layOut(options(directory(t), { nodes: 1, set: ['min.insync.replicas=1', 'num.partitions=7', 'min.insync.replicas=1'] }))
+  const only = properties(layout.nodes[0]?.propertiesFile ?? '')
   assert.equal(only.get('default.replication.factor'), '1')
   assert.equal(only.get('offsets.topic.replication.factor'), '1')
   assert.equal(only.get('num.partitions'), '7')
@@ -54,12 +54,12 @@ test('a single node gets replication factor 1, and --set overrides the generated
 })
 
 test('--set rejects the properties that dev manages', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   assert.throws(() => layOut(options(data, { set: ['log.dirs=/elsewhere'] })), { name: 'LayoutProblem', exitCode: exitCodes.usage })
 })
 
 test('the data directory is locked until it is released', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   const first = layOut(options(data))
   assert.throws(() => layOut(options(data)), /Another 'odradek dev' is running/)
   first.release()
@@ -67,7 +67,7 @@ test('the data directory is locked until it is released', (t) => {
 })
 
 test('a three-node cluster cannot be restarted with five nodes, except with --fresh', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   layOut(options(data)).release()
   writeFileSync(join(data, 'node-3', 'kept'), '')
   assert.throws(() => layOut(options(data, { nodes: 5 })), /holds a cluster of 3 nodes\. Start it with --nodes 3/)
@@ -76,20 +76,20 @@ test('a three-node cluster cannot be restarted with five nodes, except with --fr
 })
 
 test('--fresh accepts an empty or missing directory', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   layOut(options(data, { fresh: true })).release()
-  layOut(options(join(data, 'new', 'folder'), { fresh: true })).release()
+  layOut(options(join(data, 'new', 'directory'), { fresh: true })).release()
 })
 
 test('--fresh never empties a directory that dev did not create', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   writeFileSync(join(data, 'precious'), '')
   assert.throws(() => layOut(options(data, { fresh: true })), /was not created by 'odradek dev'/)
   assert.ok(existsSync(join(data, 'precious')))
 })
 
 test('an unreadable cluster.json is reported', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   for (const text of ['{"nodes"', '[]', 'null']) {
     writeFileSync(join(data, 'cluster.json'), text)
     assert.throws(() => layOut(options(data)), /cluster\.json is invalid/)
@@ -97,7 +97,7 @@ test('an unreadable cluster.json is reported', (t) => {
 })
 
 test('a path with a comma and the log directory of a single node are rejected', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   assert.throws(() => layOut(options(join(data, 'a,b'))), /contains a comma/)
   writeFileSync(join(data, 'meta.properties'), '')
   assert.throws(() => layOut(options(data)), /the log directory of one node/)
@@ -105,13 +105,13 @@ test('a path with a comma and the log directory of a single node are rejected', 
 
 test('the directory of --memory is deleted on release', () => {
   const layout = layOut(options('unused', { memory: true, nodes: 1 }))
-  assert.ok(existsSync(layout.folder))
+  assert.ok(existsSync(layout.directory))
   layout.release()
-  assert.ok(!existsSync(layout.folder))
+  assert.ok(!existsSync(layout.directory))
 })
 
 test('all nodes get one cluster id, a new node adopts it, and conflicting ids are rejected', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   const layout = layOut(options(data))
   t.after(() => layout.release())
   const idOf = (id: number): string | undefined => properties(join(data, `node-${id}`, 'log', 'meta.properties')).get('cluster.id')
@@ -128,7 +128,7 @@ test('all nodes get one cluster id, a new node adopts it, and conflicting ids ar
 })
 
 test('an invalid property is reported before any node starts', (t) => {
-  const layout = layOut(options(folder(t), { set: ['log.segment.bytes=many'] }))
+  const layout = layOut(options(directory(t), { set: ['log.segment.bytes=many'] }))
   t.after(() => layout.release())
   assert.throws(
     () => checkProperties(layout),
@@ -137,25 +137,25 @@ test('an invalid property is reported before any node starts', (t) => {
 })
 
 test('ZooKeeper mode configures no voters, and a started ensemble gets its own ports', (t) => {
-  const joined = layOut(options(folder(t), { zookeeper: 'a:2181,b:2181/kafka' }))
+  const joined = layOut(options(directory(t), { zookeeper: 'a:2181,b:2181/kafka' }))
   t.after(() => joined.release())
-  const first = properties(joined.places[0]?.propertiesFile ?? '')
+  const first = properties(joined.nodes[0]?.propertiesFile ?? '')
   assert.equal(first.get('zookeeper.connect'), 'a:2181,b:2181/kafka')
   assert.deepEqual([first.get('process.roles'), first.get('controller.quorum.voters')], [undefined, undefined])
   assert.doesNotThrow(() => checkProperties(joined))
-  assert.deepEqual(agreementPorts(joined.agreement), [])
-  const started = layOut(options(folder(t), { withZookeeper: 3 }))
+  assert.deepEqual(ensemblePorts(joined.quorum), [])
+  const started = layOut(options(directory(t), { withZookeeper: 3 }))
   t.after(() => started.release())
   assert.equal(
-    properties(started.places[2]?.propertiesFile ?? '').get('zookeeper.connect'),
+    properties(started.nodes[2]?.propertiesFile ?? '').get('zookeeper.connect'),
     '127.0.0.1:10142,127.0.0.1:10143,127.0.0.1:10144',
   )
-  const ports = [...started.places.flatMap((it) => [it.port, it.controllerPort]), ...agreementPorts(started.agreement)]
+  const ports = [...started.nodes.flatMap((it) => [it.port, it.controllerPort]), ...ensemblePorts(started.quorum)]
   assert.equal(new Set(ports).size, 3 * 2 + 3 * 3)
 })
 
 test('the quorum type and the chroot are fixed by the data; the addresses of the ensemble may change', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   layOut(options(data)).release()
   assert.throws(() => layOut(options(data, { withZookeeper: 3 })), /uses a KRaft quorum, not --with-zookeeper\./)
   mkdirSync(join(data, 'zookeeper', 'server-1'), { recursive: true })
@@ -172,7 +172,7 @@ test('the quorum type and the chroot are fixed by the data; the addresses of the
 })
 
 test('conflicting or malformed ZooKeeper options are rejected before anything is written', (t) => {
-  const data = folder(t)
+  const data = directory(t)
   const refused = (more: Partial<LayoutOptions>, message: RegExp): void =>
     assert.throws(() => layOut(options(data, more)), { name: 'LayoutProblem', exitCode: exitCodes.usage, message })
   refused({ zookeeper: 'a:2181', withZookeeper: 3 }, /Use only one of them/)

@@ -5,40 +5,40 @@ import { DiskError } from '../../base/ports.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import {
-  type Agreement,
-  agreementName,
-  type AgreementOptions,
-  agreementOf,
-  agreementProperties,
-  ensembleFolder,
+  type MetadataQuorum,
+  describeQuorum,
+  type QuorumOptions,
+  quorumOf,
+  quorumProperties,
+  ensembleDirectory,
   kraftName,
-} from './agreement.ts'
+} from './metadata-quorum.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 /** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
 
-export interface NodePlace {
+export interface NodeLayout {
   readonly id: number
   readonly port: number
   readonly controllerPort: number
-  readonly folder: string
+  readonly directory: string
   readonly propertiesFile: string
   readonly logFile: string
 }
 
 export interface Layout {
-  readonly folder: string
+  readonly directory: string
   /** Whether the data directory is deleted after all nodes have stopped. */
-  readonly forget: boolean
-  readonly places: readonly NodePlace[]
+  readonly isTemporary: boolean
+  readonly nodes: readonly NodeLayout[]
   readonly bootstrap: string
-  readonly agreement: Agreement
+  readonly quorum: MetadataQuorum
   /** Unlocks the data directory, and deletes it if it is temporary. Call it after all nodes have stopped. */
   release(): void
 }
 
-export interface LayoutOptions extends AgreementOptions {
+export interface LayoutOptions extends QuorumOptions {
   readonly nodes: number
   readonly port: number
   readonly data: string
@@ -49,16 +49,23 @@ export interface LayoutOptions extends AgreementOptions {
 
 /** Assigns ports and directories, locks the data directory and writes each node's server.properties. Formats and starts nothing. */
 export function layOut(options: LayoutOptions): Layout {
-  refuseOwnProperties(options.set)
-  const agreement = agreementOf(options)
-  const folder = options.memory ? memoryFolder() : openFolder(options.data)
-  const lock = lockFolder(folder)
+  rejectManagedProperties(options.set)
+  const quorum = quorumOf(options)
+  const directory = options.memory ? temporaryDirectory() : openDirectory(options.data)
+  const lock = lockDirectory(directory)
   try {
-    if (options.fresh && !options.memory) removeEarlierData(folder)
-    claimShape(folder, options, agreementName(agreement))
-    const places = Array.from({ length: options.nodes }, (_, at) => placeOf(folder, options.port, at))
-    for (const place of places) writeFileSync(place.propertiesFile, properties(place, places, options, agreement))
-    return { folder, forget: options.memory, places, bootstrap: places.map((it) => `127.0.0.1:${it.port}`).join(','), agreement, release }
+    if (options.fresh && !options.memory) removeEarlierData(directory)
+    checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
+    const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options.port, at))
+    for (const place of nodes) writeFileSync(place.propertiesFile, properties(place, nodes, options, quorum))
+    return {
+      directory,
+      isTemporary: options.memory,
+      nodes,
+      bootstrap: nodes.map((it) => `127.0.0.1:${it.port}`).join(','),
+      quorum,
+      release,
+    }
   } catch (error) {
     release()
     throw error
@@ -66,50 +73,50 @@ export function layOut(options: LayoutOptions): Layout {
 
   function release(): void {
     lock.release()
-    if (options.memory) rmSync(folder, { recursive: true, force: true })
+    if (options.memory) rmSync(directory, { recursive: true, force: true })
   }
 }
 
-function placeOf(folder: string, firstPort: number, at: number): NodePlace {
-  const own = join(folder, `node-${at + 1}`)
+function nodeLayout(directory: string, firstPort: number, at: number): NodeLayout {
+  const own = join(directory, `node-${at + 1}`)
   mkdirSync(own, { recursive: true })
   return {
     id: at + 1,
     port: firstPort + at,
     controllerPort: firstPort + controllerPortDistance + at,
-    folder: own,
+    directory: own,
     propertiesFile: join(own, 'server.properties'),
     logFile: join(own, 'server.log'),
   }
 }
 
-function openFolder(data: string): string {
-  const folder = resolve(data)
-  if (folder.includes(','))
-    throw new LayoutProblem(`${folder} contains a comma, which log.dirs treats as a separator. Choose another directory with --data.`)
+function openDirectory(data: string): string {
+  const directory = resolve(data)
+  if (directory.includes(','))
+    throw new LayoutProblem(`${directory} contains a comma, which log.dirs treats as a separator. Choose another directory with --data.`)
   try {
-    mkdirSync(folder, { recursive: true })
+    mkdirSync(directory, { recursive: true })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    throw new LayoutProblem(`Cannot create or use the directory ${folder} (${code}). Choose another one with --data.`)
+    throw new LayoutProblem(`Cannot create or use the directory ${directory} (${code}). Choose another one with --data.`)
   }
-  if (existsSync(join(folder, 'meta.properties')))
+  if (existsSync(join(directory, 'meta.properties')))
     throw new LayoutProblem(
-      `${folder} is the log directory of one node, not a data directory of 'odradek dev'. Choose another directory with --data.`,
+      `${directory} is the log directory of one node, not a data directory of 'odradek dev'. Choose another directory with --data.`,
     )
-  return folder
+  return directory
 }
 
 /** Call it before writing anything: a second cluster must not even overwrite the server.properties files of a running one. */
-function lockFolder(folder: string): { release(): void } {
+function lockDirectory(directory: string): { release(): void } {
   try {
-    return lockFile(join(folder, lockName))
+    return lockFile(join(directory, lockName))
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     throw new LayoutProblem(
       error.code === 'EAGAIN'
-        ? `Another 'odradek dev' is running on ${folder}. Stop it (q in its terminal), or choose another directory with --data.`
-        : `Cannot write to ${folder} (${error.code}). Fix its permissions, or choose another directory with --data.`,
+        ? `Another 'odradek dev' is running on ${directory}. Stop it (q in its terminal), or choose another directory with --data.`
+        : `Cannot write to ${directory} (${error.code}). Fix its permissions, or choose another directory with --data.`,
     )
   }
 }
@@ -126,8 +133,8 @@ export interface Format {
 export function formatOf(layout: Layout): Format {
   let known: { readonly id: string; readonly where: string } | null = null
   let formatted = true
-  for (const place of layout.places) {
-    const where = join(place.folder, 'log')
+  for (const place of layout.nodes) {
+    const where = join(place.directory, 'log')
     const id = clusterIdIn(where)
     formatted &&= id !== null
     if (id !== null && known !== null && known.id !== id) {
@@ -146,41 +153,41 @@ function clusterIdIn(directory: string): string | null {
   return /^cluster\.id=(.+)$/m.exec(readFileSync(file, 'utf8'))?.[1]?.trim() ?? null
 }
 
-function memoryFolder(): string {
+function temporaryDirectory(): string {
   const shared = '/dev/shm'
   return mkdtempSync(join(existsSync(shared) ? shared : tmpdir(), 'odradek-'))
 }
 
-const shapeFile = 'cluster.json'
+const clusterFileName = 'cluster.json'
 const lockName = 'cluster.lock'
 
-interface Shape {
+interface ClusterFile {
   readonly nodes: number
   readonly port: number
-  /** The result of `describeQuorum`; absent for a KRaft quorum. */
+  /** The result of `describeQuorum`; absent for a KRaft quorum. The key is part of the file format. */
   readonly agreement?: string
 }
 
 /** Removes only the files of an earlier run. A directory that `dev` did not create is never emptied. */
-function removeEarlierData(folder: string): void {
-  const shape = readShape(folder)
-  if (shape === null && readdirSync(folder).every((name) => name === lockName)) return
-  if (shape === null) {
+function removeEarlierData(directory: string): void {
+  const content = readClusterFile(directory)
+  if (content === null && readdirSync(directory).every((name) => name === lockName)) return
+  if (content === null) {
     throw new LayoutProblem(
-      `${folder} was not created by 'odradek dev' (it has no ${shapeFile}), so --fresh will not empty it. Choose another directory with --data.`,
+      `${directory} was not created by 'odradek dev' (it has no ${clusterFileName}), so --fresh will not empty it. Choose another directory with --data.`,
     )
   }
-  for (let id = 1; id <= shape.nodes; id += 1) rmSync(join(folder, `node-${id}`), { recursive: true, force: true })
-  rmSync(join(folder, ensembleFolder), { recursive: true, force: true })
-  rmSync(join(folder, shapeFile), { force: true })
+  for (let id = 1; id <= content.nodes; id += 1) rmSync(join(directory, `node-${id}`), { recursive: true, force: true })
+  rmSync(join(directory, ensembleDirectory), { recursive: true, force: true })
+  rmSync(join(directory, clusterFileName), { force: true })
 }
 
-function readShape(folder: string): Shape | null {
-  const file = join(folder, shapeFile)
+function readClusterFile(directory: string): ClusterFile | null {
+  const file = join(directory, clusterFileName)
   if (!existsSync(file)) return null
   try {
-    const shape = JSON.parse(readFileSync(file, 'utf8')) as Partial<Shape> | null
-    if (Number.isInteger(shape?.nodes)) return shape as Shape
+    const content = JSON.parse(readFileSync(file, 'utf8')) as Partial<ClusterFile> | null
+    if (Number.isInteger(content?.nodes)) return content as ClusterFile
   } catch {
     // Reported below.
   }
@@ -188,25 +195,25 @@ function readShape(folder: string): Shape | null {
 }
 
 /** Checks and records the node count and the quorum type. The stored metadata fixes both: three voters cannot restart as five. */
-function claimShape(folder: string, options: LayoutOptions, agreement: string): void {
-  const before = readShape(folder)
+function checkAndWriteClusterFile(directory: string, options: LayoutOptions, quorum: string): void {
+  const before = readClusterFile(directory)
   if (before !== null && before.nodes !== options.nodes) {
     throw new LayoutProblem(
-      `${folder} holds a cluster of ${before.nodes} nodes. Start it with --nodes ${before.nodes}, start over with --fresh, or choose another directory with --data.`,
+      `${directory} holds a cluster of ${before.nodes} nodes. Start it with --nodes ${before.nodes}, start over with --fresh, or choose another directory with --data.`,
     )
   }
-  const agreed = before?.agreement ?? kraftName
-  if (before !== null && agreed !== agreement) {
+  const previousQuorum = before?.agreement ?? kraftName
+  if (before !== null && previousQuorum !== quorum) {
     throw new LayoutProblem(
-      `${folder} holds a cluster that uses ${agreed}, not ${agreement}. Start it with its original options, start over with --fresh, or choose another directory with --data.`,
+      `${directory} holds a cluster that uses ${previousQuorum}, not ${quorum}. Start it with its original options, start over with --fresh, or choose another directory with --data.`,
     )
   }
-  const shape: Shape = { nodes: options.nodes, port: options.port, ...(agreement === kraftName ? {} : { agreement }) }
-  writeFileSync(join(folder, shapeFile), `${JSON.stringify(shape)}\n`)
+  const content: ClusterFile = { nodes: options.nodes, port: options.port, ...(quorum === kraftName ? {} : { agreement: quorum }) }
+  writeFileSync(join(directory, clusterFileName), `${JSON.stringify(content)}\n`)
 }
 
 /** Properties that `dev` sets for each node, because they define its directory, ports and peers. */
-const ownProperties = [
+const managedProperties = [
   'process.roles',
   'node.id',
   'controller.quorum.voters',
@@ -219,9 +226,9 @@ const ownProperties = [
   'zookeeper.connect',
 ]
 
-function refuseOwnProperties(set: readonly string[]): void {
+function rejectManagedProperties(set: readonly string[]): void {
   for (const name of set.map(nameOf)) {
-    if (ownProperties.includes(name))
+    if (managedProperties.includes(name))
       throw new LayoutProblem(
         `--set ${name}=…: 'odradek dev' manages this property. Use --port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
         exitCodes.usage,
@@ -233,16 +240,16 @@ function nameOf(property: string): string {
   return property.slice(0, property.indexOf('='))
 }
 
-function properties(place: NodePlace, all: readonly NodePlace[], options: LayoutOptions, agreement: Agreement): string {
+function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum): string {
   const replicas = Math.min(3, options.nodes)
   const lines = [
     "# Overwritten by 'odradek dev' at each start. Add properties with --set name=value.",
     `node.id=${place.id}`,
-    ...agreementProperties(agreement, all),
+    ...quorumProperties(quorum, all),
     `listeners=PLAINTEXT://127.0.0.1:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${join(place.folder, 'log').replaceAll('\\', '\\\\')}`,
+    `log.dirs=${join(place.directory, 'log').replaceAll('\\', '\\\\')}`,
     `default.replication.factor=${replicas}`,
     `offsets.topic.replication.factor=${replicas}`,
     `min.insync.replicas=${Math.max(1, replicas - 1)}`,

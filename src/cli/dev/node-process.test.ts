@@ -9,15 +9,15 @@ import { NodeProcess } from './node-process.ts'
 const program = `process.once('disconnect', () => process.exit(0)); process.send({ event: 'broker-ready' })`
 
 test('on Windows a node is stopped through its IPC channel, and is never sent SIGSTOP', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'odradek-node-process-'))
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-node-process-'))
   const { platform } = process
   t.after(() => {
     Object.defineProperty(process, 'platform', { value: platform })
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   })
-  const path = join(folder, 'node.cjs')
+  const path = join(directory, 'node.cjs')
   writeFileSync(path, program)
-  const place = { id: 1, port: 0, controllerPort: 0, folder, propertiesFile: '', logFile: join(folder, 'server.log') }
+  const place = { id: 1, port: 0, controllerPort: 0, directory, propertiesFile: '', logFile: join(directory, 'server.log') }
   const exits: string[] = []
   const node = await new Promise<NodeProcess>((onEvent) => {
     new NodeProcess(place, path, { onEvent, onExit: (_node, { how }) => void exits.push(how) }).start()

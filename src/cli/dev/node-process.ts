@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
-import type { NodePlace } from './layout.ts'
+import type { NodeLayout } from './layout.ts'
 
 /** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */
 export interface NodeEvent {
@@ -23,7 +23,7 @@ const nodeFlags = ['--max-semi-space-size=2', '--max-old-space-size=512', '--dis
 
 /** One node as a child process. It shuts down when this process dies, because its IPC channel closes. */
 export class NodeProcess {
-  readonly place: NodePlace
+  readonly place: NodeLayout
   state: NodeState = 'down'
   private child: ChildProcess | null = null
   private askedToStop: ChildProcess | null = null
@@ -32,7 +32,7 @@ export class NodeProcess {
   private readonly events: NodeProcessEvents
 
   /** `program` is the CLI entry file, bundled or not. */
-  constructor(place: NodePlace, program: string, events: NodeProcessEvents) {
+  constructor(place: NodeLayout, program: string, events: NodeProcessEvents) {
     this.place = place
     this.program = program
     this.events = events

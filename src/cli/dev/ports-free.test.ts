@@ -3,11 +3,11 @@ import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { exitCodes } from '../../node/exit-codes.ts'
-import type { NodePlace } from './layout.ts'
+import type { NodeLayout } from './layout.ts'
 import { checkPortsAreFree } from './ports-free.ts'
 
-function place(port: number, controllerPort: number): NodePlace {
-  return { id: 1, port, controllerPort, folder: '', propertiesFile: '', logFile: '' }
+function place(port: number, controllerPort: number): NodeLayout {
+  return { id: 1, port, controllerPort, directory: '', propertiesFile: '', logFile: '' }
 }
 
 test('a port in use is reported with advice, and a free port passes', async () => {

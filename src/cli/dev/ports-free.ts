@@ -1,12 +1,12 @@
 import { createServer } from 'node:net'
 import { exitCodes } from '../../node/exit-codes.ts'
-import type { NodePlace } from './layout.ts'
+import type { NodeLayout } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 /** Runs before any node starts, so that the error names the port instead of pointing to a node's log file. */
-export async function checkPortsAreFree(places: readonly NodePlace[], others: readonly number[] = []): Promise<void> {
-  const other = (places[0]?.port ?? 0) + 100
-  for (const port of [...places.flatMap((it) => [it.port, it.controllerPort]), ...others]) {
+export async function checkPortsAreFree(nodes: readonly NodeLayout[], others: readonly number[] = []): Promise<void> {
+  const other = (nodes[0]?.port ?? 0) + 100
+  for (const port of [...nodes.flatMap((it) => [it.port, it.controllerPort]), ...others]) {
     const code = await tryToListen(port)
     if (code === null) continue
     throw new LayoutProblem(

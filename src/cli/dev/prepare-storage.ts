@@ -9,25 +9,25 @@ import { formatOf, type Layout } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 /** The nodes log their own warnings when they start. Only errors that prevent a start matter here. */
-const quiet: Log = { write: () => {} }
+const silentLog: Log = { write: () => {} }
 
 /** Loads each node's configuration, so that an invalid `--set` is reported once, before any node starts. */
 export function checkProperties(layout: Layout): void {
   orLayoutProblem(() => {
-    for (const place of layout.places) loadServerConfig(place.propertiesFile, [], quiet)
+    for (const place of layout.nodes) loadServerConfig(place.propertiesFile, [], silentLog)
   })
 }
 
 /** Formats the log directories that are not formatted yet. They get the cluster id of the formatted ones, or a new id. */
 export function prepareStorage(layout: Layout): void {
   const { clusterId: known } = formatOf(layout)
-  const missing = layout.places.filter((place) => !existsSync(join(place.folder, 'log', 'meta.properties')))
+  const missing = layout.nodes.filter((place) => !existsSync(join(place.directory, 'log', 'meta.properties')))
   if (missing.length === 0) return
-  const ports = systemPorts(quiet)
+  const ports = systemPorts(silentLog)
   const clusterId = known ?? ports.entropy.uuid()
   orLayoutProblem(() => {
     for (const place of missing)
-      formatStorage(ports, loadServerConfig(place.propertiesFile, [], quiet), { clusterId, ignoreFormatted: true })
+      formatStorage(ports, loadServerConfig(place.propertiesFile, [], silentLog), { clusterId, ignoreFormatted: true })
   })
 }
 

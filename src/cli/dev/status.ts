@@ -7,7 +7,7 @@ import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import type { Layout } from './layout.ts'
 import type { NodeProcess } from './node-process.ts'
 
-const askTimeoutMs = 1_000
+const requestTimeoutMs = 1_000
 const noControllerLine = '  no active controller: an election is in progress, or the quorum is lost'
 
 /** Returns a table of the nodes, followed by the cluster state as the first responding node reports it. */
@@ -39,10 +39,10 @@ function residentMebibytes(pid: number): string {
 }
 
 async function clusterLines(nodes: readonly NodeProcess[], layout: Layout): Promise<readonly string[]> {
-  const lost = layout.agreement.through === 'kraft' ? lostQuorumLine(nodes) : null
+  const lost = layout.quorum.kind === 'kraft' ? lostQuorumLine(nodes) : null
   for (const node of nodes) {
     if (node.state !== 'running') continue
-    const lines = await askNode(node.place.port, lost)
+    const lines = await queryNode(node.place.port, lost)
     if (lines !== null) return lines
   }
   return [...(lost === null ? [] : [lost]), `  no node responds at ${layout.bootstrap}`]
@@ -57,19 +57,19 @@ function lostQuorumLine(nodes: readonly NodeProcess[]): string | null {
 }
 
 /** Null when the node does not respond. */
-async function askNode(port: number, lostQuorum: string | null): Promise<readonly string[] | null> {
+async function queryNode(port: number, lostQuorum: string | null): Promise<readonly string[] | null> {
   const peer = new Peer(systemPorts(logLinesFromEnvironment()), { host: '127.0.0.1', port, clientId: 'odradek-dev-status' })
   try {
     const metadata = await peer.request(
       apis.metadata,
       apis.metadata.versionMax,
       { topics: null, allowAutoTopicCreation: false },
-      { timeoutMs: askTimeoutMs },
+      { timeoutMs: requestTimeoutMs },
     )
     const partitions = metadata.topics.flatMap((topic) => topic.partitions)
-    const behind = partitions.filter((it) => it.isrNodes.length < it.replicaNodes.length).length
+    const underReplicated = partitions.filter((it) => it.isrNodes.length < it.replicaNodes.length).length
     const leaderless = partitions.filter((it) => it.leaderId < 0).length
-    const topics = `${metadata.topics.length} topics, ${partitions.length} partitions: ${behind} under-replicated, ${leaderless} without a leader`
+    const topics = `${metadata.topics.length} topics, ${partitions.length} partitions: ${underReplicated} under-replicated, ${leaderless} without a leader`
     const controller = lostQuorum === null ? await activeController(peer) : null
     if (controller === null) return [lostQuorum ?? noControllerLine, `  last known: ${topics}`]
     const brokers = metadata.brokers.map((it) => it.nodeId).sort((a, b) => a - b)
@@ -89,7 +89,7 @@ async function activeController(peer: Peer): Promise<string | null> {
       apis.describeQuorum,
       apis.describeQuorum.versionMax,
       { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] },
-      { timeoutMs: askTimeoutMs },
+      { timeoutMs: requestTimeoutMs },
     )
     const leader = quorum.topics[0]?.partitions[0]
     return leader === undefined || leader.leaderId < 0 ? null : `node ${leader.leaderId} (epoch ${leader.leaderEpoch})`

@@ -12,11 +12,11 @@ export interface ZooKeeperSearch {
   readonly home?: string | undefined
   readonly environment: Readonly<Record<string, string | undefined>>
   /** The default locations, searched when the user chose none. */
-  readonly usual: readonly string[]
+  readonly defaultLocations: readonly string[]
 }
 
 /** The location of Debian's `zookeeper` package comes first. */
-export const usualPlaces = [
+export const defaultLocations = [
   '/usr/share/java',
   '/opt/zookeeper',
   '/usr/local/zookeeper',
@@ -25,8 +25,8 @@ export const usualPlaces = [
 ]
 
 /** `zookeeper-3.8.4.jar` sits next to its dependencies. Debian's `zookeeper.jar` lists them in its manifest. */
-const versioned = /^zookeeper-(\d+)\.(\d+)[\w.-]*\.jar$/
-const debians = 'zookeeper.jar'
+const versionedJarName = /^zookeeper-(\d+)\.(\d+)[\w.-]*\.jar$/
+const debianJarName = 'zookeeper.jar'
 /** Older servers do not support persistent watches. */
 const oldest = [3, 6] as const
 const installJar = 'sudo apt-get install --no-install-recommends zookeeper'
@@ -40,21 +40,21 @@ export function findZooKeeper(search: ZooKeeperSearch): ZooKeeperInstall | { rea
 }
 
 /** `findZooKeeper` with this process's environment and the default locations. */
-export function findZooKeeperHere(home?: string): ZooKeeperInstall | { readonly problem: string } {
-  return findZooKeeper({ home, environment: process.env, usual: usualPlaces })
+export function findLocalZooKeeper(home?: string): ZooKeeperInstall | { readonly problem: string } {
+  return findZooKeeper({ home, environment: process.env, defaultLocations: defaultLocations })
 }
 
-function findJars({ home, environment, usual }: ZooKeeperSearch): ZooKeeperInstall | { readonly problem: string } {
+function findJars({ home, environment, defaultLocations }: ZooKeeperSearch): ZooKeeperInstall | { readonly problem: string } {
   if (home !== undefined) {
     const classPath = classPathIn(home)
-    return classPath === null ? { problem: nothingIn(home, 'Choose the directory of a ZooKeeper installation') } : checked(classPath)
+    return classPath === null ? { problem: notFoundMessage(home, 'Choose the directory of a ZooKeeper installation') } : checked(classPath)
   }
   const { ZOOKEEPER_HOME: named } = environment
   if (named !== undefined && named !== '') {
     const classPath = classPathIn(named)
-    return classPath === null ? { problem: nothingIn(named, 'Correct ZOOKEEPER_HOME, or unset it') } : checked(classPath)
+    return classPath === null ? { problem: notFoundMessage(named, 'Correct ZOOKEEPER_HOME, or unset it') } : checked(classPath)
   }
-  for (const place of usual) {
+  for (const place of defaultLocations) {
     const classPath = classPathIn(place)
     if (classPath !== null) return checked(classPath)
   }
@@ -63,36 +63,36 @@ function findJars({ home, environment, usual }: ZooKeeperSearch): ZooKeeperInsta
   }
 }
 
-function nothingIn(folder: string, advice: string): string {
-  return `${folder} contains no ZooKeeper: expected zookeeper-3.x.y.jar there, or in its lib or libs subdirectory. ${advice}.`
+function notFoundMessage(directory: string, advice: string): string {
+  return `${directory} contains no ZooKeeper: expected zookeeper-3.x.y.jar there, or in its lib or libs subdirectory. ${advice}.`
 }
 
 /** Null if there are no ZooKeeper jars. A ZooKeeper distribution keeps them in `lib`, a Kafka 3 distribution in `libs`. */
 function classPathIn(home: string): string | null {
-  for (const folder of [home, join(home, 'lib'), join(home, 'libs')]) {
-    if (!isFolder(folder)) continue
-    const names = readdirSync(folder)
-    if (names.includes(debians)) return join(folder, debians)
-    if (names.some((name) => versioned.test(name))) return join(folder, '*')
+  for (const directory of [home, join(home, 'lib'), join(home, 'libs')]) {
+    if (!isDirectory(directory)) continue
+    const names = readdirSync(directory)
+    if (names.includes(debianJarName)) return join(directory, debianJarName)
+    if (names.some((name) => versionedJarName.test(name))) return join(directory, '*')
   }
   return null
 }
 
 function checked(classPath: string): ZooKeeperInstall | { readonly problem: string } {
   if (!classPath.endsWith('*')) return { classPath }
-  const folder = classPath.slice(0, -2)
-  const name = readdirSync(folder).find((it) => versioned.test(it)) ?? ''
-  const [, major = 0, minor = 0] = (versioned.exec(name) ?? []).map(Number)
+  const directory = classPath.slice(0, -2)
+  const name = readdirSync(directory).find((it) => versionedJarName.test(it)) ?? ''
+  const [, major = 0, minor = 0] = (versionedJarName.exec(name) ?? []).map(Number)
   if (major > oldest[0] || (major === oldest[0] && minor >= oldest[1])) return { classPath }
-  return { problem: `${join(folder, name)} is too old: ZooKeeper ${oldest.join('.')} or later is required.` }
+  return { problem: `${join(directory, name)} is too old: ZooKeeper ${oldest.join('.')} or later is required.` }
 }
 
-function isFolder(path: string): boolean {
+function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
 }
 
 /** The path of a program on the PATH, or undefined. */
 export function onPath(name: string, environment: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
-  const folders = (environment['PATH'] ?? '').split(delimiter)
-  return folders.map((folder) => join(folder, name)).find((path) => existsSync(path))
+  const directories = (environment['PATH'] ?? '').split(delimiter)
+  return directories.map((directory) => join(directory, name)).find((path) => existsSync(path))
 }

@@ -5,7 +5,7 @@ import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
-import { findZooKeeperHere, onPath, type ZooKeeperInstall } from './install.ts'
+import { findLocalZooKeeper, onPath, type ZooKeeperInstall } from './install.ts'
 
 export interface EnsembleMember {
   readonly clientPort: number
@@ -15,7 +15,7 @@ export interface EnsembleMember {
 
 export interface EnsembleOptions {
   /** Created if it is missing. Holds one subdirectory per server, with its data and its output. */
-  readonly folder: string
+  readonly directory: string
   readonly members: readonly EnsembleMember[]
   /** ZooKeeper's `tickTime`; default 500. Session timeouts are limited to between 2 and 20 ticks. */
   readonly tickMs?: Millis
@@ -68,7 +68,7 @@ export class ZooKeeperEnsemble {
       while (launched !== null && (await this.mode(at)) === null) {
         const isLate = performance.now() > deadline
         if (isLate || this.processes[at] !== launched)
-          throw new Error(`ZooKeeper server ${at + 1} ${isLate ? 'is not serving' : 'has exited'}; see ${this.folderOf(at)}/out.log`)
+          throw new Error(`ZooKeeper server ${at + 1} ${isLate ? 'is not serving' : 'has exited'}; see ${this.serverDirectory(at)}/out.log`)
         await sleep(25)
       }
     }
@@ -77,11 +77,11 @@ export class ZooKeeperEnsemble {
   /** Starts one server, unless it is running. Throws if ZooKeeper is not installed. */
   launch(at: number): void {
     if (this.processes[at] !== null) return
-    const folder = this.folderOf(at)
-    this.prepare(at, folder)
-    const out = openSync(join(folder, 'out.log'), 'a')
+    const directory = this.serverDirectory(at)
+    this.prepare(at, directory)
+    const out = openSync(join(directory, 'out.log'), 'a')
     // In its own process group, the server does not receive the terminal's Ctrl-C. Its owner stops it after the nodes.
-    const child = spawn(...this.command(folder), { stdio: ['ignore', out, out], detached: true })
+    const child = spawn(...this.command(directory), { stdio: ['ignore', out, out], detached: true })
     closeSync(out)
     const onExit = (): void => void child.kill('SIGKILL')
     process.on('exit', onExit)
@@ -122,7 +122,7 @@ export class ZooKeeperEnsemble {
   async mode(at: number): Promise<ServerMode | null> {
     const member = this.options.members[at]
     assert(member !== undefined, `the ensemble has no server ${at}`)
-    const mode = /^Mode: (leader|follower|standalone)$/m.exec(await fourLetters(member.clientPort, 'srvr'))?.[1]
+    const mode = /^Mode: (leader|follower|standalone)$/m.exec(await sendFourLetterCommand(member.clientPort, 'srvr'))?.[1]
     return mode === 'leader' || mode === 'follower' || mode === 'standalone' ? mode : null
   }
 
@@ -136,25 +136,25 @@ export class ZooKeeperEnsemble {
     if (this.processes[at] === child) this.processes[at] = null
   }
 
-  private folderOf(at: number): string {
-    return join(this.options.folder, `server-${at + 1}`)
+  private serverDirectory(at: number): string {
+    return join(this.options.directory, `server-${at + 1}`)
   }
 
-  private prepare(at: number, folder: string): void {
-    mkdirSync(join(folder, 'data'), { recursive: true })
-    writeFileSync(join(folder, 'data', 'myid'), `${at + 1}\n`)
-    writeFileSync(join(folder, 'zoo.cfg'), this.configOf(at, folder))
-    writeFileSync(join(folder, 'log4j.properties'), log4j)
-    writeFileSync(join(folder, 'logback.xml'), logback)
+  private prepare(at: number, directory: string): void {
+    mkdirSync(join(directory, 'data'), { recursive: true })
+    writeFileSync(join(directory, 'data', 'myid'), `${at + 1}\n`)
+    writeFileSync(join(directory, 'zoo.cfg'), this.configOf(at, directory))
+    writeFileSync(join(directory, 'log4j.properties'), log4j)
+    writeFileSync(join(directory, 'logback.xml'), logback)
   }
 
-  private configOf(at: number, folder: string): string {
+  private configOf(at: number, directory: string): string {
     const { members, tickMs = 500, settings = [] } = this.options
     return [
       `tickTime=${tickMs}`,
       'initLimit=20',
       'syncLimit=4',
-      `dataDir=${join(folder, 'data')}`,
+      `dataDir=${join(directory, 'data')}`,
       `clientPort=${members[at]?.clientPort}`,
       'clientPortAddress=127.0.0.1',
       'maxClientCnxns=0',
@@ -168,16 +168,16 @@ export class ZooKeeperEnsemble {
     ].join('\n')
   }
 
-  private command(folder: string): [string, string[]] {
+  private command(directory: string): [string, string[]] {
     const { classPath } = this.install()
     const jvm = ['-Xmx128m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData']
     const args = [
       ...jvm,
       ...Object.entries(this.options.systemProperties ?? {}).map(([name, value]) => `-D${name}=${value}`),
       '-cp',
-      `${folder}${delimiter}${classPath}`,
+      `${directory}${delimiter}${classPath}`,
       'org.apache.zookeeper.server.quorum.QuorumPeerMain',
-      join(folder, 'zoo.cfg'),
+      join(directory, 'zoo.cfg'),
     ]
     // setpriv kills the server even if this process dies of SIGKILL.
     const binds = process.platform === 'linux' && onPath('setpriv') !== undefined
@@ -185,7 +185,7 @@ export class ZooKeeperEnsemble {
   }
 
   private install(): ZooKeeperInstall {
-    const found = this.options.install ?? findZooKeeperHere()
+    const found = this.options.install ?? findLocalZooKeeper()
     if ('problem' in found) throw new Error(found.problem)
     return found
   }
@@ -209,7 +209,7 @@ const logback = [
 ].join('\n')
 
 /** Sends one of ZooKeeper's four-letter commands. Resolves with '' if the server does not respond. */
-function fourLetters(port: number, command: string): Promise<string> {
+function sendFourLetterCommand(port: number, command: string): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
     const socket = connect({ host: '127.0.0.1', port, timeout: 1_000 }, () => void socket.write(command))

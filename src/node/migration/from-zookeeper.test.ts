@@ -10,8 +10,8 @@ import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { kafkaCluster } from '../../znodes/kafka/cluster.ts'
 import { ZnodeTree } from '../../znodes/znode-tree.ts'
 import { systemPorts } from '../system/ports.ts'
-import { takeOver } from './from-zookeeper.ts'
-import { directoriesFound, isOfKraft } from './node-directories.ts'
+import { writeKraftState } from './from-zookeeper.ts'
+import { readNodeDirectories, isKraftNode } from './node-directories.ts'
 
 const log: Log = { write: () => {} }
 const topicId = 'K_VSYPKOQAympi1XaN4tKQ'
@@ -44,13 +44,13 @@ async function oldDisk(): Promise<MemoryDisk> {
   return disk
 }
 
-async function goOver(disk: MemoryDisk): Promise<void> {
-  await takeOver({ ...systemPorts(log), disk }, config, directoriesFound(disk, config), cluster, () => {})
+async function migrate(disk: MemoryDisk): Promise<void> {
+  await writeKraftState({ ...systemPorts(log), disk }, config, readNodeDirectories(disk, config), cluster, () => {})
 }
 
-function isWhole(disk: MemoryDisk): void {
+function assertMigrated(disk: MemoryDisk): void {
   assert.deepEqual(
-    directoriesFound(disk, config).map((it) => [it.path, it.side]),
+    readNodeDirectories(disk, config).map((it) => [it.path, it.mode]),
     ['a', 'b', 'c'].map((path) => [path, 'KRaft']),
   )
   const found = readSnapshot(snapshotInMemory(disk.readSmall(snapshot)), cluster.position)
@@ -61,23 +61,23 @@ function isWhole(disk: MemoryDisk): void {
 test('a crash or power loss at any step leaves the node unmigrated or partly migrated, and a second run completes it', async () => {
   const undisturbed = await oldDisk()
   const before = undisturbed.changes
-  await goOver(undisturbed)
-  isWhole(undisturbed)
+  await migrate(undisturbed)
+  assertMigrated(undisturbed)
   const steps = undisturbed.changes - before
   const left = { before: 0, between: 0 }
   for (let step = 0; step < steps; step += 1) {
     for (const power of [false, true]) {
       const disk = await oldDisk()
       disk.crashAfter(disk.changes + step)
-      await assert.rejects(goOver(disk))
+      await assert.rejects(migrate(disk))
       if (power) disk.crash(new Prng(step))
       else disk.kill()
-      const found = directoriesFound(disk, config)
-      const isKafka = found.slice(0, 2).every((it) => it.side === 'Kafka over ZooKeeper')
+      const found = readNodeDirectories(disk, config)
+      const isKafka = found.slice(0, 2).every((it) => it.mode === 'Kafka over ZooKeeper')
       left[isKafka ? 'before' : 'between'] += 1
-      if (isOfKraft(found)) isWhole(disk)
-      await goOver(disk)
-      isWhole(disk)
+      if (isKraftNode(found)) assertMigrated(disk)
+      await migrate(disk)
+      assertMigrated(disk)
     }
   }
   assert.ok(left.before > left.between && left.between > 0, JSON.stringify(left))

@@ -10,13 +10,13 @@ import { readStoppedCluster, type StoppedCluster } from '../../quorum/zookeeper/
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
 import {
-  directoriesFound,
-  foreignAmong,
-  holdDirectories,
-  isOfKraft,
-  moveTo,
+  readNodeDirectories,
+  foreignDirectoryProblems,
+  lockExistingDirectories,
+  isKraftNode,
+  switchMode,
   type NodeDirectory,
-  noteCleanStop,
+  markCleanShutdown,
 } from './node-directories.ts'
 import { partitionProblems } from './partitions.ts'
 import { unenforcedIn } from './unenforced.ts'
@@ -39,94 +39,94 @@ export interface FromZooKeeperOptions extends MigrationOptions {
  * directories may leave a node that starts in neither mode; a second run repeats the whole migration.
  * Rejects with StartProblem and with the errors of `readStoppedCluster`.
  */
-export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions, say: (line: string) => void): Promise<void> {
+export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check, acceptUnenforced } = options
   if (config.zookeeper !== null)
     throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration: with process.roles and without zookeeper.connect.')
-  const release = holdDirectories(ports.disk, config)
+  const release = lockExistingDirectories(ports.disk, config)
   try {
-    const directories = directoriesFound(ports.disk, config)
-    if (isOfKraft(directories)) return say(`Node ${config.nodeId} already belongs to a KRaft cluster. There is nothing to do.`)
+    const directories = readNodeDirectories(ports.disk, config)
+    if (isKraftNode(directories)) return print(`Node ${config.nodeId} already belongs to a KRaft cluster. There is nothing to do.`)
     if (!(await hasChroot(ports, ensemble)))
       throw new StartProblem(exitCodes.failed, `The chroot of ${ensemble.connect} does not exist. Check --zookeeper.`)
     const cluster = await withEnsemble(ports, ensemble, readStoppedCluster)
-    describe(cluster, say)
-    const obstacles = [...cluster.obstacles, ...obstaclesHere(ports, config, directories, cluster)]
+    describe(cluster, print)
+    const obstacles = [...cluster.obstacles, ...localObstacles(ports, config, directories, cluster)]
     const unenforced = cluster.kind === 'Apache Kafka' ? unenforcedIn(cluster.records) : []
-    tellUnenforced(unenforced, say)
+    printUnenforced(unenforced, print)
     if (unenforced.length > 0 && !acceptUnenforced)
       obstacles.push('The protections listed above will not be enforced. Pass --accept-unenforced to migrate anyway.')
     if (obstacles.length > 0)
       throw new StartProblem(exitCodes.failed, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)].join('\n'))
-    if (check) return say('The migration is possible. Nothing was changed.')
-    await takeOver(ports, config, directories, cluster, say)
+    if (check) return print('The migration is possible. Nothing was changed.')
+    await writeKraftState(ports, config, directories, cluster, print)
   } finally {
     release()
   }
 }
 
-function describe({ kind, clusterId, records, position, leftOut }: StoppedCluster, say: (line: string) => void): void {
+function describe({ kind, clusterId, records, position, leftOut }: StoppedCluster, print: (line: string) => void): void {
   const count = (type: string): number => records.filter((it) => it.type === type).length
-  say(`Cluster ${clusterId} (${kind}): ${count('topic')} topics, ${count('partition')} partitions, ${count('config')} configurations.`)
-  say(`Metadata snapshot: ${snapshotFileName(position)}. The name must be the same on every node.`)
-  if (leftOut.length > 0) say('Not migrated, because KRaft has no equivalent:')
-  for (const it of leftOut) say(`  ${it}`)
+  print(`Cluster ${clusterId} (${kind}): ${count('topic')} topics, ${count('partition')} partitions, ${count('config')} configurations.`)
+  print(`Metadata snapshot: ${snapshotFileName(position)}. The name must be the same on every node.`)
+  if (leftOut.length > 0) print('Not migrated, because KRaft has no equivalent:')
+  for (const it of leftOut) print(`  ${it}`)
 }
 
-function tellUnenforced(unenforced: readonly string[], say: (line: string) => void): void {
+function printUnenforced(unenforced: readonly string[], print: (line: string) => void): void {
   if (unenforced.length === 0) return
-  say('Migrated, but not enforced:')
-  for (const it of unenforced) say(`  ${it}`)
+  print('Migrated, but not enforced:')
+  for (const it of unenforced) print(`  ${it}`)
 }
 
-function obstaclesHere(
+function localObstacles(
   { disk }: Pick<Ports, 'disk'>,
   config: ServerConfig,
   directories: readonly NodeDirectory[],
   { kind, clusterId, records }: StoppedCluster,
 ): readonly string[] {
-  const foreign = foreignAmong(directories, clusterId, config.nodeId)
+  const foreign = foreignDirectoryProblems(directories, clusterId, config.nodeId)
   if (!config.processRoles.includes('broker')) return foreign
-  const unclean = directories.filter((it) => it.side === 'Kafka over ZooKeeper' && !disk.exists(join(it.path, cleanShutdownName)))
+  const unclean = directories.filter((it) => it.mode === 'Kafka over ZooKeeper' && !disk.exists(join(it.path, cleanShutdownName)))
   return [
     ...foreign,
     ...unclean.map(
       ({ path }) =>
         `${path} was not shut down cleanly and may lack acknowledged records. Start the broker again with Kafka, and stop it with SIGTERM.`,
     ),
-    ...partitionProblems(disk, config.logDirs, records, { broker: config.nodeId, looksAtFormat: kind === 'Apache Kafka' }),
+    ...partitionProblems(disk, config.logDirs, records, { broker: config.nodeId, checksFormat: kind === 'Apache Kafka' }),
   ]
 }
 
 /** Performs the writes of the migration, after all checks have passed. Rejects with DiskError. */
-export async function takeOver(
+export async function writeKraftState(
   ports: Ports,
   config: ServerConfig,
   directories: readonly NodeDirectory[],
   cluster: StoppedCluster,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<void> {
   const { disk } = ports
-  for (const { path, side } of directories) if (side === 'new') makeDurably(ports, path)
+  for (const { path, mode } of directories) if (mode === 'new') createDurably(ports, path)
   if (config.processRoles.includes('controller')) {
-    say('Writing the metadata.')
+    print('Writing the metadata.')
     await writeMetadata(ports, join(config.metadataLogDir, `${metadataTopic}-0`), cluster)
   }
-  if (cluster.kind === 'Apache Kafka') noteCleanStop(disk, directories)
-  say('Updating meta.properties.')
-  const fresh = directories.filter((it) => it.side === 'new')
-  const old = directories.filter((it) => it.side !== 'new')
+  if (cluster.kind === 'Apache Kafka') markCleanShutdown(disk, directories)
+  print('Updating meta.properties.')
+  const fresh = directories.filter((it) => it.mode === 'new')
+  const old = directories.filter((it) => it.mode !== 'new')
   // Kafka refuses to start once any directory has changed, while Odradek decides by the metadata log directory.
   const ordered = cluster.kind === 'Apache Kafka' ? old : old.reverse()
-  moveTo('KRaft', ports, [...fresh, ...ordered], { clusterId: cluster.clusterId, nodeId: config.nodeId })
-  say(
+  switchMode('KRaft', ports, [...fresh, ...ordered], { clusterId: cluster.clusterId, nodeId: config.nodeId })
+  print(
     `Node ${config.nodeId} now belongs to the KRaft cluster ${cluster.clusterId}. After migrating all nodes, start them with their new configuration.`,
   )
 }
 
-function makeDurably({ disk }: Pick<Ports, 'disk'>, path: string): void {
+function createDurably({ disk }: Pick<Ports, 'disk'>, path: string): void {
   if (disk.exists(path)) return
-  makeDurably({ disk }, dirname(path))
+  createDurably({ disk }, dirname(path))
   disk.makeDirectory(path)
   disk.syncDirectoryNow(dirname(path))
 }
@@ -135,7 +135,7 @@ function makeDurably({ disk }: Pick<Ports, 'disk'>, path: string): void {
 async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, directory: string, cluster: StoppedCluster): Promise<void> {
   const { position, timestamp, records } = cluster
   disk.removeTree(directory)
-  makeDurably({ disk }, directory)
+  createDurably({ disk }, directory)
   const content = { id: position, lastContainedTimestamp: timestamp, writtenAt: timestamp, batches: [records.map(encodeRecord)] }
   await writeSnapshotFile(disk, directory, content, { yieldTurn: () => yieldToEventLoop(clock), onSyncFailed: () => {} })
 }

@@ -18,20 +18,20 @@ const runningName = '.odradek_running'
 
 /** A log directory and its mode according to `meta.properties`; 'new' if that file is missing. */
 export type NodeDirectory = { readonly path: string } & (
-  | { readonly side: 'new' }
-  | { readonly side: 'Kafka over ZooKeeper'; readonly clusterId: string; readonly nodeId: NodeId }
-  | { readonly side: 'ZooKeeper' | 'KRaft'; readonly clusterId: string; readonly nodeId: NodeId; readonly directoryId: Uuid }
+  | { readonly mode: 'new' }
+  | { readonly mode: 'Kafka over ZooKeeper'; readonly clusterId: string; readonly nodeId: NodeId }
+  | { readonly mode: 'ZooKeeper' | 'KRaft'; readonly clusterId: string; readonly nodeId: NodeId; readonly directoryId: Uuid }
 )
 
 /** The metadata log directory comes first. @throws StartProblem */
-export function directoriesFound(disk: Disk, config: ServerConfig): readonly NodeDirectory[] {
+export function readNodeDirectories(disk: Disk, config: ServerConfig): readonly NodeDirectory[] {
   return directoriesOf(config).map((path) => {
     const earlier = earlierIdentity(disk, join(path, metaPropertiesName))
-    if (earlier !== null) return { path, side: 'Kafka over ZooKeeper', ...earlier }
+    if (earlier !== null) return { path, mode: 'Kafka over ZooKeeper', ...earlier }
     const identity = readIdentity(disk, path)
-    if (identity === null) return { path, side: 'new' }
-    const { quorum, ...whose } = identity
-    return { path, side: quorum === 'zookeeper' ? 'ZooKeeper' : 'KRaft', ...whose }
+    if (identity === null) return { path, mode: 'new' }
+    const { quorum, ...owner } = identity
+    return { path, mode: quorum === 'zookeeper' ? 'ZooKeeper' : 'KRaft', ...owner }
   })
 }
 
@@ -45,9 +45,9 @@ function earlierIdentity(disk: Disk, path: string) {
 }
 
 /** Returns one message for each directory that belongs to another cluster or node. */
-export function foreignAmong(directories: readonly NodeDirectory[], clusterId: string, nodeId: NodeId): readonly string[] {
+export function foreignDirectoryProblems(directories: readonly NodeDirectory[], clusterId: string, nodeId: NodeId): readonly string[] {
   return directories.flatMap((it) => {
-    if (it.side === 'new' || (it.clusterId === clusterId && it.nodeId === nodeId)) return []
+    if (it.mode === 'new' || (it.clusterId === clusterId && it.nodeId === nodeId)) return []
     return [
       `${it.path} belongs to node ${it.nodeId} of cluster ${it.clusterId}, not to node ${nodeId} of cluster ${clusterId}. Check log.dirs.`,
     ]
@@ -55,7 +55,7 @@ export function foreignAmong(directories: readonly NodeDirectory[], clusterId: s
 }
 
 /** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */
-export function holdDirectories(disk: Disk, config: ServerConfig): () => void {
+export function lockExistingDirectories(disk: Disk, config: ServerConfig): () => void {
   const held: { release(): void }[] = []
   const release = (): void => {
     for (const lock of held) lock.release()
@@ -70,27 +70,27 @@ export function holdDirectories(disk: Disk, config: ServerConfig): () => void {
 }
 
 /** Whether all formatted directories are in KRaft mode. A node whose migration was interrupted has not run since. */
-export function isOfKraft(directories: readonly NodeDirectory[]): boolean {
-  return directories[0]?.side === 'KRaft' && directories.every((it) => it.side === 'KRaft' || it.side === 'new')
+export function isKraftNode(directories: readonly NodeDirectory[]): boolean {
+  return directories[0]?.mode === 'KRaft' && directories.every((it) => it.mode === 'KRaft' || it.mode === 'new')
 }
 
 /** A backup of `meta.properties`. Restoring it undoes a migration, as long as no node has started in the new mode. */
-const earlierName = `${metaPropertiesName}.before`
+const backupName = `${metaPropertiesName}.before`
 
 /** Rewrites `meta.properties` for the new mode, one directory at a time, keeping the directory ids. Throws DiskError. */
-export function moveTo(
-  side: 'KRaft' | 'ZooKeeper',
+export function switchMode(
+  mode: 'KRaft' | 'ZooKeeper',
   { disk, entropy }: { readonly disk: Disk; readonly entropy: Entropy },
   directories: readonly NodeDirectory[],
-  whose: { readonly clusterId: string; readonly nodeId: NodeId },
+  owner: { readonly clusterId: string; readonly nodeId: NodeId },
 ): void {
   for (const directory of directories) {
     const directoryId = 'directoryId' in directory ? directory.directoryId : entropy.uuid()
-    const { clusterId, nodeId } = whose
+    const { clusterId, nodeId } = owner
     const identity = { clusterId, nodeId, directoryId }
-    const text = formatMetaProperties(side === 'ZooKeeper' ? { ...identity, quorum: 'zookeeper' } : identity)
+    const text = formatMetaProperties(mode === 'ZooKeeper' ? { ...identity, quorum: 'zookeeper' } : identity)
     const path = join(directory.path, metaPropertiesName)
-    if (directory.side !== 'new' && directory.side !== side) disk.replaceSmallSync(join(directory.path, earlierName), disk.readSmall(path))
+    if (directory.mode !== 'new' && directory.mode !== mode) disk.replaceSmallSync(join(directory.path, backupName), disk.readSmall(path))
     disk.replaceSmallSync(path, text)
   }
 }
@@ -99,7 +99,7 @@ export function moveTo(
  * Writes the clean shutdown marker with the broker epoch of the migrated metadata, so the broker registers as having lost nothing. Throws
  * DiskError.
  */
-export function noteCleanStop(disk: Disk, directories: readonly NodeDirectory[]): void {
+export function markCleanShutdown(disk: Disk, directories: readonly NodeDirectory[]): void {
   for (const { path } of directories) disk.replaceSmallSync(join(path, cleanShutdownName), formatCleanShutdown(MIGRATED_BROKER_EPOCH))
 }
 

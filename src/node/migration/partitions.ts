@@ -7,7 +7,7 @@ import type { MetadataRecord } from '../../metadata/record-types.ts'
 import { MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
 
 /** A message lists this many partitions by name, and counts the rest. */
-const namedMax = 5
+const listedMax = 5
 
 /**
  * Compares the partitions in a broker's log directories with the metadata, and returns one message per kind of problem:
@@ -20,7 +20,7 @@ export function partitionProblems(
   disk: Disk,
   directories: readonly string[],
   records: readonly MetadataRecord[],
-  { broker, looksAtFormat }: { readonly broker: NodeId; readonly looksAtFormat: boolean },
+  { broker, checksFormat }: { readonly broker: NodeId; readonly checksFormat: boolean },
 ): readonly string[] {
   const topics = new Map(records.flatMap((it) => (it.type === 'topic' ? [[it.message.topicId, it.message.name] as const] : [])))
   const wanted = new Map<string, Uuid>()
@@ -36,7 +36,7 @@ export function partitionProblems(
       const topicId = topicIdOf(disk, path)
       if (wanted.has(name) && topicId !== null && topicId !== wanted.get(name)) others.push(name)
       wanted.delete(name)
-      if (looksAtFormat && hasOldFormat(disk, path)) old.push(name)
+      if (checksFormat && hasOldFormat(disk, path)) old.push(name)
     }
   }
   return [
@@ -52,8 +52,8 @@ export function partitionProblems(
 function problem(partitions: Iterable<string>, what: string): readonly string[] {
   const names = [...partitions]
   if (names.length === 0) return []
-  const more = names.length > namedMax ? `, and ${names.length - namedMax} more` : ''
-  return [`Some partitions ${what} Affected: ${names.slice(0, namedMax).join(', ')}${more}.`]
+  const more = names.length > listedMax ? `, and ${names.length - listedMax} more` : ''
+  return [`Some partitions ${what} Affected: ${names.slice(0, listedMax).join(', ')}${more}.`]
 }
 
 function topicIdOf(disk: Disk, path: string): Uuid | null {

@@ -9,9 +9,16 @@ import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
 import type { MigrationOptions } from './from-zookeeper.ts'
-import { directoriesFound, foreignAmong, holdDirectories, lastBrokerEpoch, moveTo, type NodeDirectory } from './node-directories.ts'
+import {
+  readNodeDirectories,
+  foreignDirectoryProblems,
+  lockExistingDirectories,
+  lastBrokerEpoch,
+  switchMode,
+  type NodeDirectory,
+} from './node-directories.ts'
 
-const lookEveryMs: Millis = 250
+const pollIntervalMs: Millis = 250
 
 /**
  * Migrates one node of a stopped KRaft cluster to ZooKeeper mode. It runs on all nodes at the same time: the controllers elect a leader,
@@ -19,29 +26,29 @@ const lookEveryMs: Millis = 250
  * that leaves the node unmigrated, and the command can be run again.
  * Rejects with StartProblem, HandOverError, ForeignEnsembleError, ZnodeError, NetworkError, DiskError.
  */
-export async function toZooKeeper(ports: Ports, options: MigrationOptions, say: (line: string) => void): Promise<void> {
+export async function toZooKeeper(ports: Ports, options: MigrationOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check } = options
   if (config.zookeeper !== null)
     throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration that the node has been running with.')
-  const release = holdDirectories(ports.disk, config)
+  const release = lockExistingDirectories(ports.disk, config)
   try {
-    const directories = directoriesFound(ports.disk, config)
+    const directories = readNodeDirectories(ports.disk, config)
     const [own] = directories
-    if (own?.side === 'ZooKeeper') return say(`Node ${config.nodeId} already belongs to a ZooKeeper cluster. There is nothing to do.`)
-    if (own?.side !== 'KRaft')
+    if (own?.mode === 'ZooKeeper') return print(`Node ${config.nodeId} already belongs to a ZooKeeper cluster. There is nothing to do.`)
+    if (own?.mode !== 'KRaft')
       throw new StartProblem(exitCodes.directory, `${own?.path ?? ''} does not belong to a KRaft cluster. Nothing was changed.`)
-    const whose = { clusterId: own.clusterId, nodeId: own.nodeId, directoryId: own.directoryId }
-    const obstacles = foreignAmong(directories, own.clusterId, config.nodeId)
+    const owner = { clusterId: own.clusterId, nodeId: own.nodeId, directoryId: own.directoryId }
+    const obstacles = foreignDirectoryProblems(directories, own.clusterId, config.nodeId)
     if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles].join('\n  '))
-    if (check) return await tryOnly(ports, ensemble, whose, say)
+    if (check) return await dryRun(ports, ensemble, owner, print)
     await withEnsemble(ports, ensemble, async (zk) => {
       const before = await handedOverTo(zk, own.clusterId)
-      if (before === null) await handOver(ports, config, whose, zk, say)
-      else await refuseIfGoneOn(ports, config, whose, directories, before)
+      if (before === null) await exportMetadata(ports, config, owner, zk, print)
+      else await rejectStaleEnsemble(ports, config, owner, directories, before)
     })
-    say('Updating meta.properties.')
-    moveTo('ZooKeeper', ports, directories, whose)
-    say(
+    print('Updating meta.properties.')
+    switchMode('ZooKeeper', ports, directories, owner)
+    print(
       `Node ${config.nodeId} now belongs to a ZooKeeper cluster. After migrating all nodes, start them with zookeeper.connect=${ensemble.connect}.`,
     )
   } finally {
@@ -49,26 +56,26 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, say: 
   }
 }
 
-async function tryOnly(
+async function dryRun(
   ports: Ports,
   ensemble: EnsembleAddress,
   { clusterId }: DirectoryIdentity,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<void> {
   // A missing chroot is fine: the migration creates it.
   if (await hasChroot(ports, ensemble)) await withEnsemble(ports, ensemble, (zk) => handedOverTo(zk, clusterId))
-  say('The migration is possible. Nothing was changed.')
+  print('The migration is possible. Nothing was changed.')
 }
 
 /** Throws if the cluster ran in KRaft mode after an earlier migration. A voter detects that from its log, a broker from its last epoch. */
-async function refuseIfGoneOn(
+async function rejectStaleEnsemble(
   ports: Ports,
   config: ServerConfig,
-  whose: DirectoryIdentity,
+  owner: DirectoryIdentity,
   directories: readonly NodeDirectory[],
   handedOver: HandedOver,
 ): Promise<void> {
-  const asVoter = config.processRoles.includes('controller') && (await hasGoneOn(ports, config, whose, handedOver.epoch))
+  const asVoter = config.processRoles.includes('controller') && (await hasGoneOn(ports, config, owner, handedOver.epoch))
   if (!asVoter && lastBrokerEpoch(ports.disk, directories) < handedOver.endOffset) return
   throw new HandOverError(
     'The ensemble holds stale metadata: the cluster has run in KRaft mode since it was migrated there. Remove the znodes, or use another chroot.',
@@ -76,35 +83,35 @@ async function refuseIfGoneOn(
 }
 
 /** Resolves when the ensemble has the metadata, whichever node wrote it. */
-async function handOver(
+async function exportMetadata(
   ports: Ports,
   config: ServerConfig,
-  whose: DirectoryIdentity,
+  owner: DirectoryIdentity,
   zk: ZooKeeper,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<void> {
   let ready: ClusterToWrite | null = null
   const onReady = (cluster: ClusterToWrite): void => {
     ready = cluster
-    say(`Writing the metadata up to offset ${cluster.endOffset} to ZooKeeper.`)
+    print(`Writing the metadata up to offset ${cluster.endOffset} to ZooKeeper.`)
   }
-  const quorum = config.processRoles.includes('controller') ? new HandOver(ports, config, whose, onReady) : null
+  const quorum = config.processRoles.includes('controller') ? new HandOver(ports, config, owner, onReady) : null
   await quorum?.start()
-  say('Waiting for a majority of the controllers. Run this command on all nodes.')
+  print('Waiting for a majority of the controllers. Run this command on all nodes.')
   try {
     for (let done = false; !done;) {
       done = await attempt(async () => {
-        if (ready !== null) return writeIn(ports, config, zk, ready)
-        return (await handedOverTo(zk, whose.clusterId)) !== null
+        if (ready !== null) return writeToEnsemble(ports, config, zk, ready)
+        return (await handedOverTo(zk, owner.clusterId)) !== null
       })
-      if (!done) await new Promise<void>((resolve) => void ports.clock.after(lookEveryMs, resolve))
+      if (!done) await new Promise<void>((resolve) => void ports.clock.after(pollIntervalMs, resolve))
     }
   } finally {
     await quorum?.stop()
   }
 }
 
-function writeIn(ports: Ports, config: ServerConfig, zk: ZooKeeper, cluster: ClusterToWrite): Promise<boolean> {
+function writeToEnsemble(ports: Ports, config: ServerConfig, zk: ZooKeeper, cluster: ClusterToWrite): Promise<boolean> {
   const [listener] = config.controllerAdvertisedListeners
   const endpoint = { host: listener?.host ?? '', port: listener?.port ?? 0 }
   return writeCluster(ports.clock, zk, { id: config.nodeId, endpoint }, cluster)

@@ -27,8 +27,8 @@ export class SystemClock implements Clock {
   }
 
   /** Calls `listener` at each timer wake-up, with the milliseconds by which it was late. */
-  onLate(hear: (lateness: Millis) => void): void {
-    this.timers.onLate = hear
+  onLate(listener: (lateness: Millis) => void): void {
+    this.timers.onLate = listener
   }
 
   endOfIteration(run: () => void): void {

@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, statSync, unlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { DiskError, type Log } from '../../base/ports.ts'
-import { wrapped } from './disk-errors.ts'
+import { runBlocking } from './disk-errors.ts'
 import { type KernelLock, tryKernelLock } from './kernel-lock.ts'
 import { claimPidFile, hasRunningOwner } from './pid-file.ts'
 import { processWarnings } from './process-warnings.ts'
@@ -20,7 +20,7 @@ export interface FileLock {
  * @throws DiskError EAGAIN if another process, or this one, holds the lock
  */
 export function lockFile(path: string, log: Pick<Log, 'write'> = processWarnings, kernelLock: KernelLock = tryKernelLock): FileLock {
-  return wrapped('lock', path, () => {
+  return runBlocking('lock', path, () => {
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
       const fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o644)
       let lock: FileLock | null = null
@@ -63,7 +63,7 @@ function heldLock(fd: number, path: string, stopRefreshing: (() => void) | null)
       held = false
       stopRefreshing?.()
       try {
-        wrapped('unlock', path, () => deleteAndClose(fd, path))
+        runBlocking('unlock', path, () => deleteAndClose(fd, path))
       } catch (error) {
         // The file stays on a failed disk. It is unlocked all the same, so the shutdown can continue.
         if (!(error instanceof DiskError)) throw error

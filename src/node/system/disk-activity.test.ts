@@ -7,10 +7,10 @@ import { test } from 'node:test'
 import { diskActivity } from './disk-activity.ts'
 import { SystemDisk } from './disk.ts'
 
-async function useEverything(disk: SystemDisk, folder: string): Promise<void> {
-  const [path, other] = [join(folder, 'file'), join(folder, 'other')]
-  disk.makeDirectory(folder)
-  disk.lock(join(folder, '.lock')).release()
+async function useEverything(disk: SystemDisk, directory: string): Promise<void> {
+  const [path, other] = [join(directory, 'file'), join(directory, 'other')]
+  disk.makeDirectory(directory)
+  disk.lock(join(directory, '.lock')).release()
   const file = disk.open(path, { create: true })
   file.write(0, [Buffer.from('some')])
   file.read(0, Buffer.alloc(4))
@@ -23,14 +23,14 @@ async function useEverything(disk: SystemDisk, folder: string): Promise<void> {
   disk.sizeOf(path)
   disk.rename(path, other)
   disk.remove(other)
-  disk.list(folder)
-  disk.space(folder)
-  await disk.discardTree(folder)
-  disk.removeTree(folder)
+  disk.list(directory)
+  disk.space(directory)
+  await disk.discardTree(directory)
+  disk.removeTree(directory)
 }
 
 test('every blocking disk call is visible to other threads, including those within asynchronous operations', async (t) => {
-  const folder = fs.mkdtempSync(join(tmpdir(), 'odradek-activity-'))
+  const directory = fs.mkdtempSync(join(tmpdir(), 'odradek-activity-'))
   const [seen, unseen] = [new Set<string>(), new Set<string>()]
   const blocking = Object.entries(fs).filter(([name]) => name.endsWith('Sync'))
   t.after(() => {
@@ -47,7 +47,7 @@ test('every blocking disk call is visible to other threads, including those with
   }
   syncBuiltinESMExports()
 
-  await useEverything(new SystemDisk(), folder)
+  await useEverything(new SystemDisk(), directory)
   assert.deepEqual([...unseen], [])
   assert.ok(seen.has('renameSync') && seen.has('writevSync'))
   assert.equal(Atomics.load(diskActivity.calls, 0), 0)

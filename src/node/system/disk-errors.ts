@@ -11,7 +11,7 @@ export function diskError(error: unknown, action: string, path: string): Error {
 }
 
 /** Runs a blocking call, counts it in `diskActivity` and converts its errors. */
-export function wrapped<T>(action: string, path: string, run: () => T): T {
+export function runBlocking<T>(action: string, path: string, run: () => T): T {
   Atomics.add(diskActivity.calls, 0, 1)
   try {
     return run()
@@ -22,7 +22,7 @@ export function wrapped<T>(action: string, path: string, run: () => T): T {
   }
 }
 
-export async function wrappedAsync<T>(action: string, path: string, run: () => Promise<T>): Promise<T> {
+export async function runAsync<T>(action: string, path: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run()
   } catch (error) {

@@ -9,7 +9,7 @@ import { writeSmall } from '../../log/small-file.ts'
 import { SystemClock } from './clock.ts'
 import { SystemDisk } from './disk.ts'
 
-function folder(t: TestContext): string {
+function temporaryDirectory(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), 'odradek-disk-'))
   t.after(() => rmSync(path, { recursive: true, force: true }))
   return path
@@ -18,7 +18,7 @@ function folder(t: TestContext): string {
 const disk = new SystemDisk()
 
 test('synchronous and asynchronous reads and writes use the given positions', async (t) => {
-  const file = disk.open(join(folder(t), 'f'), { create: true })
+  const file = disk.open(join(temporaryDirectory(t), 'f'), { create: true })
   file.write(0, [Buffer.from('hello '), Buffer.from('world')])
   await file.writeAsync(11, [Buffer.from('!'), Buffer.alloc(0), Buffer.from('?')])
   await file.sync()
@@ -36,7 +36,7 @@ test('synchronous and asynchronous reads and writes use the given positions', as
 })
 
 test('a write of more buffers than one system call accepts is complete', (t) => {
-  const file = disk.open(join(folder(t), 'f'), { create: true })
+  const file = disk.open(join(temporaryDirectory(t), 'f'), { create: true })
   const parts = Array.from({ length: 5_000 }, (_, at) => Buffer.from([at & 0xff]))
   file.write(0, parts)
   const back = Buffer.alloc(5_000)
@@ -46,7 +46,7 @@ test('a write of more buffers than one system call accepts is complete', (t) => 
 })
 
 test('failures are DiskErrors with the system error code', (t) => {
-  const path = folder(t)
+  const path = temporaryDirectory(t)
   const code = (run: () => unknown): string => {
     try {
       run()
@@ -91,7 +91,7 @@ test('a full disk causes ENOSPC', { skip: !readdirSync('/dev').includes('full') 
 })
 
 test('a file that is closed during a read keeps its descriptor until the read completes', async (t) => {
-  const path = folder(t)
+  const path = temporaryDirectory(t)
   const file = disk.open(join(path, 'a'), { create: true })
   file.write(0, [Buffer.alloc(100_000, 1)])
   const into = Buffer.alloc(100_000)
@@ -105,7 +105,7 @@ test('a file that is closed during a read keeps its descriptor until the read co
 })
 
 test('a small file is replaced atomically, and the latest content wins', async (t) => {
-  const path = folder(t)
+  const path = temporaryDirectory(t)
   const target = join(path, 'small')
   const all = [1, 2, 3, 4, 5].map((n) => disk.replaceSmall(target, `async ${n}`))
   disk.replaceSmallSync(target, 'now')
@@ -117,7 +117,7 @@ test('a small file is replaced atomically, and the latest content wins', async (
 })
 
 test('a lock excludes this process and others, and is free again after release', (t) => {
-  const path = join(folder(t), '.lock')
+  const path = join(temporaryDirectory(t), '.lock')
   const lock = disk.lock(path)
   assert.throws(() => disk.lock(path), { code: 'EAGAIN' })
   assert.throws(() => new SystemDisk().lock(path), { code: 'EAGAIN' })
@@ -127,7 +127,7 @@ test('a lock excludes this process and others, and is free again after release',
 })
 
 test('a lock taken early has one user at a time, and outlasts that user', (t) => {
-  const directory = folder(t)
+  const directory = temporaryDirectory(t)
   const path = join(directory, '.lock')
   const own = new SystemDisk()
   own.lockEarly(path)
@@ -140,16 +140,16 @@ test('a lock taken early has one user at a time, and outlasts that user', (t) =>
 })
 
 test('space is reported in bytes', (t) => {
-  const { free, total } = disk.space(folder(t))
+  const { free, total } = disk.space(temporaryDirectory(t))
   assert.ok(total > 0 && free >= 0 && free <= total)
 })
 
 test('writeSmall and a concurrent replaceSmall of the same file do not corrupt it', async (t) => {
-  const path = join(folder(t), 'leader-epoch-checkpoint')
+  const path = join(temporaryDirectory(t), 'leader-epoch-checkpoint')
   writeSmall(disk, path, 'first')
   for (let n = 0; n < 50; n += 1) {
     const replacing = disk.replaceSmall(path, `replaced ${n}`)
-    for (let turn = 0; turn < n % 7; turn += 1) await new Promise((resolve) => setImmediate(resolve))
+    for (let round = 0; round < n % 7; round += 1) await new Promise((resolve) => setImmediate(resolve))
     writeSmall(disk, path, `written ${n}`)
     await replacing
     assert.ok([`replaced ${n}`, `written ${n}`].includes(readFileSync(path, 'utf8')))
@@ -157,15 +157,15 @@ test('writeSmall and a concurrent replaceSmall of the same file do not corrupt i
 })
 
 /** The number of pending thread pool calls. */
-const underWay = (): number => process.getActiveResourcesInfo().filter((it) => it === 'FSReqCallback').length
+const pendingCalls = (): number => process.getActiveResourcesInfo().filter((it) => it === 'FSReqCallback').length
 
-async function atRest(): Promise<void> {
+async function waitForIdlePool(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve))
-  while (underWay() > 0)
+  while (pendingCalls() > 0)
 }
 
 test('a file is unlinked immediately, and its blocks are freed in the thread pool', async (t) => {
-  const directory = folder(t)
+  const directory = temporaryDirectory(t)
   const path = join(directory, 'f')
   const whileRead = (): void => {
     const file = disk.open(path, { create: false })
@@ -179,37 +179,37 @@ test('a file is unlinked immediately, and its blocks are freed in the thread poo
     { go: () => disk.replaceSmallSync(path, 'new'), left: ['f'] },
   ]
   for (const { go, left } of ways) {
-    await atRest()
+    await waitForIdlePool()
     writeFileSync(path, 'old')
     go()
-    assert.deepEqual([readdirSync(directory), underWay()], [left, 1])
+    assert.deepEqual([readdirSync(directory), pendingCalls()], [left, 1])
   }
 })
 
 test('deleted files hold a bounded number of descriptors, and release all of them', async (t) => {
-  const path = join(folder(t), 'f')
-  await atRest()
+  const path = join(temporaryDirectory(t), 'f')
+  await waitForIdlePool()
   const before = readdirSync('/dev/fd').length
   for (let n = 0; n < 600; n += 1) {
     writeFileSync(path, 'x')
     disk.remove(path)
   }
   assert.ok(readdirSync('/dev/fd').length <= before + 256)
-  await atRest()
+  await waitForIdlePool()
   assert.ok(readdirSync('/dev/fd').length <= before)
 })
 
 test('the ballast is freed synchronously, because its space is needed immediately', async (t) => {
-  const path = folder(t)
+  const path = temporaryDirectory(t)
   const bytes = 16 * 1024 * 1024
   writeFileSync(join(path, ballastFileName), Buffer.alloc(bytes))
-  await atRest()
+  await waitForIdlePool()
   new Ballast({ disk, clock: new SystemClock(), log: { write: () => {} } }, path, bytes).giveUp(new DiskError('ENOSPC', path, 'write'))
-  assert.deepEqual([readdirSync(path), underWay()], [[], 0])
+  assert.deepEqual([readdirSync(path), pendingCalls()], [[], 0])
 })
 
 test('discardTree deletes recursively in the thread pool, without following links', async (t) => {
-  const [path, other] = [folder(t), folder(t)]
+  const [path, other] = [temporaryDirectory(t), temporaryDirectory(t)]
   const doomed = join(path, 'd')
   disk.makeDirectory(join(doomed, 'e'))
   for (const file of [join(doomed, 'f'), join(doomed, 'e', 'f'), join(other, 'kept')]) writeFileSync(file, 'x')

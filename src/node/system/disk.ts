@@ -19,10 +19,10 @@ import type { DescriptorShortage } from '../../log/descriptors/descriptor-shorta
 import { systemDescriptors } from './descriptors.ts'
 import { type FileLock, lockFile } from './directory-lock.ts'
 import { DirectorySync } from './directory-sync.ts'
-import { wrapped, wrappedAsync } from './disk-errors.ts'
+import { runBlocking, runAsync } from './disk-errors.ts'
 import { DiskSpace } from './disk-space.ts'
 import { SystemFile } from './file.ts'
-import { removeTreeLightly, unnameLightly } from './letting-go.ts'
+import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
 import { processWarnings } from './process-warnings.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { openSlots, syncSlots } from './slots.ts'
@@ -38,7 +38,7 @@ export class SystemDisk implements Disk {
   /**
    * Replacements are numbered in call order. `replaced` has the last completed number per path, so an older one never undoes a newer one.
    */
-  private asked = 0
+  private replacementCount = 0
   private readonly replaced = new Map<string, number>()
   /** The locks of `lockEarly` by absolute path, and whether a caller of `lock` is using each. */
   private readonly early = new Map<string, { readonly lock: FileLock; inUse: boolean }>()
@@ -71,7 +71,7 @@ export class SystemDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    return wrapped('stat', path, () => existsSync(path))
+    return runBlocking('stat', path, () => existsSync(path))
   }
 
   list(path: string): readonly string[] {
@@ -79,25 +79,25 @@ export class SystemDisk implements Disk {
   }
 
   isDirectory(path: string): boolean {
-    return wrapped('stat', path, () => statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false)
+    return runBlocking('stat', path, () => statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false)
   }
 
   sizeOf(path: string): number {
-    return wrapped('stat', path, () => statSync(path).size)
+    return runBlocking('stat', path, () => statSync(path).size)
   }
 
   makeDirectory(path: string): void {
-    wrapped('mkdir', path, () => mkdirSync(path, { recursive: true }))
+    runBlocking('mkdir', path, () => mkdirSync(path, { recursive: true }))
   }
 
   rename(from: string, to: string): void {
-    wrapped('rename', from, () => renameLightly(from, to))
+    runBlocking('rename', from, () => renameDeferringFree(from, to))
   }
 
   remove(path: string): void {
-    wrapped('remove', path, () => {
+    runBlocking('remove', path, () => {
       try {
-        unnameLightly(path, () => unlinkSync(path))
+        unlinkDeferringFree(path, () => unlinkSync(path))
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
       }
@@ -109,7 +109,7 @@ export class SystemDisk implements Disk {
   }
 
   discardTree(path: string): Promise<void> {
-    return this.descriptors.retryAsync(() => wrappedAsync('remove', path, () => removeTreeLightly(path)))
+    return this.descriptors.retryAsync(() => runAsync('remove', path, () => removeTreeInPool(path)))
   }
 
   readSmall(path: string): Buffer {
@@ -118,8 +118,8 @@ export class SystemDisk implements Disk {
 
   /** Replacements of the same file run sequentially. */
   replaceSmall(path: string, content: Buffer | string): Promise<void> {
-    this.asked += 1
-    const order = this.asked
+    this.replacementCount += 1
+    const order = this.replacementCount
     const before = this.replacing.get(path) ?? Promise.resolve()
     const own = before.then(
       () => this.replace(path, content, order),
@@ -146,14 +146,14 @@ export class SystemDisk implements Disk {
         await handle.close()
       }
       if ((this.replaced.get(path) ?? 0) > order) return this.remove(temporary)
-      wrapped('replace', path, () => renameLightly(temporary, path))
+      runBlocking('replace', path, () => renameDeferringFree(temporary, path))
     })
     await this.syncDirectory(dirname(path))
   }
 
   replaceSmallSync(path: string, content: Buffer | string): void {
-    this.asked += 1
-    if (this.replacing.has(path)) this.replaced.set(path, this.asked)
+    this.replacementCount += 1
+    if (this.replacing.has(path)) this.replaced.set(path, this.replacementCount)
     // An asynchronous replacement in progress may be using the usual temporary name.
     const temporary = `${path}.now.tmp`
     this.openingOrWaiting('replace', path, () => {
@@ -164,7 +164,7 @@ export class SystemDisk implements Disk {
       } finally {
         closeSync(fd)
       }
-      renameLightly(temporary, path)
+      renameDeferringFree(temporary, path)
     })
     this.syncDirectoryNow(dirname(path))
   }
@@ -178,7 +178,7 @@ export class SystemDisk implements Disk {
   }
 
   space(path: string): { readonly free: number; readonly total: number } {
-    return wrapped('statfs', path, () => this.diskSpace.measure(path))
+    return runBlocking('statfs', path, () => this.diskSpace.measure(path))
   }
 
   /**
@@ -217,7 +217,7 @@ export class SystemDisk implements Disk {
 
   /** For calls that need a descriptor. `run` must be safe to repeat. */
   private opening<T>(action: string, path: string, run: () => T): T {
-    return this.descriptors.retry(() => wrapped(action, path, run))
+    return this.descriptors.retry(() => runBlocking(action, path, run))
   }
 
   private openingOrWaiting<T>(action: string, path: string, run: () => T): T {
@@ -225,12 +225,12 @@ export class SystemDisk implements Disk {
   }
 
   private openingAsync(action: string, path: string, run: () => Promise<void>): Promise<void> {
-    return openSlots.run(() => this.descriptors.retryAsync(() => wrappedAsync(action, path, run)))
+    return openSlots.run(() => this.descriptors.retryAsync(() => runAsync(action, path, run)))
   }
 }
 
-function renameLightly(from: string, to: string): void {
-  unnameLightly(to, () => renameSync(from, to))
+function renameDeferringFree(from: string, to: string): void {
+  unlinkDeferringFree(to, () => renameSync(from, to))
 }
 
 function writeAll(fd: number, content: Buffer): void {

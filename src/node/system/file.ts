@@ -2,35 +2,35 @@ import { fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync, read, rea
 import { constants } from 'node:fs'
 import { DiskError, type File } from '../../base/ports.ts'
 import { diskActivity } from './disk-activity.ts'
-import { diskError, wrapped } from './disk-errors.ts'
-import { closeLightly } from './letting-go.ts'
+import { diskError, runBlocking } from './disk-errors.ts'
+import { closeDeferringFree } from './deferred-deletion.ts'
 import { syncSlots } from './slots.ts'
 
 /** A file descriptor. Closing waits for pending calls, so that they never see the number reused for another file. */
 export class SystemFile implements File {
   readonly path: string
   private readonly fd: number
-  private underWay = 0
+  private pendingCalls = 0
   private closed = false
   private syncFailure: Error | null = null
 
   constructor(path: string, create: boolean) {
     this.path = path
-    this.fd = wrapped('open', path, () => openSync(path, constants.O_RDWR | (create ? constants.O_CREAT : 0)))
+    this.fd = runBlocking('open', path, () => openSync(path, constants.O_RDWR | (create ? constants.O_CREAT : 0)))
   }
 
   size(): number {
-    return wrapped('stat', this.path, () => fstatSync(this.open()).size)
+    return runBlocking('stat', this.path, () => fstatSync(this.open()).size)
   }
 
   write(position: number, buffers: readonly Buffer[]): void {
-    wrapped('write', this.path, () => {
+    runBlocking('write', this.path, () => {
       let rest = buffers
       for (let at = position; rest.length > 0;) {
         const written = writevSync(this.open(), rest, at)
         diskActivity.bytesWritten += written
         at += written
-        rest = this.after(rest, written)
+        rest = this.remainder(rest, written)
       }
     })
   }
@@ -40,12 +40,12 @@ export class SystemFile implements File {
     for (let at = position; rest.length > 0;) {
       const written = await this.call<number>('write', (done) => writev(this.open(), rest, at, done))
       at += written
-      rest = this.after(rest, written)
+      rest = this.remainder(rest, written)
     }
   }
 
   read(position: number, into: Buffer): number {
-    return wrapped('read', this.path, () => {
+    return runBlocking('read', this.path, () => {
       let have = 0
       while (have < into.length) {
         const got = readSync(this.open(), into, have, into.length - have, position + have)
@@ -70,41 +70,41 @@ export class SystemFile implements File {
   truncate(size: number): void {
     // After a truncation to zero, even of a new file, ext4 flushes the file during close (auto_da_alloc).
     if (size === 0 && this.size() === 0) return
-    wrapped('truncate', this.path, () => ftruncateSync(this.open(), size))
+    runBlocking('truncate', this.path, () => ftruncateSync(this.open(), size))
   }
 
   async sync(): Promise<void> {
     if (this.syncFailure !== null) throw this.syncFailure
     try {
       const fd = this.open()
-      this.underWay += 1
+      this.pendingCalls += 1
       try {
         await syncSlots.run(() => this.call<undefined>('fdatasync', (done) => fdatasync(fd, (error) => done(error, undefined))))
       } finally {
-        this.leave()
+        this.endCall()
       }
     } catch (error) {
-      throw this.distrust(error)
+      throw this.recordSyncFailure(error)
     }
   }
 
   syncNow(): void {
     if (this.syncFailure !== null) throw this.syncFailure
     try {
-      wrapped('fdatasync', this.path, () => fdatasyncSync(this.open()))
+      runBlocking('fdatasync', this.path, () => fdatasyncSync(this.open()))
     } catch (error) {
-      throw this.distrust(error)
+      throw this.recordSyncFailure(error)
     }
   }
 
   close(): void {
     if (this.closed) return
     this.closed = true
-    if (this.underWay === 0) this.closeNow()
+    if (this.pendingCalls === 0) this.closeNow()
   }
 
   /** After a failed fsync the kernel may mark unwritten pages as clean, so a second fsync would falsely succeed. */
-  private distrust(error: unknown): Error {
+  private recordSyncFailure(error: unknown): Error {
     this.syncFailure ??= diskError(error, 'fdatasync', this.path)
     return this.syncFailure
   }
@@ -114,17 +114,17 @@ export class SystemFile implements File {
     return this.fd
   }
 
-  private leave(): void {
-    this.underWay -= 1
-    if (this.closed && this.underWay === 0) this.closeNow()
+  private endCall(): void {
+    this.pendingCalls -= 1
+    if (this.closed && this.pendingCalls === 0) this.closeNow()
   }
 
   private closeNow(): void {
-    wrapped('close', this.path, () => closeLightly(this.fd))
+    runBlocking('close', this.path, () => closeDeferringFree(this.fd))
   }
 
   /** Returns the unwritten remainder. A full disk causes a short write, and the next write reports the error. */
-  private after(buffers: readonly Buffer[], written: number): readonly Buffer[] {
+  private remainder(buffers: readonly Buffer[], written: number): readonly Buffer[] {
     let left = written
     let at = 0
     for (let buffer = buffers[at]; buffer !== undefined && left >= buffer.length; buffer = buffers[at]) {
@@ -140,11 +140,11 @@ export class SystemFile implements File {
   private call<T>(action: string, start: (done: (error: Error | null, value: T) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       start((error, value) => {
-        this.leave()
+        this.endCall()
         if (error === null) resolve(value)
         else reject(diskError(error, action, this.path))
       })
-      this.underWay += 1
+      this.pendingCalls += 1
     })
   }
 }

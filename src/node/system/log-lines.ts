@@ -32,11 +32,11 @@ export class LogLines implements Log {
         ? JSON.stringify({ time: now, level, event, message, ...fields })
         : `[${now.slice(0, 10)} ${now.slice(11, 23)}] ${level.toUpperCase()} ${oneLine(message)} (${event})`
     if (process.stdout.writable) process.stdout.write(`${line}\n`)
-    if (this.options.toParent && order[level] >= order.info) this.tellParent(level, { level, event, message, fields })
+    if (this.options.toParent && order[level] >= order.info) this.sendToParent(level, { level, event, message, fields })
   }
 
   /** While the parent is not reading, only errors are sent, so that the IPC queue cannot grow without bound. */
-  private tellParent(level: LogLevel, message: { readonly event: string } & Record<string, unknown>): void {
+  private sendToParent(level: LogLevel, message: { readonly event: string } & Record<string, unknown>): void {
     if (process.send === undefined || !process.connected || (this.parentIsBehind && level !== 'error')) return
     const taken = process.send(message, undefined, undefined, () => (this.parentIsBehind = false))
     this.parentIsBehind = !taken

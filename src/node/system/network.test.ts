@@ -34,7 +34,7 @@ class End {
   received = 0
   readonly digest = createHash('md5')
   /** The buffer that this end offers for the next read. */
-  room: Buffer | null = null
+  readBuffer: Buffer | null = null
   drains = 0
   private onEvent: () => void = () => {}
   closed: string | null | undefined
@@ -46,7 +46,7 @@ class End {
         this.digest.update(viewBytes(bytes))
         this.note(() => (this.received += bytes.length))
       },
-      roomForMore: () => this.room,
+      nextReadBuffer: () => this.readBuffer,
       onDrain: () => this.note(() => (this.drains += 1)),
       onClose: (code) => this.note(() => (this.closed = code)),
     })
@@ -138,8 +138,8 @@ test('a server responds to a pipelining peer over real sockets, including large 
   const small = Array.from({ length: 100 }, () => peer.request(apis.listOffsets, 7, { replicaId: -1, topics: [] }, options))
   const large = Array.from({ length: 5 }, () => peer.request(apis.fetch, 12, { maxWaitMs: 1, minBytes: 1, topics: [] }, options))
   await Promise.all(small)
-  for (const answer of await Promise.all(large)) {
-    const records = answer.responses[0]?.partitions[0]?.records
+  for (const response of await Promise.all(large)) {
+    const records = response.responses[0]?.partitions[0]?.records
     assert.ok(Buffer.isBuffer(records) && records.equals(body))
   }
   await server.close({ graceMs: 1_000 })
@@ -155,25 +155,25 @@ function stayAlive(t: TestContext): void {
 test('endOfIteration callbacks, and the callbacks that they add, run after microtasks and before the next timer', async (t) => {
   stayAlive(t)
   const { clock } = ports
-  const story: string[] = []
+  const events: string[] = []
   await new Promise<void>((resolve) => {
     clock.after(0, () => {
       clock.after(0, () => {
-        story.push('next')
+        events.push('next')
         resolve()
       })
       clock.endOfIteration(() => {
-        story.push('end')
+        events.push('end')
         void Promise.resolve()
           .then(() => undefined)
-          .then(() => clock.endOfIteration(() => story.push('nested end')))
+          .then(() => clock.endOfIteration(() => events.push('nested end')))
       })
       void Promise.resolve()
         .then(() => undefined)
-        .then(() => story.push('microtask'))
+        .then(() => events.push('microtask'))
     })
   })
-  assert.deepEqual(story, ['microtask', 'end', 'nested end', 'next'])
+  assert.deepEqual(events, ['microtask', 'end', 'nested end', 'next'])
 })
 
 test('a timer never fires early, and a cancelled timer never fires', async (t) => {
@@ -206,7 +206,7 @@ async function fill(end: End): Promise<number> {
 }
 
 /** The largest decrease of `left` in one event-loop iteration, until it reaches 0. */
-async function mostInTurn(left: () => number): Promise<number> {
+async function maxPerIteration(left: () => number): Promise<number> {
   let most = 0
   for (let before = left(); before > 0; before = left()) {
     await new Promise((resolve) => setImmediate(resolve))
@@ -222,35 +222,35 @@ test('at most 1 MiB is received from a fast sender per iteration', async (t) => 
   const pieces = Array.from({ length: 15 }, () => Buffer.alloc(1 << 20))
   near.connection.write(pieces)
   far.connection.resume()
-  const most = await mostInTurn(() => sent + (15 << 20) - far.received)
+  const most = await maxPerIteration(() => sent + (15 << 20) - far.received)
   assert.ok(most <= 1 << 20, `${most} bytes in one iteration`)
 })
 
 test('a receiver with a buffer of many MiB gets 256 KiB per iteration', async (t) => {
   const { near, far } = await pair(t)
-  far.room = Buffer.alloc(8 << 20)
+  far.readBuffer = Buffer.alloc(8 << 20)
   near.connection.write([Buffer.alloc(8 << 20)])
   await far.until(() => far.received > 0)
-  const most = await mostInTurn(() => (8 << 20) - far.received)
+  const most = await maxPerIteration(() => (8 << 20) - far.received)
   assert.ok(most <= 1 << 18, `${most} bytes in one iteration`)
 })
 
 test('a long write sends one slice per iteration, and drain follows the last slice', async (t) => {
   const { near, far } = await pair(t)
-  const lent = buffers.take(300_000)
-  const bytes = 20_000_000 + lent.length
-  assert.equal(near.connection.write([Buffer.alloc(20_000_000), lent]), false)
+  const pooled = buffers.take(300_000)
+  const bytes = 20_000_000 + pooled.length
+  assert.equal(near.connection.write([Buffer.alloc(20_000_000), pooled]), false)
   assert.ok(near.connection.pendingBytes() >= bytes - (1 << 18))
-  const most = await mostInTurn(() => {
+  const most = await maxPerIteration(() => {
     const pending = near.connection.pendingBytes()
-    if (pending > 0) assert.deepEqual([near.drains, buffers.isOut(lent)], [0, true])
+    if (pending > 0) assert.deepEqual([near.drains, buffers.isTracked(pooled)], [0, true])
     return pending
   })
   // The remainder of a slice that did not fit into the kernel buffer, plus the next slice.
   assert.ok(most <= 2 << 18, `${most} bytes in one iteration`)
   await far.until(() => far.received === bytes)
   await near.until(() => near.drains === 1)
-  assert.equal(buffers.isOut(lent), false)
+  assert.equal(buffers.isTracked(pooled), false)
 })
 
 test('later writes and the end of the stream stay in order behind a long write', async (t) => {
@@ -276,24 +276,24 @@ test('a send buffer returns to the pool only after the kernel has accepted it', 
   const { near, far } = await pair(t)
   far.connection.pause()
   const before = await fill(near)
-  const lent = buffers.take(300_000)
-  near.connection.write([Buffer.alloc(10), lent])
+  const pooled = buffers.take(300_000)
+  near.connection.write([Buffer.alloc(10), pooled])
   await new Promise((resolve) => setImmediate(resolve))
-  assert.equal(buffers.isOut(lent), true)
+  assert.equal(buffers.isTracked(pooled), true)
   far.connection.resume()
-  await far.until(() => far.received === before + 10 + lent.length)
+  await far.until(() => far.received === before + 10 + pooled.length)
   await near.until(() => near.drains > 0)
-  assert.equal(buffers.isOut(lent), false)
+  assert.equal(buffers.isTracked(pooled), false)
 })
 
 test('a send buffer does not return to the pool from a broken connection', async (t) => {
   const { near, far } = await pair(t)
   far.connection.pause()
   await fill(near)
-  const lent = buffers.take(300_000)
-  near.connection.write([lent])
+  const pooled = buffers.take(300_000)
+  near.connection.write([pooled])
   near.connection.destroy()
   await near.until(() => near.closed !== undefined)
   await new Promise((resolve) => setImmediate(resolve))
-  assert.equal(buffers.isOut(lent), true)
+  assert.equal(buffers.isTracked(pooled), true)
 })

@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts'
 import { type Connection, type ConnectionBudget, type Listener, type Log, type Network, NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
-import { Receiving } from './receiving.ts'
+import { SocketReader } from './socket-reader.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { type Receiver, SocketConnection } from './socket-connection.ts'
 
@@ -33,7 +33,7 @@ export class SystemNetwork implements Network {
   private readonly buffers: SendBuffers
   private readonly budget: ConnectionBudget | undefined
   private readonly descriptors: DescriptorShortage | undefined
-  private readonly receiving = new Receiving()
+  private readonly reader = new SocketReader()
 
   /** `buffers` is shared with the disk whose data this network sends. */
   constructor(log: Log, { backlog = 511, buffers = new SendBuffers(), budget, descriptors }: SystemNetworkOptions = {}) {
@@ -46,7 +46,7 @@ export class SystemNetwork implements Network {
 
   dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
     return new Promise((resolve, reject) => {
-      const onread = this.receiving.optionsOf(() => socket)
+      const onread = this.reader.onReadOptions(() => socket)
       const socket: Socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: dialledKeepAliveAfterMs, onread })
       this.budget?.add('node', 1)
       socket.once('close', () => this.budget?.add('node', -1))
@@ -65,7 +65,7 @@ export class SystemNetwork implements Network {
         clearTimeout(timer)
         socket.off('error', refuse)
         socket.pause()
-        resolve(new SystemConnection(socket, { host, port }, this.receiving, this.buffers))
+        resolve(new SystemConnection(socket, { host, port }, this.reader, this.buffers))
       })
     })
   }
@@ -78,7 +78,7 @@ export class SystemNetwork implements Network {
         // The peer reset the connection before it was accepted.
         if (remoteAddress === undefined || remotePort === undefined) return void socket.on('error', () => {}).destroy()
         const remote = { host: plainAddress(remoteAddress), port: remotePort }
-        onConnection(new SystemConnection(this.receiving.adopt(socket), remote, this.receiving, this.buffers))
+        onConnection(new SystemConnection(this.reader.adopt(socket), remote, this.reader, this.buffers))
       })
       server.once('error', (error) => reject(networkError(error, `listen ${host}:${port}`)))
       server.listen({ ...(host === '' ? {} : { host }), port, backlog: this.backlog, exclusive: true }, () => {
@@ -135,24 +135,24 @@ function withSmallJoined(buffers: readonly Buffer[]): Buffer[] {
 }
 
 class SystemConnection extends SocketConnection {
-  private readonly receiving: Receiving
+  private readonly reader: SocketReader
   private readonly buffers: SendBuffers
 
-  constructor(socket: Socket, remote: { readonly host: string; readonly port: number }, receiving: Receiving, buffers: SendBuffers) {
+  constructor(socket: Socket, remote: { readonly host: string; readonly port: number }, reader: SocketReader, buffers: SendBuffers) {
     super(socket, remote)
-    this.receiving = receiving
+    this.reader = reader
     this.buffers = buffers
   }
 
   protected startReading(receiver: Receiver): void {
-    this.receiving.start(this.socket, receiver)
+    this.reader.start(this.socket, receiver)
   }
 
   /** A buffer that was not sent completely is left to the garbage collector. */
   protected writeOut(buffers: readonly Buffer[]): void {
     const pieces = withSmallJoined(buffers)
-    const lent = pieces.filter((piece) => this.buffers.isOut(piece))
-    if (lent.length === 0) this.send(pieces)
-    else this.send(pieces, () => lent.forEach((piece) => this.buffers.giveBack(piece)))
+    const pooled = pieces.filter((piece) => this.buffers.isTracked(piece))
+    if (pooled.length === 0) this.send(pieces)
+    else this.send(pieces, () => pooled.forEach((piece) => this.buffers.release(piece)))
   }
 }

@@ -4,7 +4,7 @@ import { SystemClock } from './clock.ts'
 import { systemDescriptors } from './descriptors.ts'
 import { SystemDisk } from './disk.ts'
 import { SystemEntropy } from './entropy.ts'
-import { limitDeletedFiles } from './letting-go.ts'
+import { limitDeletedFiles } from './deferred-deletion.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
 

@@ -14,14 +14,14 @@ const keptBytesMax = 32 * 1024 * 1024
 export class SendBuffers {
   private readonly pool = new BufferPool({ largestBytes, keptBytesMax })
   /** The callback to run when a part of the memory has been sent. */
-  private readonly out = new WeakMap<ArrayBufferLike, () => void>()
+  private readonly onSentByMemory = new WeakMap<ArrayBufferLike, () => void>()
 
   /** The content is uninitialized. */
   take(bytes: number): Buffer {
     const block = this.pool.take(bytes)
     if (!this.pool.keeps(bytes)) return block
-    this.out.set(block.buffer, () => {
-      this.out.delete(block.buffer)
+    this.onSentByMemory.set(block.buffer, () => {
+      this.onSentByMemory.delete(block.buffer)
       this.pool.giveBack(block)
     })
     return block.subarray(0, bytes)
@@ -29,16 +29,16 @@ export class SendBuffers {
 
   /** Implements `Disk.watchSent`. The caller keeps the memory, and is notified of each sent part. */
   watch(memory: Buffer, onSent: () => void): void {
-    this.out.set(memory.buffer, onSent)
+    this.onSentByMemory.set(memory.buffer, onSent)
   }
 
   /** Whether `release` must be called after sending this buffer. */
-  isOut(buffer: Buffer): boolean {
-    return this.out.has(buffer.buffer)
+  isTracked(buffer: Buffer): boolean {
+    return this.onSentByMemory.has(buffer.buffer)
   }
 
   /** The caller must not read or write the buffer afterwards. */
-  giveBack(buffer: Buffer): void {
-    this.out.get(buffer.buffer)?.()
+  release(buffer: Buffer): void {
+    this.onSentByMemory.get(buffer.buffer)?.()
   }
 }

@@ -4,7 +4,7 @@ import type { Connection, ConnectionEvents } from '../../base/ports.ts'
 import { longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
 
 /** The part of ConnectionEvents that receives data. */
-export type Receiver = Pick<ConnectionEvents, 'onData' | 'roomForMore'>
+export type Receiver = Pick<ConnectionEvents, 'onData' | 'nextReadBuffer'>
 
 /** `write` returns false when this many bytes are unsent. */
 const unsentBytesMax = 65_536
@@ -33,7 +33,7 @@ export abstract class SocketConnection implements Connection {
   start(events: ConnectionEvents): void {
     assert(this.events === null, 'a connection is started once')
     this.events = events
-    this.socket.on('drain', () => this.tellDrain())
+    this.socket.on('drain', () => this.maybeReportDrain())
     this.socket.on('close', () => events.onClose(this.code))
     this.startReading(events)
   }
@@ -52,7 +52,7 @@ export abstract class SocketConnection implements Connection {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
     if (bytes < longWriteBytes && this.sliced?.isBusy !== true) return writeTogether(this.socket, pieces, onSent)
-    this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.tellDrain()))
+    this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()))
     this.sliced.add(pieces, onSent)
   }
 
@@ -60,7 +60,7 @@ export abstract class SocketConnection implements Connection {
     return this.sliced?.heldBytes ?? 0
   }
 
-  private tellDrain(): void {
+  private maybeReportDrain(): void {
     if (!this.awaitsDrain || this.heldBytes > 0) return
     this.awaitsDrain = false
     this.events?.onDrain()

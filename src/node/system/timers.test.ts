@@ -3,10 +3,10 @@ import { mock, test } from 'node:test'
 import { Timers } from './timers.ts'
 
 /** Mocks Node's timers and clock, and counts the thread's wake-ups. */
-function byHand(t: { after(run: () => void): void }): { pass(ms: number): void; stall(ms: number): void; readonly wakings: number } {
+function mockTimers(t: { after(run: () => void): void }): { pass(ms: number): void; stall(ms: number): void; readonly wakeUps: number } {
   let now = 0
   let handle: { at: number; run: () => void } | null = null
-  let wakings = 0
+  let wakeUps = 0
   const fakes = [
     mock.method(performance, 'now', () => now),
     mock.method(globalThis, 'setTimeout', (run: () => void, delay: number) => {
@@ -26,7 +26,7 @@ function byHand(t: { after(run: () => void): void }): { pass(ms: number): void; 
         const { at, run } = handle
         now = Math.max(now, at)
         handle = null
-        wakings += 1
+        wakeUps += 1
         run()
       }
       now = Math.max(now, until)
@@ -34,14 +34,14 @@ function byHand(t: { after(run: () => void): void }): { pass(ms: number): void; 
     stall(ms: number): void {
       now += ms
     },
-    get wakings() {
-      return wakings
+    get wakeUps() {
+      return wakeUps
     },
   }
 }
 
 test('timers that are due at nearly the same time share a wake-up, and none fires early', (t) => {
-  const time = byHand(t)
+  const time = mockTimers(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
   timers.after(500, () => fired.push(`a ${performance.now()}`))
@@ -52,11 +52,11 @@ test('timers that are due at nearly the same time share a wake-up, and none fire
   time.pass(30)
   assert.equal(fired.length, 2)
   assert.ok(fired.every((it) => Number(it.slice(2)) >= 510))
-  assert.equal(time.wakings, 1)
+  assert.equal(time.wakeUps, 1)
 })
 
 test('a timer with slack waits for another wake-up, but no longer than its slack', (t) => {
-  const time = byHand(t)
+  const time = mockTimers(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
   timers.after(100, () => fired.push('patient'), 300)
@@ -73,7 +73,7 @@ test('a timer with slack waits for another wake-up, but no longer than its slack
 })
 
 test('a cancelled timer does not fire, even if a timer of the same wake-up cancels it', (t) => {
-  const time = byHand(t)
+  const time = mockTimers(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
   const gone = timers.after(50, () => fired.push('gone'))
@@ -88,7 +88,7 @@ test('a cancelled timer does not fire, even if a timer of the same wake-up cance
 })
 
 test('the remaining timers still fire after one throws', (t) => {
-  const time = byHand(t)
+  const time = mockTimers(t)
   const timers = new Timers(() => {})
   const fired: string[] = []
   timers.after(50, () => {
@@ -102,7 +102,7 @@ test('the remaining timers still fire after one throws', (t) => {
 })
 
 test('a late wake-up reports its lateness', (t) => {
-  const time = byHand(t)
+  const time = mockTimers(t)
   const timers = new Timers(() => {})
   const late: number[] = []
   timers.onLate = (lateness) => late.push(Math.round(lateness))

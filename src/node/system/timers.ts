@@ -58,20 +58,20 @@ export class Timers {
 
   after(delay: Millis, run: () => void, mayBeLateBy = latenessOf(delay)): Timer {
     const entry = new Pending(this, Math.max(0, delay), run, mayBeLateBy)
-    this.pending.splice(this.placeOf(entry.due), 0, entry)
+    this.pending.splice(this.indexAfter(entry.due), 0, entry)
     if (entry.latest < this.wakesAt) this.wakeAt(entry.latest)
     return entry
   }
 
   /** Removes a cancelled timer. Its wake-up is not rescheduled, so the thread may still wake at that time. */
   remove(entry: Pending): void {
-    let place = this.placeOf(entry.due) - 1
-    while (place >= 0 && this.pending[place] !== entry && this.pending[place]?.due === entry.due) place -= 1
-    if (this.pending[place] === entry) this.pending.splice(place, 1)
+    let index = this.indexAfter(entry.due) - 1
+    while (index >= 0 && this.pending[index] !== entry && this.pending[index]?.due === entry.due) index -= 1
+    if (this.pending[index] === entry) this.pending.splice(index, 1)
   }
 
   /** The index after all timers that are due at or before `due`. */
-  private placeOf(due: Millis): number {
+  private indexAfter(due: Millis): number {
     let from = 0
     let until = this.pending.length
     while (from < until) {
@@ -94,7 +94,7 @@ export class Timers {
     this.onLate?.(now - this.wakesAt)
     this.handle = null
     this.wakesAt = NEVER
-    const due = this.pending.splice(0, this.placeOf(now))
+    const due = this.pending.splice(0, this.indexAfter(now))
     let done = 0
     try {
       for (const entry of due) {

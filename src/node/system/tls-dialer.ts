@@ -16,7 +16,7 @@ export class TlsDialer implements Pick<Network, 'dial'> {
   private readonly log: Log
   private readonly context: SecureContext
   private readonly checksHosts: boolean
-  private readonly told = new Set<string>()
+  private readonly reportedCodes = new Set<string>()
 
   /** @throws StartProblem if a keystore or truststore cannot be read */
   constructor(log: Log, tls: ZooKeeperTls) {
@@ -42,14 +42,14 @@ export class TlsDialer implements Pick<Network, 'dial'> {
       await whenSecure(socket, `dial ${host}:${port}`, timeoutMs)
       return new TlsConnection(socket, { host, port })
     } catch (error) {
-      if (error instanceof NetworkError && reached.byTcp) this.tell(error)
+      if (error instanceof NetworkError && reached.byTcp) this.reportOnce(error)
       throw error
     }
   }
 
-  private tell({ code, message }: NetworkError): void {
-    if (this.told.has(code)) return
-    this.told.add(code)
+  private reportOnce({ code, message }: NetworkError): void {
+    if (this.reportedCodes.has(code)) return
+    this.reportedCodes.add(code)
     this.log.write(
       'error',
       'zookeeper-tls',

@@ -51,9 +51,9 @@ for (const codec of codecs) {
     const packed = compress(codec, Buffer.alloc(5_000, 'some text that repeats itself '))
     const attempts = Array.from({ length: packed.length }, (_, i) => packed.subarray(0, i))
     for (let i = 0; i < 2_000; i += 1) {
-      const bent = Buffer.from(packed)
-      for (let k = prng.below(3); k >= 0; k -= 1) bent[prng.below(bent.length)] = prng.below(256)
-      attempts.push(bent)
+      const mutated = Buffer.from(packed)
+      for (let k = prng.below(3); k >= 0; k -= 1) mutated[prng.below(mutated.length)] = prng.below(256)
+      attempts.push(mutated)
     }
     for (const bytes of attempts) {
       try {
@@ -77,8 +77,8 @@ test('concatenated gzip members decode as one stream', () => {
 
 test('snappy accepts a snappy-java stream, concatenated streams and a raw block', () => {
   const stream = compress('snappy', Buffer.from('hello hello hello'))
-  const bare = stream.subarray(20)
-  assert.equal(decompress('snappy', bare, 100).toString(), 'hello hello hello')
+  const rawBlock = stream.subarray(20)
+  assert.equal(decompress('snappy', rawBlock, 100).toString(), 'hello hello hello')
   assert.equal(decompress('snappy', Buffer.concat([stream, stream]), 100).toString(), 'hello hello hellohello hello hello')
   assert.throws(() => decompress('snappy', Buffer.concat([stream, stream]), 33), DecompressedTooLargeError)
 })
@@ -171,10 +171,10 @@ test('zstd enforces the size limit before and during decoding', () => {
 test('mutated zstd input decodes, or throws only MalformedError or DecompressedTooLargeError', () => {
   const prng = new Prng(5)
   for (let i = 0; i < 3_000; i += 1) {
-    const bent = Buffer.from(ZSTD_BY_JAVA)
-    for (let k = prng.below(3); k >= 0; k -= 1) bent[prng.below(k === 0 ? 60 : bent.length)] = prng.below(256)
+    const mutated = Buffer.from(ZSTD_BY_JAVA)
+    for (let k = prng.below(3); k >= 0; k -= 1) mutated[prng.below(k === 0 ? 60 : mutated.length)] = prng.below(256)
     try {
-      assert.ok(decompress('zstd', prng.chance(0.2) ? bent.subarray(0, prng.below(bent.length)) : bent, limit).length <= limit)
+      assert.ok(decompress('zstd', prng.chance(0.2) ? mutated.subarray(0, prng.below(mutated.length)) : mutated, limit).length <= limit)
     } catch (error) {
       assert.ok(error instanceof MalformedError || error instanceof DecompressedTooLargeError, String(error))
     }

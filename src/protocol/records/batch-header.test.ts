@@ -84,7 +84,7 @@ test('sequence numbers wrap to 0 after the largest int32', () => {
 
 test('an invalid header is rejected', () => {
   const batch = two()
-  const bent = (change: (bytes: Buffer) => void): Buffer => {
+  const mutated = (change: (bytes: Buffer) => void): Buffer => {
     const copy = Buffer.from(batch)
     change(copy)
     return copy
@@ -92,12 +92,12 @@ test('an invalid header is rejected', () => {
   const cases = [
     batch.subarray(0, 60),
     Buffer.alloc(0),
-    bent((it) => it.writeInt8(1, magicAtByte)),
-    bent((it) => it.writeInt32BE(48, lengthAtByte)),
-    bent((it) => it.writeInt32BE(-1, lengthAtByte)),
-    bent((it) => it.writeInt16BE(5, attributesAtByte)),
-    bent((it) => it.writeInt32BE(-1, 0)),
-    bent((it) => it.writeInt32BE(0x7fff_ffff, 0)),
+    mutated((it) => it.writeInt8(1, magicAtByte)),
+    mutated((it) => it.writeInt32BE(48, lengthAtByte)),
+    mutated((it) => it.writeInt32BE(-1, lengthAtByte)),
+    mutated((it) => it.writeInt16BE(5, attributesAtByte)),
+    mutated((it) => it.writeInt32BE(-1, 0)),
+    mutated((it) => it.writeInt32BE(0x7fff_ffff, 0)),
   ]
   for (const bytes of cases) assert.throws(() => readBatchHeader(bytes, 0), MalformedError)
 })

@@ -13,7 +13,7 @@ export class BatchSums {
   /** The position up to which the checksum has been computed. */
   private at: number
   private crc = 0
-  private isSound = true
+  private isValid = true
 
   constructor(bytes: Buffer, from = 0, end = bytes.length) {
     this.bytes = bytes
@@ -25,11 +25,11 @@ export class BatchSums {
   /** Continues up to position `until`. Returns false once any completed batch has a wrong checksum. */
   upTo(until: number): boolean {
     const goal = Math.min(until, this.end)
-    while (this.isSound && this.at < goal) this.goOn(goal)
-    return this.isSound
+    while (this.isValid && this.at < goal) this.advance(goal)
+    return this.isValid
   }
 
-  private goOn(goal: number): void {
+  private advance(goal: number): void {
     const { bytes, batchAt } = this
     const batchEnd = batchAt + (batchSizeAt(bytes, batchAt) ?? 0)
     const to = Math.min(goal, batchEnd)
@@ -37,7 +37,7 @@ export class BatchSums {
     if (from < to) this.crc = crc32c(bytes.subarray(from, to), this.crc)
     this.at = to
     if (to < batchEnd) return
-    this.isSound = this.crc === bytes.readUInt32BE(batchAt + crcAtByte)
+    this.isValid = this.crc === bytes.readUInt32BE(batchAt + crcAtByte)
     this.batchAt = batchEnd
     this.crc = 0
   }

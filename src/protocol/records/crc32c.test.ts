@@ -14,9 +14,9 @@ test('the native and JavaScript implementations agree for every length, and supp
   const prng = new Prng(1)
   for (let length = 0; length < 300; length += 1) {
     const bytes = randomBytes(prng, length)
-    const cut = prng.between(0, length)
+    const splitAt = prng.between(0, length)
     assert.equal(crc32c(bytes), crc32cInScript(bytes))
-    assert.equal(crc32c(bytes.subarray(cut), crc32c(bytes.subarray(0, cut))), crc32c(bytes))
-    assert.equal(crc32cInScript(bytes.subarray(cut), crc32cInScript(bytes.subarray(0, cut))), crc32c(bytes))
+    assert.equal(crc32c(bytes.subarray(splitAt), crc32c(bytes.subarray(0, splitAt))), crc32c(bytes))
+    assert.equal(crc32cInScript(bytes.subarray(splitAt), crc32cInScript(bytes.subarray(0, splitAt))), crc32c(bytes))
   }
 })

@@ -33,7 +33,7 @@ export function crc32c(bytes: Buffer, seed = 0): number {
 
 /** The JavaScript implementation, which uses slicing-by-16. */
 export function crc32cInScript(bytes: Buffer, seed = 0): number {
-  const t = (tables ??= makeTables())
+  const t = (tables ??= createTables())
   let crc = ~seed
   let at = 0
   for (const last = bytes.length - SLICES; at <= last; at += SLICES) crc = sixteen(t, bytes, at, crc)
@@ -72,7 +72,7 @@ function byteAt(bytes: Buffer, at: number): number {
   return bytes[at] as number
 }
 
-function makeTables(): Int32Array {
+function createTables(): Int32Array {
   const t = new Int32Array(SLICES * 256)
   for (let byte = 0; byte < 256; byte += 1) {
     let crc = byte

@@ -40,7 +40,7 @@ const rules: ProduceRules = {
 const records: readonly NewRecord[] = [0, 1, 2].map((i) => ({ key: Buffer.from(`k${i}`), value: Buffer.from(`v${i}`), timestamp: now + i }))
 
 /** Builds a batch, modifies it, and recomputes its checksum. */
-function bent(change: (batch: Buffer) => void, options: Parameters<typeof buildBatch>[0] = {}, content = records): Buffer {
+function modified(change: (batch: Buffer) => void, options: Parameters<typeof buildBatch>[0] = {}, content = records): Buffer {
   const batch = buildBatch(options, content)
   change(batch)
   stampCrc(batch, 0, batch.length)
@@ -91,15 +91,15 @@ test('anything but one complete batch of magic 2 is INVALID_RECORD, and an unkno
   refused(batch.subarray(0, -1), 'INVALID_RECORD')
   refused(batch.subarray(0, 14), 'INVALID_RECORD')
   refused(
-    bent((it) => it.writeInt8(1, magicAtByte)),
+    modified((it) => it.writeInt8(1, magicAtByte)),
     'INVALID_RECORD',
   )
   refused(
-    bent((it) => it.writeInt8(3, magicAtByte)),
+    modified((it) => it.writeInt8(3, magicAtByte)),
     'CORRUPT_MESSAGE',
   )
   refused(
-    bent((it) => it.writeInt32BE(20, lengthAtByte)),
+    modified((it) => it.writeInt32BE(20, lengthAtByte)),
     'CORRUPT_MESSAGE',
   )
 })
@@ -112,7 +112,7 @@ test('a wrong checksum is CORRUPT_MESSAGE', () => {
 
 test('the base offset must be 0', () => {
   refused(
-    bent((it) => it.writeInt32BE(1, baseOffsetAtByte + 4)),
+    modified((it) => it.writeInt32BE(1, baseOffsetAtByte + 4)),
     'INVALID_RECORD',
   )
 })
@@ -126,20 +126,20 @@ test('the size is checked against max.message.bytes and segment.bytes', () => {
 
 test('a batch with wrong counts is rejected, compressed or not', () => {
   for (const codec of ['none', 'gzip', 'lz4', 'snappy'] as const) {
-    const lie = (count: number, delta: number): Buffer =>
-      bent(
+    const withCounts = (count: number, delta: number): Buffer =>
+      modified(
         (it) => {
           it.writeInt32BE(count, recordCountAtByte)
           it.writeInt32BE(delta, lastOffsetDeltaAtByte)
         },
         { codec },
       )
-    refused(lie(0, -1), 'INVALID_RECORD')
-    refused(lie(-1, 2), 'INVALID_RECORD')
-    refused(lie(3, 5), 'INVALID_RECORD')
-    refused(lie(2, 1), 'INVALID_RECORD')
-    refused(lie(4, 3), 'INVALID_RECORD')
-    refused(lie(2 ** 31 - 1, 2 ** 31 - 2), 'INVALID_RECORD')
+    refused(withCounts(0, -1), 'INVALID_RECORD')
+    refused(withCounts(-1, 2), 'INVALID_RECORD')
+    refused(withCounts(3, 5), 'INVALID_RECORD')
+    refused(withCounts(2, 1), 'INVALID_RECORD')
+    refused(withCounts(4, 3), 'INVALID_RECORD')
+    refused(withCounts(2 ** 31 - 1, 2 ** 31 - 2), 'INVALID_RECORD')
   }
 })
 
@@ -152,7 +152,7 @@ test('clients cannot write control records, or transactional records without a t
 
 test('the delete horizon and LogAppendTime attributes of a produced batch are cleared', () => {
   const plain = buildBatch({}, records)
-  assert.deepEqual(accepted(bent((it) => it.writeInt16BE(deleteHorizonBit, attributesAtByte))), plain)
+  assert.deepEqual(accepted(modified((it) => it.writeInt16BE(deleteHorizonBit, attributesAtByte))), plain)
   assert.deepEqual(accepted(buildBatch({ logAppendTime: true, timestamp: now }, records)), plain)
 })
 
@@ -166,20 +166,20 @@ test('a producer id needs a sequence and must be a safe integer; a negative id m
   refused(buildBatch({ producerId: 1, producerEpoch: -2, baseSequence: 0 }, records), 'INVALID_PRODUCER_EPOCH')
   accepted(buildBatch({ producerId: 1, producerEpoch: -1, baseSequence: 0 }, records))
   refused(
-    bent((it) => it.writeInt32BE(0x7fff_ffff, producerIdAtByte), { producerEpoch: 0, baseSequence: 0 }),
+    modified((it) => it.writeInt32BE(0x7fff_ffff, producerIdAtByte), { producerEpoch: 0, baseSequence: 0 }),
     'INVALID_RECORD',
   )
-  accepted(bent((it) => it.writeInt32BE(-5, producerIdAtByte)))
-  accepted(bent((it) => it.writeInt32BE(2 ** 31 - 1, baseSequenceAtByte), { producerId: 1, producerEpoch: 0 }))
+  accepted(modified((it) => it.writeInt32BE(-5, producerIdAtByte)))
+  accepted(modified((it) => it.writeInt32BE(2 ** 31 - 1, baseSequenceAtByte), { producerId: 1, producerEpoch: 0 }))
 })
 
 test('zstd requires version 7, and unknown codecs are always rejected', () => {
-  const zstd = bent((it) => it.writeInt16BE(4, attributesAtByte))
+  const zstd = modified((it) => it.writeInt16BE(4, attributesAtByte))
   refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6 })
   refused(zstd, 'UNSUPPORTED_COMPRESSION_TYPE', { apiVersion: 6, maxMessageBytes: 1 })
   refused(zstd, 'INVALID_RECORD')
   refused(
-    bent((it) => it.writeInt16BE(5, attributesAtByte)),
+    modified((it) => it.writeInt16BE(5, attributesAtByte)),
     'UNSUPPORTED_COMPRESSION_TYPE',
   )
 })
@@ -218,7 +218,7 @@ test('out-of-range timestamps are listed, and a missing timestamp is accepted', 
 })
 
 test('a wrong max timestamp is corrected', () => {
-  const batch = bent((it) => it.writeBigInt64BE(5n, maxTimestampAtByte))
+  const batch = modified((it) => it.writeBigInt64BE(5n, maxTimestampAtByte))
   const outcome = checkProducedBatch(batch, rules)
   assert.ok(!('error' in outcome))
   assert.equal(outcome.header.maxTimestamp, now + 2)

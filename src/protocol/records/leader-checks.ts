@@ -24,7 +24,7 @@ import {
   timestampTypeBit,
 } from './batch-header.ts'
 import { BatchSums } from './batch-sums.ts'
-import { checkRecords, type RecordError, type RecordRules, type RecordsSound } from './record-checks.ts'
+import { checkRecords, type RecordError, type RecordRules, type ValidRecords } from './record-checks.ts'
 import { renumberRecords } from './renumber-records.ts'
 
 export interface ProduceRules extends RecordRules {
@@ -61,7 +61,7 @@ const decompressedBytesMax = 268_435_456
 const varintBytesMax = 5
 
 /** Decompressed records are only validated, so the next batch can reuse their memory. */
-const looked = new BufferPool({ largestBytes: 4_194_304, keptBytesMax: 8_388_608 })
+const decompressionPool = new BufferPool({ largestBytes: 4_194_304, keptBytesMax: 8_388_608 })
 
 /** The limit on a batch's decompressed size, for a topic with this `max.message.bytes`. */
 export function decompressedBytesMaxOf(maxMessageBytes: number): number {
@@ -199,7 +199,7 @@ function* checkContent(
 ): Sliced<BatchRefused | BatchAccepted> {
   const taken: Buffer[] = []
   const allocate = (bytes: number): Buffer => {
-    const block = looked.take(bytes)
+    const block = decompressionPool.take(bytes)
     taken.push(block)
     return block
   }
@@ -213,10 +213,10 @@ function* checkContent(
     const found = yield* checkRecords(header, plain, rules, pieceBytes)
     if ('error' in found) return found
     const codec = wantedCodec(header, rules)
-    if (found.offsetsAreConsecutive && codec === header.codec) return { records, header: putRight(records, header, found, rules) }
+    if (found.offsetsAreConsecutive && codec === header.codec) return { records, header: correctHeader(records, header, found, rules) }
     return yield* rewrite(records, plain, found, codec, rules, budget)
   } finally {
-    for (const block of taken) looked.giveBack(block)
+    for (const block of taken) decompressionPool.giveBack(block)
   }
 }
 
@@ -237,7 +237,7 @@ function wantedCodec(header: BatchHeader, rules: ProduceRules): Codec {
 function* rewrite(
   records: Buffer,
   plain: Buffer,
-  found: RecordsSound,
+  found: ValidRecords,
   codec: Codec,
   rules: ProduceRules,
   budget: WorkBudget,
@@ -261,11 +261,11 @@ function* rewrite(
   batch.writeInt32BE(sizeBytes - recordsLogOverhead, lengthAtByte)
   batch.writeInt16BE((batch.readInt16BE(attributesAtByte) & ~codecMask) | codecBits(codec), attributesAtByte)
   stampCrc(batch, 0, sizeBytes)
-  return { records: batch, header: putRight(batch, readBatchHeader(batch, 0), found, rules) }
+  return { records: batch, header: correctHeader(batch, readBatchHeader(batch, 0), found, rules) }
 }
 
 /** Corrects the max timestamp, on which lookups by time depend, and clears the attributes that only a broker may set. */
-function putRight(records: Buffer, header: BatchHeader, found: RecordsSound, rules: ProduceRules): BatchHeader {
+function correctHeader(records: Buffer, header: BatchHeader, found: ValidRecords, rules: ProduceRules): BatchHeader {
   const isMaxTimestampValid = rules.timestampType === 'LogAppendTime' || header.exactMaxTimestamp === found.maxTimestamp
   if (isMaxTimestampValid && (header.attributes & brokerAttributeBits) === 0) return header
   records.writeInt16BE(records.readInt16BE(attributesAtByte) & ~brokerAttributeBits, attributesAtByte)

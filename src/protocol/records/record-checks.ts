@@ -28,7 +28,7 @@ export interface RecordsRefused {
   readonly recordErrors: readonly RecordError[]
 }
 
-export interface RecordsSound {
+export interface ValidRecords {
   /** The largest record timestamp, regardless of the header; at least -1, as in Kafka. */
   readonly maxTimestamp: Int64
   /** Whether the offset deltas are 0, 1, 2, …, so that the batch needs no renumbering. */
@@ -49,7 +49,7 @@ export function* checkRecords(
   plain: Buffer,
   rules: RecordRules,
   pieceBytes: number,
-): Generator<undefined, RecordsRefused | RecordsSound> {
+): Generator<undefined, RecordsRefused | ValidRecords> {
   const walk = new RecordsWalk(header, plain, rules)
   try {
     for (let until = pieceBytes; !walk.isOver(until); until += pieceBytes) yield

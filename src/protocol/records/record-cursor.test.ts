@@ -63,20 +63,20 @@ function byFormat(bytes: Buffer, count: number): Seen {
 }
 
 /** A random record whose numbers have any size and sign, but are mostly small. */
-function recordOf(chance: Prng): Buffer {
-  const any = (): number => (chance.below(4) === 0 ? chance.uint32() - 2 ** 31 : chance.below(chance.below(3) === 0 ? 70_000 : 120))
+function recordOf(random: Prng): Buffer {
+  const any = (): number => (random.below(4) === 0 ? random.uint32() - 2 ** 31 : random.below(random.below(3) === 0 ? 70_000 : 120))
   const body = new Writer()
   const field = (sizeMax: number): void => {
-    const size = chance.below(4) === 0 ? -1 : chance.below(chance.below(9) === 0 ? sizeMax : 100)
+    const size = random.below(4) === 0 ? -1 : random.below(random.below(9) === 0 ? sizeMax : 100)
     body.varint(size)
-    body.raw(Buffer.alloc(Math.max(0, size), chance.below(256)))
+    body.raw(Buffer.alloc(Math.max(0, size), random.below(256)))
   }
   body.int8(0)
-  body.varlong(chance.below(20) === 0 ? any() * 2 ** 20 : any())
+  body.varlong(random.below(20) === 0 ? any() * 2 ** 20 : any())
   body.varint(any())
   field(9_000)
   field(20_000)
-  const headers = chance.below(5) === 0 ? 1 + chance.below(3) : 0
+  const headers = random.below(5) === 0 ? 1 + random.below(3) : 0
   body.varint(headers)
   for (let i = 0; i < headers; i += 1) {
     body.varint(1)
@@ -91,19 +91,19 @@ function recordOf(chance: Prng): Buffer {
 }
 
 test('the cursor agrees with the reference parser on valid, mutated and truncated records', () => {
-  const outcomes = { sound: 0, malformed: 0 }
+  const outcomes = { valid: 0, malformed: 0 }
   for (let seed = 1; seed <= 6_000; seed += 1) {
-    const chance = new Prng(seed)
-    const records = Array.from({ length: 1 + chance.below(4) }, () => recordOf(chance))
+    const random = new Prng(seed)
+    const records = Array.from({ length: 1 + random.below(4) }, () => recordOf(random))
     const whole = Buffer.concat(records)
-    const bytes = chance.below(5) === 0 ? whole.subarray(0, chance.below(whole.length)) : whole
-    for (let bent = chance.below(3); bent > 0 && bytes.length > 0; bent -= 1) {
-      const at = chance.below(2) === 0 ? chance.below(Math.min(12, bytes.length)) : chance.below(bytes.length)
-      bytes[at] = chance.below(2) === 0 ? chance.below(256) : (bytes[at] ?? 0) ^ (1 << chance.below(8))
+    const bytes = random.below(5) === 0 ? whole.subarray(0, random.below(whole.length)) : whole
+    for (let mutated = random.below(3); mutated > 0 && bytes.length > 0; mutated -= 1) {
+      const at = random.below(2) === 0 ? random.below(Math.min(12, bytes.length)) : random.below(bytes.length)
+      bytes[at] = random.below(2) === 0 ? random.below(256) : (bytes[at] ?? 0) ^ (1 << random.below(8))
     }
     const found = byCursor(bytes, records.length)
     assert.deepEqual(found, byFormat(bytes, records.length), `seed ${seed}`)
-    outcomes[found === 'malformed' ? 'malformed' : 'sound'] += 1
+    outcomes[found === 'malformed' ? 'malformed' : 'valid'] += 1
   }
-  assert.ok(outcomes.sound > 1_000 && outcomes.malformed > 1_000, JSON.stringify(outcomes))
+  assert.ok(outcomes.valid > 1_000 && outcomes.malformed > 1_000, JSON.stringify(outcomes))
 })

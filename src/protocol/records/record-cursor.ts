@@ -62,14 +62,14 @@ export class RecordCursor {
 
   /** @throws MalformedError if no complete, valid record follows */
   next(): void {
-    if (!this.nextPlain()) this.nextOfAnyKind()
+    if (!this.nextFast()) this.nextGeneral()
   }
 
   /**
    * The fast path of `next`, for the common record with small varints and no headers. It is inlined by hand, because a leader spends most
    * of its time here. Returns false, changing nothing, for any other input. A read past the record fails the final check of its end.
    */
-  private nextPlain(): boolean {
+  private nextFast(): boolean {
     const { bytes } = this
     let at = this.at
     if (bytes.length - at < plainBytesMin) return false
@@ -110,7 +110,7 @@ export class RecordCursor {
     return true
   }
 
-  private nextOfAnyKind(): void {
+  private nextGeneral(): void {
     this.end = this.bytes.length
     const length = this.varint()
     if (length < recordBodyBytesMin || length > this.end - this.at) {

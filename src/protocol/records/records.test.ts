@@ -75,10 +75,10 @@ test('truncated or mutated records fail only with MalformedError', () => {
   const batch = buildBatch({}, samples)
   for (let at = 61; at < 140; at += 1) {
     for (const byte of [0, 1, 0x7f, 0x80, 0xff]) {
-      const bent = Buffer.from(batch)
-      bent[at] = byte
+      const mutated = Buffer.from(batch)
+      mutated[at] = byte
       try {
-        decodeRecords(bent)
+        decodeRecords(mutated)
       } catch (error) {
         assert.ok(error instanceof MalformedError, String(error))
       }

@@ -118,9 +118,9 @@ export const clusterMutants = [
     edits: [
       {
         file: 'server/connection.ts',
-        find: 'for (let slot = this.slots[0]; slot?.answer !== undefined; slot = this.slots[0]) {\n      this.slots.shift()',
+        find: 'for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {\n      this.slots.shift()',
         replace:
-          'for (let slot = this.slots.find((it) => it.answer !== undefined); slot !== undefined; slot = this.slots.find((it) => it.answer !== undefined)) {\n      this.slots.splice(this.slots.indexOf(slot), 1)',
+          'for (let slot = this.slots.find((it) => it.response !== undefined); slot !== undefined; slot = this.slots.find((it) => it.response !== undefined)) {\n      this.slots.splice(this.slots.indexOf(slot), 1)',
       },
     ],
     hunters: [{ test: 'server/serve.test.ts' }, cluster(10)],
@@ -132,8 +132,8 @@ export const clusterMutants = [
     edits: [
       {
         file: 'protocol/frame-assembler.ts',
-        find: 'Buffer.from((this.pieces[this.ownPieces] ?? nothing).subarray(from))',
-        replace: '(this.pieces[this.ownPieces] ?? nothing).subarray(from)',
+        find: 'Buffer.from((this.pieces[this.ownPieces] ?? empty).subarray(from))',
+        replace: '(this.pieces[this.ownPieces] ?? empty).subarray(from)',
       },
     ],
     hunters: [{ test: 'protocol/frame-assembler.test.ts' }],

@@ -2,14 +2,14 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { Deputy } from '../../broker/metadata/deputy.ts'
 import { SystemClock } from '../system/clock.ts'
-import { collectNowAndThen } from '../system/collecting.ts'
+import { collectPeriodically } from '../system/periodic-gc.ts'
 import { SystemNetwork } from '../system/network.ts'
-import type { DeputyStart, ToDeputy } from './deputy-worker.ts'
+import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat-worker.ts'
 
 // The entry point of the backup heartbeat thread. It touches no file and does not log, because the main thread writes the log lines.
 assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
-const start: DeputyStart = workerData
+const start: BackupHeartbeatStart = workerData
 const ports = { clock: new SystemClock(), network: new SystemNetwork({ write: () => {} }) }
-const deputy = new Deputy(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)
-parentPort.on('message', (message: ToDeputy) => (message === null ? deputy.standDown() : deputy.onHeartbeat(message)))
-collectNowAndThen(ports.clock)
+const backup = new Deputy(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)
+parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.standDown() : backup.onHeartbeat(message)))
+collectPeriodically(ports.clock)

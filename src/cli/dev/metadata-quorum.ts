@@ -4,12 +4,12 @@ import { parseConnectString, ZooKeeperSettingError } from '../../zookeeper/conne
 import { LayoutProblem } from './layout-problem.ts'
 
 /** Where the cluster keeps its metadata: in a KRaft quorum, in a ZooKeeper ensemble that `dev` starts, or in an existing ensemble. */
-export type Agreement =
-  | { readonly through: 'kraft' }
-  | { readonly through: 'own-ensemble'; readonly members: readonly EnsembleMember[]; readonly home: string | undefined }
-  | { readonly through: 'ensemble'; readonly connect: string }
+export type MetadataQuorum =
+  | { readonly kind: 'kraft' }
+  | { readonly kind: 'own-ensemble'; readonly members: readonly EnsembleMember[]; readonly home: string | undefined }
+  | { readonly kind: 'ensemble'; readonly connect: string }
 
-export interface AgreementOptions {
+export interface QuorumOptions {
   /** The first node's port. */
   readonly port: number
   /** The `zookeeper.connect` string of an existing ensemble. */
@@ -21,7 +21,7 @@ export interface AgreementOptions {
 }
 
 /** The subdirectory of the data directory in which the started ZooKeeper servers keep their data. */
-export const ensembleFolder = 'zookeeper'
+export const ensembleDirectory = 'zookeeper'
 
 /** Offsets of the ZooKeeper ports from the first node's port. The controller ports start at offset 1,000. */
 const clientPortDistance = 1_050
@@ -29,21 +29,21 @@ const quorumPortDistance = 1_060
 const electionPortDistance = 1_070
 
 /** @throws LayoutProblem */
-export function agreementOf({ port, zookeeper, withZookeeper, zookeeperHome }: AgreementOptions): Agreement {
+export function quorumOf({ port, zookeeper, withZookeeper, zookeeperHome }: QuorumOptions): MetadataQuorum {
   if (zookeeper !== undefined && withZookeeper !== undefined)
     throw usage('--zookeeper joins an existing ensemble and --with-zookeeper starts a new one. Use only one of them.')
   if (zookeeperHome !== undefined && withZookeeper === undefined) throw usage('--zookeeper-home requires --with-zookeeper.')
-  if (withZookeeper !== undefined) return { through: 'own-ensemble', members: membersAbove(port, withZookeeper), home: zookeeperHome }
-  if (zookeeper === undefined) return { through: 'kraft' }
+  if (withZookeeper !== undefined) return { kind: 'own-ensemble', members: ensembleMembers(port, withZookeeper), home: zookeeperHome }
+  if (zookeeper === undefined) return { kind: 'kraft' }
   chrootOf(zookeeper)
-  return { through: 'ensemble', connect: zookeeper }
+  return { kind: 'ensemble', connect: zookeeper }
 }
 
 function usage(message: string): LayoutProblem {
   return new LayoutProblem(message, exitCodes.usage)
 }
 
-function membersAbove(port: number, servers: number): readonly EnsembleMember[] {
+function ensembleMembers(port: number, servers: number): readonly EnsembleMember[] {
   return Array.from({ length: servers }, (_, at) => ({
     clientPort: port + clientPortDistance + at,
     quorumPort: port + quorumPortDistance + at,
@@ -66,35 +66,35 @@ export const kraftName = 'a KRaft quorum'
  * Describes the quorum for cluster.json, so that a later run cannot look for the metadata elsewhere. The ZooKeeper texts are stored on disk
  * and must not change. An ensemble's addresses may change, so only its chroot counts.
  */
-export function agreementName(agreement: Agreement): string {
-  switch (agreement.through) {
+export function describeQuorum(quorum: MetadataQuorum): string {
+  switch (quorum.kind) {
     case 'kraft':
       return kraftName
     case 'own-ensemble':
-      return agreement.members.length === 1 ? '--with-zookeeper 1' : '--with-zookeeper'
+      return quorum.members.length === 1 ? '--with-zookeeper 1' : '--with-zookeeper'
     case 'ensemble':
-      return `--zookeeper with ${chrootOf(agreement.connect) === '' ? 'no chroot' : `chroot ${chrootOf(agreement.connect)}`}`
+      return `--zookeeper with ${chrootOf(quorum.connect) === '' ? 'no chroot' : `chroot ${chrootOf(quorum.connect)}`}`
   }
 }
 
 /** The nodes' `zookeeper.connect`; null with a KRaft quorum. */
-export function connectOf(agreement: Agreement): string | null {
-  switch (agreement.through) {
+export function zookeeperConnect(quorum: MetadataQuorum): string | null {
+  switch (quorum.kind) {
     case 'kraft':
       return null
     case 'own-ensemble':
-      return agreement.members.map((it) => `127.0.0.1:${it.clientPort}`).join(',')
+      return quorum.members.map((it) => `127.0.0.1:${it.clientPort}`).join(',')
     case 'ensemble':
-      return agreement.connect
+      return quorum.connect
   }
 }
 
 /** The quorum's lines for every node's server.properties. */
-export function agreementProperties(
-  agreement: Agreement,
+export function quorumProperties(
+  quorum: MetadataQuorum,
   all: readonly { readonly id: number; readonly controllerPort: number }[],
 ): readonly string[] {
-  const connect = connectOf(agreement)
+  const connect = zookeeperConnect(quorum)
   if (connect !== null) return [`zookeeper.connect=${connect}`]
   return [
     'process.roles=broker,controller',
@@ -103,7 +103,7 @@ export function agreementProperties(
 }
 
 /** The ports of the ZooKeeper servers that `dev` starts. */
-export function agreementPorts(agreement: Agreement): readonly number[] {
-  if (agreement.through !== 'own-ensemble') return []
-  return agreement.members.flatMap((it) => [it.clientPort, it.quorumPort, it.electionPort])
+export function ensemblePorts(quorum: MetadataQuorum): readonly number[] {
+  if (quorum.kind !== 'own-ensemble') return []
+  return quorum.members.flatMap((it) => [it.clientPort, it.quorumPort, it.electionPort])
 }

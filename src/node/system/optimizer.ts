@@ -5,20 +5,20 @@ import type { Millis } from '../../base/units.ts'
 const msMaxDefault: Millis = 3_000
 
 /** The active suspensions. */
-const holders = new Set<unknown>()
+const suspensions = new Set<unknown>()
 
 /**
  * Suspends V8's optimizing compiler in all threads, until the returned function is called or `msMax` has passed. Start-up and bulk
  * partition creation run some functions a thousand times in two seconds and rarely afterwards. Optimizing them takes a third of the CPU
  * time, which matters when several nodes start on one machine. Functions that stay hot are optimized right afterwards (decision 0024).
  */
-export function holdOptimizing(msMax = msMaxDefault): () => void {
+export function suspendOptimizer(msMax = msMaxDefault): () => void {
   const optimize = (): void => {
     clearTimeout(timer)
-    if (holders.delete(optimize) && holders.size === 0) setFlagsFromString('--opt')
+    if (suspensions.delete(optimize) && suspensions.size === 0) setFlagsFromString('--opt')
   }
-  if (holders.size === 0) setFlagsFromString('--no-opt')
-  holders.add(optimize)
+  if (suspensions.size === 0) setFlagsFromString('--no-opt')
+  suspensions.add(optimize)
   const timer = setTimeout(optimize, msMax).unref()
   return optimize
 }

@@ -12,8 +12,8 @@ const pauseMs: Millis = 120_000
  * `vm.measureMemory` starts an incremental collection without a command-line flag. It is experimental; if it fails or is removed, garbage
  * only stays longer.
  */
-export function collectNowAndThen(clock: Clock, isWorthIt = (): boolean => true): void {
-  const again = (): void => collectNowAndThen(clock, isWorthIt)
+export function collectPeriodically(clock: Clock, isWorthIt = (): boolean => true): void {
+  const again = (): void => collectPeriodically(clock, isWorthIt)
   clock.after(pauseMs, () => (isWorthIt() ? void collect().then(again, again) : again()), pauseMs / 8)
 }
 

@@ -2,7 +2,7 @@ import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 
 /** The charge for waking a connection, which may read a few hundred KB before it has a request to time. */
-const wakingMs: Millis = 0.25
+const wakeUpMs: Millis = 0.25
 
 /**
  * Limits the time that a listener spends on client requests in one event-loop iteration. Without it, an iteration lasts as long as all
@@ -13,31 +13,31 @@ const wakingMs: Millis = 0.25
  *     no connection has to wait.
  *  2. Waiting connections are served before newly arriving ones.
  */
-export class TurnBudget {
+export class TimeBudget {
   private readonly clock: Pick<Clock, 'after'>
-  private readonly turnMsMax: Millis
+  private readonly iterationMsMax: Millis
   private spentMs: Millis = 0
   private isRenewalDue = false
   private readonly waiting = new Set<() => void>()
 
-  constructor(clock: Pick<Clock, 'after'>, turnMsMax: Millis) {
+  constructor(clock: Pick<Clock, 'after'>, iterationMsMax: Millis) {
     this.clock = clock
-    this.turnMsMax = turnMsMax
+    this.iterationMsMax = iterationMsMax
   }
 
   get isSpent(): boolean {
-    return this.spentMs >= this.turnMsMax
+    return this.spentMs >= this.iterationMsMax
   }
 
   spend(ms: Millis): void {
     this.spentMs += ms
-    if (this.isRenewalDue || this.spentMs < this.turnMsMax / 2) return
+    if (this.isRenewalDue || this.spentMs < this.iterationMsMax / 2) return
     this.isRenewalDue = true
     this.clock.after(0, () => this.renew())
   }
 
   /** Calls `run` once when the budget has been renewed. A callback that is already waiting keeps its position. */
-  onTime(run: () => void): void {
+  onRenewed(run: () => void): void {
     this.waiting.add(run)
   }
 
@@ -48,7 +48,7 @@ export class TurnBudget {
       if (this.isSpent) return
       this.waiting.delete(run)
       run()
-      this.spend(wakingMs)
+      this.spend(wakeUpMs)
     }
   }
 }

@@ -1,10 +1,10 @@
 import { styleText } from 'node:util'
 import type { NodeEvent } from './node-process.ts'
 
-type Paint = Parameters<typeof styleText>[0]
+type Style = Parameters<typeof styleText>[0]
 
 /** The events that `dev` prints, with their colors. It also prints warnings and errors; the rest stays in the nodes' log files. */
-const worthSeeing: Readonly<Record<string, Paint>> = {
+const eventColors: Readonly<Record<string, Style>> = {
   'controller-elected': 'cyan',
   'broker-fenced': 'yellow',
   'broker-unfenced': 'green',
@@ -17,31 +17,31 @@ const worthSeeing: Readonly<Record<string, Paint>> = {
 }
 
 /** Prints the output of `dev`: colored on a terminal, otherwise plain. */
-export class Story {
+export class EventPrinter {
   private readonly write: (line: string) => void
-  private readonly painted: boolean
+  private readonly usesColor: boolean
 
-  constructor(write: (line: string) => void, painted: boolean) {
+  constructor(write: (line: string) => void, usesColor: boolean) {
     this.write = write
-    this.painted = painted
+    this.usesColor = usesColor
   }
 
   line(text: string): void {
     this.write(`${text}\n`)
   }
 
-  note(text: string, paint: Paint = 'bold'): void {
+  note(text: string, paint: Style = 'bold'): void {
     this.write(`${this.paint('dim', clockText())}  ${this.paint(paint, text)}\n`)
   }
 
   event(nodeId: number, event: NodeEvent): void {
-    const paint = worthSeeing[event.event] ?? (event.level === 'error' || event.level === 'warn' ? 'yellow' : undefined)
+    const paint = eventColors[event.event] ?? (event.level === 'error' || event.level === 'warn' ? 'yellow' : undefined)
     if (paint === undefined) return
     this.write(`${this.paint('dim', `${clockText()}  node ${nodeId}`)}  ${this.paint(paint, event.message)}\n`)
   }
 
-  paint(paint: Paint, text: string): string {
-    return this.painted ? styleText(paint, text) : text
+  paint(paint: Style, text: string): string {
+    return this.usesColor ? styleText(paint, text) : text
   }
 }
 

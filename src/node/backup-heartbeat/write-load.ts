@@ -2,7 +2,7 @@ import type { Millis } from '../../base/units.ts'
 
 /** About 1 MB/s. The window is the time for which Linux may keep dirty pages (`vm.dirty_expire_centisecs`). */
 const heavyBytes = 32 * 1024 * 1024
-const spanMs: Millis = 30_000
+const windowMs: Millis = 30_000
 
 /** Detects whether the broker has recently written enough for its own writes to explain a blocked disk call. */
 export class WriteLoad {
@@ -12,8 +12,8 @@ export class WriteLoad {
   /** Call it frequently. `bytesWritten` is the total since the process started. */
   isHeavy(now: Millis, bytesWritten: number): boolean {
     const isReached = bytesWritten - this.counted.fromBytes >= heavyBytes
-    if (isReached) this.heavyUntil = now + spanMs
-    if (isReached || now - this.counted.since >= spanMs) this.counted = { since: now, fromBytes: bytesWritten }
+    if (isReached) this.heavyUntil = now + windowMs
+    if (isReached || now - this.counted.since >= windowMs) this.counted = { since: now, fromBytes: bytesWritten }
     return now < this.heavyUntil
   }
 }

@@ -5,7 +5,7 @@ import { parseServerConfig } from '../../config/parse-server-config.ts'
 import { SystemClock } from '../system/clock.ts'
 import { diskActivity } from '../system/disk-activity.ts'
 import { SystemDisk } from '../system/disk.ts'
-import { DeputyWorker } from './deputy-worker.ts'
+import { BackupHeartbeatWorker } from './backup-heartbeat-worker.ts'
 
 test('a backup heartbeat thread that cannot get descriptors is started again after a backoff', (t) => {
   const properties = {
@@ -28,11 +28,11 @@ test('a backup heartbeat thread that cannot get descriptors is started again aft
   t.mock.method(ports.disk.descriptors, 'checkAvailable', (path: string) => {
     throw new DiskError('EMFILE', path, 'open')
   })
-  const deputy = new DeputyWorker(ports, parsed.config)
+  const backup = new BackupHeartbeatWorker(ports, parsed.config)
   diskActivity.bytesWritten += 2 ** 30
   const attempts = [0, 5_000, 10_000].map((time) => {
     now = time
-    deputy.onHeartbeat(1, { host: '127.0.0.1', port: 2 })
+    backup.onHeartbeat(1, { host: '127.0.0.1', port: 2 })
     return events.length
   })
   assert.deepEqual(attempts, [1, 1, 2])

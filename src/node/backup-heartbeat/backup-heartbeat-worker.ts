@@ -10,24 +10,24 @@ import { WriteLoad } from './write-load.ts'
 
 const restartBackoffMs: Millis = 10_000
 
-export interface DeputyStart extends DeputyTimes {
+export interface BackupHeartbeatStart extends DeputyTimes {
   /** `diskActivity.calls` of the broker thread. */
   readonly diskCalls: Int32Array
 }
 
 /** Null deactivates the backup heartbeat. */
-export type ToDeputy = Brief | null
+export type ToBackupHeartbeat = Brief | null
 
 /**
  * The broker's handle to the backup heartbeat thread, which keeps the broker's session alive while the broker is blocked on a busy disk
  * (decision 0027). The thread starts with the first heavy write load, idles without one, and ends with the process.
  */
-export class DeputyWorker {
+export class BackupHeartbeatWorker {
   private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
   private readonly config: ServerConfig
   private readonly load = new WriteLoad()
   private worker: Worker | null = null
-  private isBriefed = false
+  private isActive = false
   private restartAt: Millis = 0
 
   constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log'>, config: ServerConfig) {
@@ -39,12 +39,12 @@ export class DeputyWorker {
     const { nodeId, logDirStallMaxMs } = this.config
     if (logDirStallMaxMs === 0 || this.ports.clock.mono() < this.restartAt) return
     if (this.load.isHeavy(this.ports.clock.mono(), diskActivity.bytesWritten) && controller !== null)
-      this.tell({ host: controller.host, port: controller.port, frame: signOfLife(nodeId, brokerEpoch) })
-    else if (this.isBriefed) this.tell(null)
+      this.send({ host: controller.host, port: controller.port, frame: signOfLife(nodeId, brokerEpoch) })
+    else if (this.isActive) this.send(null)
   }
 
-  private tell(message: ToDeputy): void {
-    this.isBriefed = message !== null
+  private send(message: ToBackupHeartbeat): void {
+    this.isActive = message !== null
     try {
       this.worker ??= this.start()
       this.worker.postMessage(message)
@@ -56,8 +56,8 @@ export class DeputyWorker {
   private start(): Worker {
     const { brokerHeartbeatIntervalMs: intervalMs, logDirStallMaxMs: stallMsMax } = this.config
     this.ports.disk.descriptors.checkAvailable('a thread')
-    const worker = new Worker(new URL('./deputy-thread.js', import.meta.url), {
-      workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies DeputyStart,
+    const worker = new Worker(new URL('./backup-heartbeat-thread.js', import.meta.url), {
+      workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies BackupHeartbeatStart,
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
       execArgv: [],
     })
@@ -68,7 +68,7 @@ export class DeputyWorker {
   /** The system may be out of threads or file descriptors. The broker runs without this thread until the next attempt. */
   private onFailed(error: unknown): void {
     this.worker = null
-    this.isBriefed = false
+    this.isActive = false
     this.restartAt = this.ports.clock.mono() + restartBackoffMs
     this.ports.log.write(
       'warn',

@@ -1,7 +1,7 @@
 import { close, closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { lstat, readdir, rmdir, unlink } from 'node:fs/promises'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { wrapped } from './disk-errors.ts'
+import { runBlocking } from './disk-errors.ts'
 import { syncSlots } from './slots.ts'
 
 /**
@@ -24,17 +24,17 @@ export function limitDeletedFiles(count: number): void {
 }
 
 /** `unname` deletes or renames over `path`, while a descriptor keeps the blocks allocated. Throws the errors of `unname`. */
-export function unnameLightly(path: string, unname: () => void): void {
-  const held = hold(path)
+export function unlinkDeferringFree(path: string, removeName: () => void): void {
+  const held = openToHold(path)
   try {
-    unname()
+    removeName()
   } finally {
-    if (held !== null) closeLightly(held)
+    if (held !== null) closeDeferringFree(held)
   }
 }
 
 /** Closes a descriptor, in the thread pool if that may free the blocks of a deleted file. */
-export function closeLightly(fd: number): void {
+export function closeDeferringFree(fd: number): void {
   const { nlink, size } = fstatSync(fd)
   const max = size < largeBytes ? Math.min(waitingMax, descriptorsMax / 2) : descriptorsMax
   if (nlink > 0 || size === 0 || waiting >= max) return closeSync(fd)
@@ -43,10 +43,10 @@ export function closeLightly(fd: number): void {
 }
 
 /** Deletes recursively, without following links. Rejects with any system error except ENOENT. */
-export async function removeTreeLightly(path: string): Promise<void> {
+export async function removeTreeInPool(path: string): Promise<void> {
   try {
     if (!(await lstat(path)).isDirectory()) return await inPool(() => unlink(path))
-    for (const name of await readdir(path)) await removeTreeLightly(`${path}/${name}`)
+    for (const name of await readdir(path)) await removeTreeInPool(`${path}/${name}`)
     await inPool(() => removeEmpty(path))
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
@@ -55,7 +55,7 @@ export async function removeTreeLightly(path: string): Promise<void> {
 
 /** Keeps the directory open, or rmdir would free its blocks while locking the parent, which blocks partition creation and checkpoints. */
 async function removeEmpty(directory: string): Promise<void> {
-  const held = wrapped('remove', directory, () => hold(directory))
+  const held = runBlocking('remove', directory, () => openToHold(directory))
   try {
     await rmdir(directory)
   } finally {
@@ -74,7 +74,7 @@ function closed(fd: number): Promise<void> {
 }
 
 /** Null if the file is missing or no descriptor is free. Always null on Windows, which cannot rename over an open file. */
-function hold(path: string): number | null {
+function openToHold(path: string): number | null {
   if (process.platform === 'win32') return null
   try {
     return openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInThisContext } from 'node:vm'
-import { holdOptimizing } from './optimizing.ts'
+import { suspendOptimizer } from './optimizer.ts'
 
 /** A bit of V8's OptimizationStatus (runtime.h). */
 const compiledByTurboFan = 1 << 6
@@ -16,8 +16,8 @@ const added = (a: number, b: number): number => (a * 31 + b) | 0
 const isCompiled = (): boolean => (statusOf(added) & compiledByTurboFan) !== 0
 
 /** Calls the function until it is optimized, or for the given number of rounds. */
-async function callOften(turns: number): Promise<void> {
-  for (let turn = 0; turn < turns && !isCompiled(); turn++) {
+async function callOften(rounds: number): Promise<void> {
+  for (let round = 0; round < rounds && !isCompiled(); round++) {
     let sum = 0
     for (let i = 0; i < 300_000; i++) sum = added(sum, i)
     assert.ok(Number.isInteger(sum))
@@ -26,7 +26,7 @@ async function callOften(turns: number): Promise<void> {
 }
 
 test('a hot function is optimized only after every suspension has ended', async () => {
-  const [one, optimize] = [holdOptimizing(60_000), holdOptimizing(60_000)]
+  const [one, optimize] = [suspendOptimizer(60_000), suspendOptimizer(60_000)]
   one()
   one()
   await callOften(20)

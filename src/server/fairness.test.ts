@@ -6,26 +6,26 @@ import { deferred, produce, World } from '../sim/wire/listener-world.ts'
 import type { Handlers } from './handlers.ts'
 import { defaultLimits } from './limits.ts'
 
-for (const { who, listenerKind, isExempt, atOnce } of [
-  { who: 'a consumer', listenerKind: 'broker', isExempt: false, atOnce: 2 },
-  { who: 'a follower', listenerKind: 'broker', isExempt: true, atOnce: 4 },
-  { who: 'a voter', listenerKind: 'controller', isExempt: false, atOnce: 4 },
+for (const { who, listenerKind, isExempt, concurrent } of [
+  { who: 'a consumer', listenerKind: 'broker', isExempt: false, concurrent: 2 },
+  { who: 'a follower', listenerKind: 'broker', isExempt: true, concurrent: 4 },
+  { who: 'a voter', listenerKind: 'controller', isExempt: false, concurrent: 4 },
 ] as const) {
-  test(`${atOnce} of four pipelined fetches from ${who} run concurrently, and all get responses`, async () => {
+  test(`${concurrent} of four pipelined fetches from ${who} run concurrently, and all get responses`, async () => {
     const world = new World()
-    const answers = deferred<{ responses: [] }>()
+    const responses = deferred<{ responses: [] }>()
     const fetch: Handlers['fetch'] = (_request, { connection }) => {
       if (isExempt) connection.exemptFromBudget()
-      return answers.next()
+      return responses.next()
     }
     await world.serve({ fetch }, { listenerKind })
     const client = await world.client()
     const ids = [1, 2, 3, 4]
     client.connection.write(ids.flatMap((id) => writeRequest(apis.fetch, 12, id, 'c', { maxWaitMs: 0, minBytes: 1, topics: [] })))
     await world.clock.settle()
-    assert.equal(answers.resolvers.length, atOnce)
-    for (const answer of answers.resolvers) {
-      answer({ responses: [] })
+    assert.equal(responses.resolvers.length, concurrent)
+    for (const response of responses.resolvers) {
+      response({ responses: [] })
       await world.clock.settle()
     }
     assert.deepEqual(client.ids(), ids)
@@ -34,19 +34,19 @@ for (const { who, listenerKind, isExempt, atOnce } of [
 
 test('above pipelinedBytesMax each client has one Produce in flight, and no client is denied its first', async () => {
   const world = new World()
-  const answers = deferred<{ responses: [] }>()
-  await world.serve({ produce: answers.next }, { limits: { pipelinedBytesMax: 25_000 } })
+  const responses = deferred<{ responses: [] }>()
+  await world.serve({ produce: responses.next }, { limits: { pipelinedBytesMax: 25_000 } })
   const [first, second] = [await world.client(), await world.client()]
   const ids = [1, 2, 3, 4, 5]
   const taken: number[] = []
   for (const client of [first, second]) {
     client.connection.write(ids.flatMap((id) => produce(id, 10_000)))
     await world.clock.settle()
-    taken.push(answers.resolvers.length)
+    taken.push(responses.resolvers.length)
   }
   assert.deepEqual(taken, [3, 4])
-  for (const answer of answers.resolvers) {
-    answer({ responses: [] })
+  for (const response of responses.resolvers) {
+    response({ responses: [] })
     await world.clock.settle()
   }
   assert.deepEqual([first.ids(), second.ids()], [ids, ids])
@@ -60,7 +60,7 @@ test('clients with slow requests share the time budget in order, and a follower 
   await world.serve({
     produce: (_request, { correlationId }) => {
       served.push(correlationId)
-      now += defaultLimits.turnMsMax / 2
+      now += defaultLimits.iterationMsMax / 2
       return { responses: [] }
     },
     listOffsets: (_request, { connection, correlationId }) => {

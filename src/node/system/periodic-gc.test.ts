@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LargeFrames } from '../../protocol/large-frames.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { collectNowAndThen } from './collecting.ts'
+import { collectPeriodically } from './periodic-gc.ts'
 
 test('an almost idle thread collects its garbage periodically, without a warning', async () => {
   const clock = new ManualClock()
-  collectNowAndThen(clock)
+  collectPeriodically(clock)
   const warnings: Error[] = []
   process.removeAllListeners('warning').on('warning', (warning) => warnings.push(warning))
   let collected = 0
@@ -33,7 +33,7 @@ test('an almost idle thread collects its garbage periodically, without a warning
 test('the block of a large frame is freed, even if it is allocated after the first checks', async () => {
   const clock = new ManualClock()
   const frames = new LargeFrames()
-  collectNowAndThen(clock, () => frames.hasUncounted)
+  collectPeriodically(clock, () => frames.hasUncounted)
   await clock.advance(300_000)
   frames.release(frames.take(20_000_000))
   assert.equal(frames.hasUncounted, true)

@@ -4,13 +4,13 @@ import type { Receiver } from './socket-connection.ts'
 /** Measured: at this size the system call overhead is negligible, and the buffer still fits into the CPU cache. */
 const receiveBytes = 256 * 1024
 /** Reads directly into a frame do not benefit from the cache, so they are larger, to save system calls. */
-const roomBytesMax = 3 * receiveBytes
+const directReadBytesMax = 3 * receiveBytes
 /** The total that backlogged connections may read in one iteration. Reading it into fresh memory takes 2 ms. */
-const turnBytes = 1024 * 1024
+const iterationBytes = 1024 * 1024
 /** A smaller read, such as the start of a large frame, does not end a connection's share of the iteration. */
 const shareBytesMin = 16 * 1024
 /** A larger frame is not latency-sensitive, and its pages may be untouched. It gets `receiveBytes` per iteration. */
-const longRoomBytes = 4 * 1024 * 1024
+const longFrameBytes = 4 * 1024 * 1024
 
 /**
  * Reads all connections of a thread into one shared buffer, which is safe because each read is handled synchronously. A new buffer per read
@@ -23,45 +23,45 @@ const longRoomBytes = 4 * 1024 * 1024
  * Reads per iteration are limited, so that a sender of 100 MB does not delay other connections. The event loop alone would read 8 MB from
  * each.
  */
-export class Receiving {
+export class SocketReader {
   private readonly buffer = Buffer.allocUnsafeSlow(receiveBytes)
   private readonly receivers = new WeakMap<Socket, Receiver>()
-  private bytesInTurn = 0
+  private bytesInIteration = 0
   /** Sockets that resume reading in the next iteration. */
   private waiting: Socket[] = []
 
   /** The `onread` option for an outgoing socket. `socketOf` returns that socket. */
-  optionsOf(socketOf: () => Socket | null): OnReadOpts {
-    let place: Buffer = this.buffer
+  onReadOptions(socketOf: () => Socket | null): OnReadOpts {
+    let target: Buffer = this.buffer
     let receiver: Receiver | undefined
     let isLong = false
     return {
       buffer: () => {
-        const room = receiver?.roomForMore?.() ?? null
-        isLong = room !== null && room.length > longRoomBytes
-        return (place = room?.subarray(0, isLong ? receiveBytes : roomBytesMax) ?? this.buffer)
+        const offered = receiver?.nextReadBuffer?.() ?? null
+        isLong = offered !== null && offered.length > longFrameBytes
+        return (target = offered?.subarray(0, isLong ? receiveBytes : directReadBytesMax) ?? this.buffer)
       },
       callback: (count) => {
         const socket = socketOf()
         if (socket === null) return true
         receiver ??= this.receivers.get(socket)
-        receiver?.onData(place.subarray(0, count))
-        return count < place.length || this.mayGoOn(socket, count, isLong)
+        receiver?.onData(target.subarray(0, count))
+        return count < target.length || this.mayContinue(socket, count, isLong)
       },
     }
   }
 
-  private mayGoOn(socket: Socket, count: number, isLong: boolean): boolean {
-    if (this.bytesInTurn === 0) setImmediate(this.onNextTurn)
-    this.bytesInTurn += count
-    if (!isLong && (count < shareBytesMin || this.bytesInTurn + receiveBytes <= turnBytes)) return true
+  private mayContinue(socket: Socket, count: number, isLong: boolean): boolean {
+    if (this.bytesInIteration === 0) setImmediate(this.onNextIteration)
+    this.bytesInIteration += count
+    if (!isLong && (count < shareBytesMin || this.bytesInIteration + receiveBytes <= iterationBytes)) return true
     this.waiting.push(socket)
     return false
   }
 
-  private readonly onNextTurn = (): void => {
+  private readonly onNextIteration = (): void => {
     const { waiting } = this
-    this.bytesInTurn = 0
+    this.bytesInIteration = 0
     this.waiting = []
     // A socket that its owner has paused in the meantime is resumed by that owner.
     for (const socket of waiting) if (!socket.isPaused()) socket.resume()
@@ -72,7 +72,7 @@ export class Receiving {
     const handle: unknown = Reflect.get(accepted, '_handle')
     if (typeof handle !== 'object' || handle === null || !('readStart' in handle)) return accepted
     let socket: Socket | null = null
-    const options = { allowHalfOpen: false, handle, onread: this.optionsOf(() => socket), pauseOnCreate: true }
+    const options = { allowHalfOpen: false, handle, onread: this.onReadOptions(() => socket), pauseOnCreate: true }
     socket = new Socket(options)
     Reflect.set(accepted, '_handle', null)
     accepted.destroy()
