@@ -111,7 +111,7 @@ export class BrokerNode {
   }
 
   /** The number of requests and partitions that wait for a deadline. Tests use it to detect leaks. */
-  get sleepers(): number {
+  get pendingDeadlines(): number {
     return this.context.wakeQueue.size
   }
 
@@ -121,8 +121,8 @@ export class BrokerNode {
     const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
     const shared = { files, tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk) }
     const { directories, identity } = openDirectories(ports, config, shared, {
-      offline: (path, error) => this.logDirs.onOffline(path, error),
-      rot: (topic, partition, error) => this.replicas.hosted.onRot(topic, partition, error),
+      onOffline: (path, error) => this.logDirs.onOffline(path, error),
+      onCorruption: (topic, partition, error) => this.replicas.hosted.onCorruption(topic, partition, error),
     })
     const settings = new SettingsOfTopics(() => view.image, config)
     const wakeQueue = new WakeQueue(ports.clock)

@@ -3,20 +3,20 @@ import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-obser
 import type { QuorumEndpoint } from '../quorum/metadata-quorum.ts'
 import type { LongAppendOptions } from './api/produce/long-appends.ts'
 
-/** What a broker is given by whoever runs it, beside its ports and its configuration. */
+/** Broker options that come from the embedding process rather than from the configuration. */
 export interface BrokerNodeOptions {
-  /** The broker cannot go on (its last log directory has failed): the process should end. */
+  /** Called when the broker cannot continue, for example because its last log directory failed. The process should exit. */
   readonly onFatal: (reason: string) => void
-  /** How this broker of its cluster follows the metadata; without it as an observer of the KRaft quorum of the configuration. */
-  readonly observe?: (cluster: ObservedCluster) => MetadataObserver
-  /** Is told of each heartbeat, to stand in for the next (`membership/deputy.ts`). */
-  readonly deputy?: { onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void }
+  /** Creates the source of metadata. By default the broker is an observer of the configured KRaft quorum. */
+  readonly createObserver?: (cluster: ObservedCluster) => MetadataObserver
+  /** The backup heartbeat sender (see `BackupHeartbeat`). It is notified of each heartbeat, so that it can detect a missed one. */
+  readonly backupHeartbeat?: { onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void }
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
-  /** So many records of the metadata are decoded in one turn. */
-  readonly metadataPerTurn?: number
-  /** Files of partitions that are open at once. */
+  /** Maximum number of metadata records decoded per time slice. */
+  readonly metadataPerSlice?: number
+  /** Maximum number of partition files open at once. */
   readonly openFilesMax?: () => number
-  /** What answers take together (`MemoryBudget`). */
-  readonly answerBytesMax?: number
+  /** Maximum total size of buffered responses (see `MemoryBudget`). */
+  readonly responseBytesMax?: number
 }

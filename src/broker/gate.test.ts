@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { contextOf } from '../sim/broker/fake-broker.ts'
 import { Gate } from './gate.ts'
 
-test('a request that comes early is answered in the turn in which the gate opens; later ones are answered at once', async () => {
+test('early requests are handled in order when the gate opens; later requests are handled synchronously', async () => {
   const gate = new Gate()
   const seen: number[] = []
   const { describeCluster } = gate.guard({
@@ -24,26 +24,26 @@ test('a request that comes early is answered in the turn in which the gate opens
   assert.deepEqual(seen, [1, 2, 3])
 })
 
-test('what comes after a produce of the same connection is taken when the produce has begun', async () => {
+test('a waiting produce holds back later requests on its connection until its handler has started', async () => {
   const gate = new Gate()
-  const story: string[] = []
+  const events: string[] = []
   const { produce } = gate.guard({
     produce: () => {
-      story.push('begun')
+      events.push('begun')
       return { responses: [] }
     },
   })
   assert.ok(produce !== undefined)
   const { connection, ...context } = contextOf(12)
   const holdRequests = () => {
-    story.push('held')
-    return () => void story.push('taken')
+    events.push('held')
+    return () => void events.push('taken')
   }
-  const answer = produce(
+  const response = produce(
     { transactionalId: null, acks: 1, timeoutMs: 1_000, topicData: [] },
     { ...context, connection: { ...connection, holdRequests } },
   )
   gate.open()
-  await answer
-  assert.deepEqual(story, ['held', 'begun', 'taken'])
+  await response
+  assert.deepEqual(events, ['held', 'begun', 'taken'])
 })

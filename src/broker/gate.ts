@@ -1,7 +1,7 @@
 import type { ApiName } from '../protocol/apis.ts'
 import type { Handler, Handlers } from '../server/handlers.ts'
 
-/** Requests that come while the broker starts wait here: a client that is early is served as soon as anyone can be. */
+/** Holds requests that arrive during startup, so that an early client is served as soon as the broker is ready. */
 export class Gate {
   private opened = false
   private release: () => void = () => {}
@@ -24,16 +24,19 @@ export class Gate {
     ) as Handlers
   }
 
-  /** Beside a produce nothing of its connection waits: one that takes several turns would be overtaken when the gate opens. */
+  /**
+   * Produce requests are pipelined, so a waiting one must hold its connection explicitly. Otherwise a later request could overtake a
+   * produce that takes several time slices once the gate opens.
+   */
   private guardOne(name: ApiName, handler: Handler<ApiName>): Handler<ApiName> {
     return (request, context) => {
       if (this.opened) return handler(request, context)
-      const goOn = name === 'produce' ? context.connection.holdRequests() : () => {}
+      const releaseRequests = name === 'produce' ? context.connection.holdRequests() : () => {}
       return this.opening.then(() => {
         try {
           return handler(request, context)
         } finally {
-          goOn()
+          releaseRequests()
         }
       })
     }

@@ -1,4 +1,4 @@
-/** Where groups and their committed offsets are kept (Topic.GROUP_METADATA_TOPIC_NAME). */
+/** Stores groups and their committed offsets (Topic.GROUP_METADATA_TOPIC_NAME). */
 export const OFFSETS_TOPIC = '__consumer_offsets'
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 export const SHARE_STATE_TOPIC = '__share_group_state'

@@ -35,9 +35,9 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     import('./backup-heartbeat/backup-heartbeat-worker.ts'),
   ])
   const { zookeeper } = config
-  const options = {
+  const options: BrokerNodeOptions = {
     onFatal,
-    deputy: new BackupHeartbeatWorker(ports, config),
+    backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     onBurst: suspendOptimizer,
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
@@ -48,7 +48,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     import('../quorum/zookeeper/for-node.ts'),
     withEnsembleDialer(ports, zookeeper),
   ])
-  return create({ ...options, observe: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
+  return create({ ...options, createObserver: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
 }
 
 /** Adds a TLS dialer if the ensemble needs one. Rejects with StartProblem if a keystore or truststore cannot be read. */

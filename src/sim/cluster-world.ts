@@ -208,9 +208,9 @@ export class ClusterWorld {
       broker: new BrokerNode(ports, node.config, {
         onFatal: (reason) => (incarnation.failure ??= reason),
         ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
-        ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerTurn: this.options.metadataPerSlice }),
-        ...(this.options.answerBytesMax === undefined ? {} : { answerBytesMax: this.options.answerBytesMax }),
-        observe: (cluster) => {
+        ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerSlice: this.options.metadataPerSlice }),
+        ...(this.options.answerBytesMax === undefined ? {} : { responseBytesMax: this.options.answerBytesMax }),
+        createObserver: (cluster) => {
           const observer =
             zookeeper === null ? raftObserver(ports, node.config, clusterId) : observerFor(ports, node.config, zookeeper, cluster)
           const { metadataDelayMs } = this.options

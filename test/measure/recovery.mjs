@@ -91,7 +91,7 @@ async function measure({ nodes, partitions, mib, signal }) {
       const { listening, ready } = await restart(cluster, signal)
       print(`after ${signal}: listens after ${listening.toFixed(0)} ms, all in sync after ${ready.toFixed(0)} ms`)
     }
-    for (const line of cluster.logTails().split('\n')) if (/logs-load|in service after/.test(line)) print(`  ${line.slice(26)}`)
+    for (const line of cluster.logTails().split('\n')) if (/logs-load|broker-ready/.test(line)) print(`  ${line.slice(26)}`)
   } finally {
     await cluster.stop()
   }

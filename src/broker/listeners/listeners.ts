@@ -27,7 +27,7 @@ export class Listeners {
       listenerKind: 'broker',
       containedErrors: ports.containedErrors,
       limits: { ...connectionLimits(config), requestBytesMax: config.socketRequestMaxBytes, idleMsMax: config.connectionsMaxIdleMs },
-      memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.answerBytesMax),
+      memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.responseBytesMax),
       connectionLimits: () => connectionLimits(view.config),
     } as const
     this.servers = await Promise.all(

@@ -8,17 +8,17 @@ import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { oldFormatMessage } from '../../sim/old-format-messages.ts'
 
 const limit = { timeoutMs: requestMs }
-const place = { topic: 't', partition: 0 }
+const at = { topic: 't', partition: 0 }
 const count = 40
 const expected = Array.from({ length: count }, (_unused, at) => `value ${String(at).padStart(4, '0')} ${'x'.repeat(130_000)}`)
 
-/** Records of one size, in segments of some of them. No node has any of it in memory: all were stopped in order and started again. */
-async function filled(seed: number, replicas = 3, properties: Readonly<Record<string, string>> = {}) {
+/** Writes equal-sized records across several segments, then restarts every node cleanly so that reads come from disk. */
+async function setUp(seed: number, replicas = 3, properties: Readonly<Record<string, string>> = {}) {
   const world = new ClusterWorld(3, seed, properties)
   await world.startAll()
   await createTopic(world, 't', replicas, { 'segment.bytes': '1048576' })
   const client = world.client()
-  for (const value of expected) await world.run(client.produce(place, [{ value: Buffer.from(value) }], limit))
+  for (const value of expected) await world.run(client.produce(at, [{ value: Buffer.from(value) }], limit))
   for (const id of [1, 2, 3]) await restart(world, id, replicas)
   return world
 }
@@ -43,15 +43,15 @@ const strays = (world: ClusterWorld, id: NodeId) =>
     .filter((name) => name.endsWith('-stray'))
 
 function files(world: ClusterWorld, id: NodeId, suffix: string): readonly string[] {
-  const folder = `${rootOf(world, id)}/t-0`
+  const directoryPath = `${rootOf(world, id)}/t-0`
   return world
     .node(id)
-    .disk.list(folder)
+    .disk.list(directoryPath)
     .filter((name) => name.endsWith(suffix))
-    .map((name) => `${folder}/${name}`)
+    .map((name) => `${directoryPath}/${name}`)
 }
 
-/** Damages a file under the hands of whoever has it. */
+/** Modifies a file, even while the broker has it open. */
 function damage(world: ClusterWorld, id: NodeId, path: string, change: (content: Buffer) => Buffer): void {
   const file = world.node(id).disk.open(path, { create: false })
   const content = Buffer.alloc(file.size())
@@ -82,7 +82,7 @@ const damages: readonly (readonly [string, (content: Buffer) => Buffer])[] = [
     },
   ],
   [
-    'a flipped sign of a leader epoch, which no checksum covers',
+    'a flipped sign bit in a leader epoch that no checksum covers',
     (content) => {
       const at = batchBytes(content) * 2 + 12
       content.writeUInt8((content[at] ?? 0) ^ 0x80, at)
@@ -90,9 +90,9 @@ const damages: readonly (readonly [string, (content: Buffer) => Buffer])[] = [
     },
   ],
   ['a block of zeros', (content) => content.fill(0, 100, 300)],
-  ['a file that was cut', (content) => content.subarray(0, batchBytes(content) * 3)],
+  ['a truncated file', (content) => content.subarray(0, batchBytes(content) * 3)],
   [
-    'a valid batch of before in the place of another',
+    'a batch overwritten by an earlier valid batch',
     (content) => {
       const size = batchBytes(content)
       content.copy(content, size * 3, size, size * 2)
@@ -100,7 +100,7 @@ const damages: readonly (readonly [string, (content: Buffer) => Buffer])[] = [
     },
   ],
   [
-    'a valid batch of after in the place of another',
+    'a batch overwritten by a later valid batch',
     (content) => {
       const size = batchBytes(content)
       content.copy(content, size, size * 3, size * 4)
@@ -109,8 +109,8 @@ const damages: readonly (readonly [string, (content: Buffer) => Buffer])[] = [
   ],
 ]
 
-/** What is looked at when the log is opened. */
-function spoilEnd(world: ClusterWorld, id: NodeId): void {
+/** Corrupts the end of the log, which is verified when the log opens. */
+function corruptLogEnd(world: ClusterWorld, id: NodeId): void {
   const last = files(world, id, '.log').findLast((path) => world.node(id).disk.readSmall(path).length > 0) ?? ''
   damage(world, id, last, (content) => content.fill(0x55, content.length - 5))
 }
@@ -119,7 +119,7 @@ async function allRecords(world: ClusterWorld): Promise<readonly string[]> {
   const client = world.client()
   const texts: string[] = []
   while (texts.length < count) {
-    const { records } = await world.run(client.fetch(place, texts.length, { ...limit, maxWaitMs: 100 }))
+    const { records } = await world.run(client.fetch(at, texts.length, { ...limit, maxWaitMs: 100 }))
     texts.push(...textsOf(records))
   }
   client.close()
@@ -127,8 +127,8 @@ async function allRecords(world: ClusterWorld): Promise<readonly string[]> {
 }
 
 for (const [name, change] of damages) {
-  test(`a leader that comes across ${name} hands over, is fetched again, and nobody is given anything of it`, async () => {
-    const world = await filled(1)
+  test(`a leader that reads ${name} serves no corrupt data, gives up leadership and replicates the log again`, async () => {
+    const world = await setUp(1)
     const id = world.leaderOf('t', 0)
     damage(world, id, files(world, id, '.log')[1] ?? '', change)
     assert.deepEqual(await allRecords(world), expected)
@@ -139,27 +139,27 @@ for (const [name, change] of damages) {
     const bytes = [1, 2, 3].map((node) => Buffer.concat(files(world, node, '.log').map((path) => world.node(node).disk.readSmall(path))))
     assert.ok(
       bytes.every((it) => it.equals(bytes[0] ?? Buffer.alloc(0))),
-      'all replicas are the same again',
+      'all replicas are identical again',
     )
   })
 }
 
-test('rot below the recovery point that a start comes across is no torn tail: nothing is cut, the replica is fetched again', async () => {
-  const world = await filled(2)
+test('corruption below the recovery point is not truncated as a torn write at startup; the log is replicated again', async () => {
+  const world = await setUp(2)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
-  await restart(world, id, 3, () => spoilEnd(world, id))
+  await restart(world, id, 3, () => corruptLogEnd(world, id))
   assert.equal(strays(world, id).length, 1)
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('a log that does not open for its rot, of a topic that was deleted meanwhile, is set aside', async () => {
-  const world = await filled(6)
+test('a log too corrupt to open is quarantined if its topic was deleted while the broker was down', async () => {
+  const world = await setUp(6)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
   const { life } = world.node(id)
   assert.ok(life !== null)
   await world.run(life.broker.stop().then(() => life.controller.stop()))
   world.kill(id)
-  spoilEnd(world, id)
+  corruptLogEnd(world, id)
   const other = id === 1 ? 2 : 1
   await ask(world, other, apis.deleteTopics, { topics: [{ name: 't' }], timeoutMs: requestMs })
   world.start(id)
@@ -168,14 +168,14 @@ test('a log that does not open for its rot, of a topic that was deleted meanwhil
   assert.equal(world.node(id).disk.exists(`${rootOf(world, id)}/t-0`), false)
 })
 
-test('a log that does not open for its rot, and that nobody could make up for, is set aside when its topic is deleted', async () => {
-  const world = await filled(8, 1)
+test('an only replica too corrupt to open is kept until its topic is deleted, and then quarantined', async () => {
+  const world = await setUp(8, 1)
   const id = world.leaderOf('t', 0)
   const { life } = world.node(id)
   assert.ok(life !== null)
   await world.run(life.broker.stop().then(() => life.controller.stop()))
   world.kill(id)
-  spoilEnd(world, id)
+  corruptLogEnd(world, id)
   world.start(id)
   await world.untilAllServe(20_000)
   assert.deepEqual(strays(world, id), [])
@@ -185,24 +185,24 @@ test('a log that does not open for its rot, and that nobody could make up for, i
   assert.equal(world.node(id).disk.exists(`${rootOf(world, id)}/t-0`), false)
 })
 
-test('the only replica serves what is sound, refuses the rest, and keeps everything', async () => {
-  const world = await filled(3, 1)
+test('the only replica serves intact segments, rejects reads of the corrupt one and deletes nothing', async () => {
+  const world = await setUp(3, 1)
   const id = world.leaderOf('t', 0)
   damage(world, id, files(world, id, '.log')[1] ?? '', (content) => content.fill(0, 100, 200))
   const client = world.client()
-  const first = await world.run(client.fetch(place, 0, { ...limit, maxWaitMs: 100 }))
+  const first = await world.run(client.fetch(at, 0, { ...limit, maxWaitMs: 100 }))
   assert.ok(textsOf(first.records).length > 0)
   const second = Number(/(\d{20})\.log$/.exec(files(world, id, '.log')[1] ?? '')?.[1])
-  await assert.rejects(world.run(client.fetch(place, second, { timeoutMs: 1_000, maxWaitMs: 100 })), /CORRUPT_MESSAGE/)
+  await assert.rejects(world.run(client.fetch(at, second, { timeoutMs: 1_000, maxWaitMs: 100 })), /CORRUPT_MESSAGE/)
   const third = Number(/(\d{20})\.log$/.exec(files(world, id, '.log')[2] ?? '')?.[1])
-  const after = await world.run(client.fetch(place, third, { ...limit, maxWaitMs: 100 }))
+  const after = await world.run(client.fetch(at, third, { ...limit, maxWaitMs: 100 }))
   assert.equal(textsOf(after.records)[0], expected[third])
   assert.deepEqual([world.leaderOf('t', 0), strays(world, id)], [id, []])
-  assert.ok(world.lines.some((line) => line.includes('no other replica is in sync, so nothing is thrown away')))
+  assert.ok(world.lines.some((line) => line.includes('No other replica is in sync, so the log is kept')))
 })
 
-test('an index that leads astray is dropped, and the replica stays', async () => {
-  const world = await filled(4)
+test('a corrupt index is discarded and the replica is kept', async () => {
+  const world = await setUp(4)
   const id = world.leaderOf('t', 0)
   for (const path of files(world, id, '.index')) {
     damage(world, id, path, (content) => {
@@ -212,22 +212,22 @@ test('an index that leads astray is dropped, and the replica stays', async () =>
   }
   const client = world.client()
   for (let offset = 0; offset < count; offset += 3) {
-    const { records } = await world.run(client.fetch(place, offset, { ...limit, maxWaitMs: 100 }))
+    const { records } = await world.run(client.fetch(at, offset, { ...limit, maxWaitMs: 100 }))
     assert.ok(textsOf(records).includes(expected[offset] ?? ''))
   }
   assert.deepEqual([world.leaderOf('t', 0), strays(world, id)], [id, []])
-  assert.ok(world.lines.some((line) => line.includes('does not fit its log')))
+  assert.ok(world.lines.some((line) => line.includes('Found a corrupt offset index')))
 })
 
-test('the scrubber finds what nobody reads, on a follower too, and the replica is fetched again', async () => {
+test('the scrubber finds corruption in unread data on a follower, which replicates the log again', async () => {
   const properties = { 'odradek.log.scrub.interval.ms': '2000', 'odradek.log.scrub.bytes.per.second': '100000000' }
-  const world = await filled(5, 3, properties)
+  const world = await setUp(5, 3, properties)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
   await world.clock.advance(5_000)
   assert.deepEqual(
     [1, 2, 3].flatMap((it) => strays(world, it)),
     [],
-    'what is sound stays',
+    'intact logs are not quarantined',
   )
   damage(world, id, files(world, id, '.log')[0] ?? '', (content) => content.fill(1, 500, 501))
   await world.until(() => strays(world, id).length === 1, 5_000)
@@ -236,9 +236,9 @@ test('the scrubber finds what nobody reads, on a follower too, and the replica i
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('what the disk does not give any more is rot too', async () => {
+test('a read error during scrubbing counts as corruption', async () => {
   const properties = { 'odradek.log.scrub.interval.ms': '2000', 'odradek.log.scrub.bytes.per.second': '100000000' }
-  const world = await filled(6, 3, properties)
+  const world = await setUp(6, 3, properties)
   const id = world.leaderOf('t', 0)
   const path = files(world, id, '.log')[2] ?? ''
   world.node(id).disk.readFault = (it) => (it === path && strays(world, id).length === 0 ? 'EIO' : null)
@@ -247,15 +247,15 @@ test('what the disk does not give any more is rot too', async () => {
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('a segment of an old message format is refused by name and never set aside, whether or not its log opens', async () => {
-  const world = await filled(9)
+test('a segment in an old message format returns UNSUPPORTED_FOR_MESSAGE_FORMAT and is never quarantined, even if the log does not open', async () => {
+  const world = await setUp(9)
   const id = world.leaderOf('t', 0)
   const [path = ''] = files(world, id, '.log')
   const content = oldFormatMessage(1, 0, Buffer.alloc(world.node(id).disk.sizeOf(path) - 34))
   damage(world, id, path, () => content)
   const client = world.client()
-  await assert.rejects(world.run(client.fetch(place, 0, { ...limit, maxWaitMs: 100 })), /UNSUPPORTED_FOR_MESSAGE_FORMAT/)
-  assert.deepEqual(textsOf((await world.run(client.fetch(place, count - 1, { ...limit, maxWaitMs: 100 }))).records), expected.slice(-1))
+  await assert.rejects(world.run(client.fetch(at, 0, { ...limit, maxWaitMs: 100 })), /UNSUPPORTED_FOR_MESSAGE_FORMAT/)
+  assert.deepEqual(textsOf((await world.run(client.fetch(at, count - 1, { ...limit, maxWaitMs: 100 }))).records), expected.slice(-1))
   assert.deepEqual([world.leaderOf('t', 0), isrOf(world).length], [id, 3])
 
   // A missing index makes the next start recover that segment.

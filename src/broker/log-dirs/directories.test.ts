@@ -8,7 +8,7 @@ import { DirectoryProblem } from './directories.ts'
 
 const limit = { timeoutMs: requestMs }
 const partitions = 4
-/** 3.6-IV2: where replicas are is in metadata from 3.7-IV2 on. */
+/** 3.6-IV2. The metadata records replica directories only from 3.7-IV2 on. */
 const versionWithoutDirectories = 14
 
 async function twoDirectories(seed: number, more: Readonly<Record<string, string>> = {}) {
@@ -26,18 +26,18 @@ test('partitions are spread over the log directories', async () => {
   assert.deepEqual([inA, inB], [2, 2])
 })
 
-test('one failed directory of two: others lead what was in it, the rest stays, and all is well when it is back', async () => {
+test('when one of two directories fails, only its replicas leave the ISR, and they rejoin after a restart', async () => {
   const world = await twoDirectories(2, { 'metadata.log.dir': '/metadata' })
   const id = world.leaderOf('t', 0)
   const { disk } = world.node(id)
-  const folder = ['/data/a', '/data/b'].find((it) => disk.exists(`${it}/t-0`)) ?? ''
-  const inIt = [0, 1, 2, 3].filter((at) => disk.exists(`${folder}/t-${at}`))
+  const directoryPath = ['/data/a', '/data/b'].find((it) => disk.exists(`${it}/t-0`)) ?? ''
+  const affected = [0, 1, 2, 3].filter((at) => disk.exists(`${directoryPath}/t-${at}`))
   const client = world.client()
   await world.run(client.produce({ topic: 't', partition: 0 }, [{ value: Buffer.from('before') }], limit))
-  disk.fault = (action, path) => (action === 'sync' && path.startsWith(`${folder}/t-`) ? 'EIO' : null)
+  disk.fault = (action, path) => (action === 'sync' && path.startsWith(`${directoryPath}/t-`) ? 'EIO' : null)
   const isrs = () => [0, 1, 2, 3].map((at) => world.partition('t', at)?.isr ?? [])
   const after = client.produce({ topic: 't', partition: 0 }, [{ value: Buffer.from('after') }], limit)
-  await world.until(() => inIt.every((at) => isrs()[at]?.includes(id) === false), 10_000)
+  await world.until(() => affected.every((at) => isrs()[at]?.includes(id) === false), 10_000)
   await world.run(after)
   const { records } = await world.run(world.client().fetch({ topic: 't', partition: 0 }, 0, { ...limit, maxWaitMs: 100 }))
   assert.deepEqual(textsOf(records), ['before', 'after'])
@@ -45,8 +45,8 @@ test('one failed directory of two: others lead what was in it, the rest stays, a
   assert.equal(world.node(id).life?.failure, null)
   assert.deepEqual(
     isrs().map((isr) => isr.includes(id)),
-    [0, 1, 2, 3].map((at) => !inIt.includes(at)),
-    'what was in the other directory is still here',
+    [0, 1, 2, 3].map((at) => !affected.includes(at)),
+    'replicas in the other directory stay in the ISR',
   )
   disk.fault = () => null
   world.kill(id)
@@ -54,7 +54,7 @@ test('one failed directory of two: others lead what was in it, the rest stays, a
   await world.until(() => isrs().every((isr) => isr.length === 3), 20_000)
 })
 
-test('a directory that does not open is left out while there is another, and nothing of it is made anew elsewhere', async () => {
+test('a broker starts without a directory that fails to open, and does not re-create its replicas elsewhere', async () => {
   const world = await twoDirectories(5)
   const client = world.client()
   for (const partition of [0, 1, 2, 3]) await world.run(client.produce({ topic: 't', partition }, [{ value: Buffer.from('a') }], limit))
@@ -71,7 +71,7 @@ test('a directory that does not open is left out while there is another, and not
   }
 })
 
-test('a log that there is no room to open is not made anew in another directory, though metadata name none for it', async () => {
+test('a log that cannot open on a full disk is not re-created in another directory, even if the metadata assigns it none', async () => {
   const world = new ClusterWorld(1, 7, { 'log.dirs': '/data/a,/data/b', 'log.index.interval.bytes': '0' })
   const { disk } = world.node(1)
   writeBootstrap(disk, '/data/a', bootstrapRecords(versionWithoutDirectories), world.clock.wall())
@@ -92,7 +92,7 @@ test('a log that there is no room to open is not made anew in another directory,
   assert.deepEqual(textsOf(world.recordsOf(1, 't', 0)), ['a', 'b'])
 })
 
-test('a controller that cannot be told of a failed directory in time ends the broker', async () => {
+test('the broker exits if it cannot report a failed directory to the controller in time', async () => {
   const world = new ClusterWorld(3, 6, { 'log.dirs': '/data/a,/data/b', 'log.dir.failure.timeout.ms': '2000' })
   await world.startAll()
   await createTopic(world, 't', 3, { 'flush.messages': '1' }, partitions)
@@ -100,10 +100,13 @@ test('a controller that cannot be told of a failed directory in time ends the br
   for (const other of [1, 2]) world.freeze(other)
   world.node(id).disk.fault = (action, path) => (action === 'sync' && path.startsWith('/data/b') ? 'EIO' : null)
   await world.until(() => world.node(id).life?.failure !== null, 90_000)
-  assert.match(world.node(id).life?.failure ?? '', /data.b has failed, and the controller could not be told of it within 2000 ms/)
+  assert.match(
+    world.node(id).life?.failure ?? '',
+    /data.b has failed, and the failure could not be reported to the controller within 2000 ms/,
+  )
 })
 
-test('a broker whose last log directory fails says that it cannot go on', async () => {
+test('the broker exits when its last log directory fails', async () => {
   const world = new ClusterWorld(3, 3)
   await world.startAll()
   await createTopic(world, 't', 3, { 'flush.messages': '1' })
@@ -115,7 +118,7 @@ test('a broker whose last log directory fails says that it cannot go on', async 
   await world.run(produced)
 })
 
-test('once a sync has failed nothing of that directory is acknowledged, also in partitions that were not synced', async () => {
+test('after a failed fsync, no partition in that directory acknowledges writes', async () => {
   const world = new ClusterWorld(1, 5)
   await world.startAll()
   await createTopic(world, 'strict', 1, { 'flush.messages': '1' })
@@ -131,21 +134,21 @@ test('once a sync has failed nothing of that directory is acknowledged, also in 
   }
 })
 
-test('a node whose metadata log is in a failed log directory ends, though another directory is left', async () => {
+test('a node exits when the directory with its metadata log fails, even if another directory is online', async () => {
   const world = await twoDirectories(6)
   const { disk } = world.node(2)
-  const hurt = disk.list('/data/a').find((name) => name.startsWith('t-')) ?? ''
-  disk.fault = (action, path) => (action === 'sync' && path.startsWith(`/data/a/${hurt}/`) ? 'EIO' : null)
+  const failing = disk.list('/data/a').find((name) => name.startsWith('t-')) ?? ''
+  disk.fault = (action, path) => (action === 'sync' && path.startsWith(`/data/a/${failing}/`) ? 'EIO' : null)
   const client = world.client()
-  const produced = client.produce({ topic: 't', partition: Number(hurt.slice(2)) }, [{ value: Buffer.from('a') }], limit)
+  const produced = client.produce({ topic: 't', partition: Number(failing.slice(2)) }, [{ value: Buffer.from('a') }], limit)
   await world.until(() => world.node(2).life?.failure !== null, 5_000)
-  assert.match(world.node(2).life?.failure ?? '', /the log directory of the cluster's metadata, \/data\/a, has failed/)
+  assert.match(world.node(2).life?.failure ?? '', /the metadata log directory \/data\/a has failed/)
   world.kill(2)
   await world.run(produced)
   client.close()
 })
 
-test('directories of another node, of another cluster, copied or not formatted are refused with what to do', () => {
+test('startup rejects a directory of another node or cluster, a copied one and an unformatted one', () => {
   const identity = (changes: Readonly<Record<string, string>>) =>
     Object.entries({
       version: '1',

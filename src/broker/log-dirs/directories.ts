@@ -8,7 +8,7 @@ import type { CorruptLogError } from '../../log/outcomes.ts'
 import type { LogPorts, LogShared } from '../../log/partition-log.ts'
 import { incarnationAfter } from '../../metadata/incarnation.ts'
 
-/** The log directories do not let this node start; the message says what to do. */
+/** The log directories prevent startup. The message includes the remedy. */
 export class DirectoryProblem extends Error {
   override readonly name = 'DirectoryProblem'
 }
@@ -18,30 +18,35 @@ export interface OpenedDirectories {
   readonly identity: DirectoryIdentity
 }
 
-/** What directories tell while they are open. */
+/** Events that open directories report. */
 export interface DirectoryEvents {
-  offline(path: string, error: DiskError): void
-  rot(topic: string, partition: number, error: CorruptLogError): void
+  onOffline(path: string, error: DiskError): void
+  onCorruption(topic: string, partition: number, error: CorruptLogError): void
 }
 
 /**
- * Opens, locks and identifies every entry of `log.dirs`. All must be formatted, for this node and one cluster; one whose disk does not answer is left out
- * while there are others. @throws DirectoryProblem
+ * Opens and locks every entry of `log.dirs`, and reads its `meta.properties`. All must be formatted for this node and the same cluster. A
+ * directory on a failed disk is skipped if another one opens.
+ * @throws DirectoryProblem
  */
-export function openDirectories(ports: LogPorts, config: ServerConfig, shared: LogShared, on: DirectoryEvents): OpenedDirectories {
+export function openDirectories(ports: LogPorts, config: ServerConfig, shared: LogShared, events: DirectoryEvents): OpenedDirectories {
   const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
   const ballasted = { ...ports, disk: new BallastedDisk(ports.disk, ballast, 'small files') }
   const opened: LogDirectory[] = []
   try {
-    const offline: DiskError[] = []
+    const onOffline: DiskError[] = []
     for (const path of config.logDirs) {
-      const directory = openOne(ballasted, config, shared, path, on)
-      if (directory instanceof DiskError) offline.push(directory)
+      const directory = openOne(ballasted, config, shared, path, events)
+      if (directory instanceof DiskError) onOffline.push(directory)
       else opened.push(directory)
     }
-    if (opened.length === 0) throw cannotOpen(offline[0]?.path ?? '', offline[0])
-    for (const { path, message } of offline)
-      ports.log.write('error', 'log-directory-offline', `${path}: ${message}; this broker starts without it, and with none of its replicas`)
+    if (opened.length === 0) throw cannotOpen(onOffline[0]?.path ?? '', onOffline[0])
+    for (const { path, message } of onOffline)
+      ports.log.write(
+        'error',
+        'log-directory-offline',
+        `Log directory ${path} is offline: ${message}. Starting without it; its replicas stay offline.`,
+      )
     return { directories: opened, identity: commonIdentity(opened, config) }
   } catch (error) {
     for (const directory of opened) directory.abandon()
@@ -49,7 +54,13 @@ export function openDirectories(ports: LogPorts, config: ServerConfig, shared: L
   }
 }
 
-function openOne(ports: LogPorts, config: ServerConfig, shared: LogShared, path: string, on: DirectoryEvents): LogDirectory | DiskError {
+function openOne(
+  ports: LogPorts,
+  config: ServerConfig,
+  shared: LogShared,
+  path: string,
+  events: DirectoryEvents,
+): LogDirectory | DiskError {
   try {
     return LogDirectory.open(ports, {
       path,
@@ -57,14 +68,14 @@ function openOne(ports: LogPorts, config: ServerConfig, shared: LogShared, path:
       producerIdExpirationMs: config.producerIdExpirationMs,
       onCorruption: 'refuse',
       openConcurrency: recoveryConcurrency,
-      onOffline: (error) => on.offline(path, error),
-      onRot: (topic, partition, error) => on.rot(topic, partition, error),
+      onOffline: (error) => events.onOffline(path, error),
+      onRot: (topic, partition, error) => events.onCorruption(topic, partition, error),
     })
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     if (error.code === 'EAGAIN') {
       throw new DirectoryProblem(
-        `${path} is in use by another process (it holds ${path}/.lock). Stop that process, or give this node a log.dirs of its own.`,
+        `${path} is in use by another process (it holds ${path}/.lock). Stop that process, or give this node its own log.dirs.`,
       )
     }
     if (error.code === 'ENOENT') throw notFormatted(path)
@@ -75,7 +86,7 @@ function openOne(ports: LogPorts, config: ServerConfig, shared: LogShared, path:
 
 function cannotOpen(path: string, error: DiskError | undefined): DirectoryProblem {
   return new DirectoryProblem(
-    `${path} cannot be opened: ${error?.message ?? 'log.dirs names no directory'}. Check that it is there, and that this user may write to it.`,
+    `${path} cannot be opened: ${error?.message ?? 'log.dirs names no directory'}. Check that it exists and that this user can write to it.`,
   )
 }
 
@@ -112,8 +123,8 @@ function commonIdentity(directories: readonly LogDirectory[], config: ServerConf
   return common
 }
 
-/** The incarnation of this process, after a start in which `openAllLogs` found an epoch. */
-export function incarnationFrom({ disk, entropy }: Pick<Ports, 'disk' | 'entropy'>, previousBrokerEpoch: Offset): Uuid {
+/** Creates the incarnation id of this process. `previousBrokerEpoch` is the result of `openAllLogs`. */
+export function createIncarnationId({ disk, entropy }: Pick<Ports, 'disk' | 'entropy'>, previousBrokerEpoch: Offset): Uuid {
   const random = entropy.uuid()
   const bootId = disk.bootId()
   return previousBrokerEpoch < 0 || bootId === null ? random : incarnationAfter(bootId, previousBrokerEpoch, random)

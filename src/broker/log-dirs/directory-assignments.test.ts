@@ -12,7 +12,7 @@ type Response = ResponseDraftOf<'assignReplicasToDirs'>
 const topicId = 'AAAAAAAAAAAAAAAAAAAAZQ'
 const [idA, idB] = ['BBBBBBBBBBBBBBBBBBBBBQ', 'CCCCCCCCCCCCCCCCCCCCCQ']
 
-function answered(request: Request, errorOf: (partition: number) => number = () => 0, errorCode = 0): Response {
+function responseTo(request: Request, errorOf: (partition: number) => number = () => 0, errorCode = 0): Response {
   const directories = request.directories.map(({ id, topics }) => ({
     id,
     topics: topics.map((topic) => ({
@@ -23,64 +23,64 @@ function answered(request: Request, errorOf: (partition: number) => number = () 
   return { throttleTimeMs: 0, errorCode, directories }
 }
 
-async function setUp(handler: Handler<'assignReplicasToDirs'> = (request) => answered(request)) {
-  const stand = new ControllerStand()
+async function setUp(handler: Handler<'assignReplicasToDirs'> = (request) => responseTo(request)) {
+  const controller = new ControllerStand()
   const requests: Request[] = []
   const assignReplicasToDirs: Handler<'assignReplicasToDirs'> = (request, context) => {
     requests.push(request)
     return handler(request, context)
   }
-  await stand.listen(1, { assignReplicasToDirs })
-  stand.leads(1)
-  const channel = new ControllerChannel(stand.ports, 'test', () => stand.leader)
-  return { stand, requests, assignments: new DirectoryAssignments(stand.ports, channel, 7, () => 70) }
+  await controller.listen(1, { assignReplicasToDirs })
+  controller.leads(1)
+  const channel = new ControllerChannel(controller.ports, 'test', () => controller.leader)
+  return { controller, requests, assignments: new DirectoryAssignments(controller.ports, channel, 7, () => 70) }
 }
 
-const shown = (request: Request | undefined) =>
+const summarize = (request: Request | undefined) =>
   request?.directories.flatMap(({ id, topics }) => topics.flatMap((it) => it.partitions.map((p) => `${id[0]}${p.partitionIndex}`)))
 
-test('what one turn tells goes in one request, by directory, and of a replica the newest word', async () => {
-  const { stand, requests, assignments } = await setUp()
-  assignments.tell({ topicId, partition: 0, directory: idA })
-  assignments.tell({ topicId, partition: 1, directory: idB })
-  assignments.tell({ topicId, partition: 2, directory: idA })
-  assignments.tell({ topicId, partition: 0, directory: idB })
-  assignments.tell({ topicId, partition: 3, directory: idA })
+test('assignments from one event-loop iteration share a request, grouped by directory, with the latest for each replica', async () => {
+  const { controller, requests, assignments } = await setUp()
+  assignments.report({ topicId, partition: 0, directory: idA })
+  assignments.report({ topicId, partition: 1, directory: idB })
+  assignments.report({ topicId, partition: 2, directory: idA })
+  assignments.report({ topicId, partition: 0, directory: idB })
+  assignments.report({ topicId, partition: 3, directory: idA })
   assignments.forget(topicId, 3)
-  await stand.clock.advance(1_000)
-  assert.deepEqual(requests.map(shown), [['B2', 'C1', 'C0'].sort((x, y) => (x[0] === y[0] ? 0 : x[0] === 'C' ? -1 : 1))])
+  await controller.clock.advance(1_000)
+  assert.deepEqual(requests.map(summarize), [['B2', 'C1', 'C0'].sort((x, y) => (x[0] === y[0] ? 0 : x[0] === 'C' ? -1 : 1))])
   assert.deepEqual([requests[0]?.brokerId, requests[0]?.brokerEpoch], [7, 70])
-  assert.equal(assignments.isUntold(idA), false)
+  assert.equal(assignments.hasPending(idA), false)
 })
 
-test('what the controller does not take is told again, and what is over is not', async () => {
+test('a failed assignment is retried, unless its partition does not exist', async () => {
   let refusing = true
-  const { stand, requests, assignments } = await setUp((request) => {
-    if (!refusing) return answered(request)
-    return answered(request, (partition) => [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.UNKNOWN_TOPIC_ID][partition] ?? 0)
+  const { controller, requests, assignments } = await setUp((request) => {
+    if (!refusing) return responseTo(request)
+    return responseTo(request, (partition) => [ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.UNKNOWN_TOPIC_ID][partition] ?? 0)
   })
-  for (const partition of [0, 1, 2]) assignments.tell({ topicId, partition, directory: idA })
-  await stand.clock.advance(250)
-  assert.equal(assignments.isUntold(idA), true)
+  for (const partition of [0, 1, 2]) assignments.report({ topicId, partition, directory: idA })
+  await controller.clock.advance(250)
+  assert.equal(assignments.hasPending(idA), true)
   refusing = false
-  await stand.clock.advance(2_000)
-  assert.deepEqual(shown(requests[0]), ['B0', 'B1', 'B2'])
-  assert.ok(requests.length >= 2 && requests.slice(1).every((it) => shown(it)?.join() === 'B0'))
-  assert.equal(assignments.isUntold(idA), false)
+  await controller.clock.advance(2_000)
+  assert.deepEqual(summarize(requests[0]), ['B0', 'B1', 'B2'])
+  assert.ok(requests.length >= 2 && requests.slice(1).every((it) => summarize(it)?.join() === 'B0'))
+  assert.equal(assignments.hasPending(idA), false)
 })
 
-test('a request that is refused as a whole, or that finds no controller, is sent again with pauses that grow', async () => {
-  const { stand, requests, assignments } = await setUp((request) => answered(request, () => 0, ErrorCode.STALE_BROKER_EPOCH))
-  assignments.tell({ topicId, partition: 0, directory: idA })
-  await stand.clock.advance(3_000)
+test('a request that fails as a whole or finds no controller is retried with exponential backoff', async () => {
+  const { controller, requests, assignments } = await setUp((request) => responseTo(request, () => 0, ErrorCode.STALE_BROKER_EPOCH))
+  assignments.report({ topicId, partition: 0, directory: idA })
+  await controller.clock.advance(3_000)
   const soon = requests.length
   assert.ok(soon >= 3 && soon <= 7, `${soon} requests`)
-  stand.nobodyLeads()
-  await stand.clock.advance(30_000)
-  assert.equal(assignments.isUntold(idA), true)
+  controller.nobodyLeads()
+  await controller.clock.advance(30_000)
+  assert.equal(assignments.hasPending(idA), true)
   assignments.stop()
   const sent = requests.length
-  stand.leads(1)
-  await stand.clock.advance(30_000)
+  controller.leads(1)
+  await controller.clock.advance(30_000)
   assert.equal(requests.length, sent)
 })

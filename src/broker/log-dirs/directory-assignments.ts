@@ -6,31 +6,33 @@ import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { AssignReplicasToDirsRequestDraft, AssignReplicasToDirsResponse } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
 
-/** A replica and the directory it is in; LOST: in none. */
+/** The directory of a replica. DIRECTORY_LOST means that the replica's data is gone. */
 export interface DirectoryAssignment {
   readonly topicId: Uuid
   readonly partition: number
   readonly directory: Uuid
 }
 
-/** As Kafka's AssignmentsManager. */
+/** The same limit as in Kafka's AssignmentsManager. */
 const assignmentsPerRequestMax = 2_250
 const requestTimeoutMs: Millis = 5_000
 const retryBackoffMs: Millis = 100
 const retryBackoffMsMax: Millis = 10_000
 
-/** The replica is not this broker's any more: there is nothing to tell. */
-const isOver: ReadonlySet<number> = new Set([
+/** These errors mean that the replica is not assigned to this broker, so a retry is pointless. */
+const obsoleteErrors: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
 ])
 
 /**
- * Tells the controller in which directory each replica is (AssignReplicasToDirs, org.apache.kafka.server.AssignmentsManager).
+ * Reports the directory of each replica to the controller with AssignReplicasToDirs (org.apache.kafka.server.AssignmentsManager).
  *
- * Invariants: of a replica the newest word counts, and is told until the controller has taken it or says that there is no such replica; one
- * request is on its way at a time, what comes meanwhile gathers; a word that was replaced while it was on its way is followed by the newer one.
+ * Invariants:
+ * - Only the latest assignment of a replica counts. It is retried until the controller accepts it or does not know the replica.
+ * - One request is in flight at a time; new assignments are batched meanwhile.
+ * - If an assignment is replaced while in flight, the newer one is sent afterwards.
  */
 export class DirectoryAssignments {
   private readonly clock: Clock
@@ -38,7 +40,7 @@ export class DirectoryAssignments {
   private readonly channel: Pick<ControllerChannel, 'request'>
   private readonly brokerId: NodeId
   private readonly brokerEpoch: () => number
-  private readonly waiting = new Map<string, DirectoryAssignment>()
+  private readonly pending = new Map<string, DirectoryAssignment>()
   private sending = false
   private scheduled = false
   private failures = 0
@@ -58,22 +60,22 @@ export class DirectoryAssignments {
     this.brokerEpoch = brokerEpoch
   }
 
-  tell(assignment: DirectoryAssignment): void {
+  report(assignment: DirectoryAssignment): void {
     const key = keyOf(assignment)
-    if (this.waiting.get(key)?.directory === assignment.directory) return
-    this.waiting.delete(key)
-    this.waiting.set(key, assignment)
+    if (this.pending.get(key)?.directory === assignment.directory) return
+    this.pending.delete(key)
+    this.pending.set(key, assignment)
     this.schedule()
   }
 
-  /** The replica is not here any more. */
+  /** Drops the pending assignment of a replica that has left this broker. */
   forget(topicId: Uuid, partition: number): void {
-    this.waiting.delete(keyOf({ topicId, partition }))
+    this.pending.delete(keyOf({ topicId, partition }))
   }
 
-  /** Whether something is still to be told of a directory. */
-  isUntold(directory: Uuid): boolean {
-    for (const it of this.waiting.values()) if (it.directory === directory) return true
+  /** Whether the controller has yet to acknowledge an assignment to this directory. */
+  hasPending(directory: Uuid): boolean {
+    for (const it of this.pending.values()) if (it.directory === directory) return true
     return false
   }
 
@@ -81,7 +83,7 @@ export class DirectoryAssignments {
     this.stopped = true
     this.timer?.cancel()
     this.timer = null
-    this.waiting.clear()
+    this.pending.clear()
   }
 
   private schedule(): void {
@@ -96,11 +98,11 @@ export class DirectoryAssignments {
   private async drain(): Promise<void> {
     if (this.sending) return
     this.sending = true
-    let goesWell = true
-    while (goesWell && this.waiting.size > 0 && !this.stopped)
-      goesWell = await this.send([...this.waiting.values()].slice(0, assignmentsPerRequestMax))
+    let succeeded = true
+    while (succeeded && this.pending.size > 0 && !this.stopped)
+      succeeded = await this.send([...this.pending.values()].slice(0, assignmentsPerRequestMax))
     this.sending = false
-    if (goesWell) this.failures = 0
+    if (succeeded) this.failures = 0
     else this.retryLater()
   }
 
@@ -114,11 +116,11 @@ export class DirectoryAssignments {
     })
   }
 
-  /** False when something of it is to be told again. */
+  /** Returns false if part of the batch must be retried. */
   private async send(batch: readonly DirectoryAssignment[]): Promise<boolean> {
     let response: AssignReplicasToDirsResponse
     try {
-      response = await this.channel.request(apis.assignReplicasToDirs, apis.assignReplicasToDirs.versionMax, this.draft(batch), {
+      response = await this.channel.request(apis.assignReplicasToDirs, apis.assignReplicasToDirs.versionMax, this.buildRequest(batch), {
         timeoutMs: requestTimeoutMs,
         errorOf: (it) => it.errorCode,
       })
@@ -127,30 +129,34 @@ export class DirectoryAssignments {
       return false
     }
     if (response.errorCode !== ErrorCode.NONE) {
-      // Before 3.7-IV2 nobody keeps them; after an upgrade somebody will
+      // Metadata versions before 3.7-IV2 do not store directories. Keep retrying, because the cluster may be upgraded.
       if (response.errorCode === ErrorCode.UNSUPPORTED_VERSION) return false
-      this.log.write('warn', 'directories-refused', `the controller does not take where replicas are: ${errorName(response.errorCode)}`)
+      this.log.write(
+        'warn',
+        'directories-refused',
+        `The controller rejected AssignReplicasToDirs with ${errorName(response.errorCode)}; will retry`,
+      )
       return false
     }
     const errors = errorsOf(response)
-    return batch.map((it) => this.settle(it, errors.get(keyOf(it)) ?? ErrorCode.UNKNOWN_SERVER_ERROR)).every((settled) => settled)
+    return batch.map((it) => this.complete(it, errors.get(keyOf(it)) ?? ErrorCode.UNKNOWN_SERVER_ERROR)).every((completed) => completed)
   }
 
-  private settle(assignment: DirectoryAssignment, error: number): boolean {
+  private complete(assignment: DirectoryAssignment, error: number): boolean {
     const key = keyOf(assignment)
-    if (error !== ErrorCode.NONE && !isOver.has(error)) return false
-    if (this.waiting.get(key) === assignment) this.waiting.delete(key)
+    if (error !== ErrorCode.NONE && !obsoleteErrors.has(error)) return false
+    if (this.pending.get(key) === assignment) this.pending.delete(key)
     return true
   }
 
-  private draft(batch: readonly DirectoryAssignment[]): AssignReplicasToDirsRequestDraft {
+  private buildRequest(batch: readonly DirectoryAssignment[]): AssignReplicasToDirsRequestDraft {
     const byDirectory = grouped(batch, (it) => it.directory)
     return {
       brokerId: this.brokerId,
       brokerEpoch: this.brokerEpoch(),
-      directories: [...byDirectory].map(([id, inIt]) => ({
+      directories: [...byDirectory].map(([id, assignments]) => ({
         id,
-        topics: [...grouped(inIt, (it) => it.topicId)].map(([topicId, list]) => ({
+        topics: [...grouped(assignments, (it) => it.topicId)].map(([topicId, list]) => ({
           topicId,
           partitions: list.map(({ partition }) => ({ partitionIndex: partition })),
         })),

@@ -6,18 +6,18 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { DirectoryAssignments } from './directory-assignments.ts'
 
-export interface DirectoryFailureSurroundings {
+export interface DirectoryFailureDeps {
   readonly clock: Clock
   readonly log: Log
   readonly directories: readonly LogDirectory[]
   readonly hosted: Pick<HostedPartitions, 'all' | 'onDirectoryFailed'>
-  /** Fetches for a replica no more. */
+  /** Stops the follower's fetching of a partition. */
   readonly unfollow: (partition: HostedPartition) => void
-  /** The metadata log is in the directory. */
+  /** Whether the directory holds the metadata log of this node's controller. */
   readonly holdsMetadata: (path: string) => boolean
-  readonly assignments: Pick<DirectoryAssignments, 'isUntold'>
+  readonly assignments: Pick<DirectoryAssignments, 'hasPending'>
   readonly lifecycle: Pick<BrokerLifecycle, 'onDirectoryFailed'>
-  /** Directories with which the controller knows this broker. */
+  /** The directories that the broker's registration lists as online. */
   registered(): readonly Uuid[]
   /** `log.dir.failure.timeout.ms` */
   readonly timeoutMs: Millis
@@ -25,32 +25,35 @@ export interface DirectoryFailureSurroundings {
 }
 
 /**
- * What a broker does when a log directory can no longer be trusted (ReplicaManager.handleLogDirFailure): its replicas are not served any more, the
- * controller hears of it with a heartbeat and gives their leaderships to others. The failure of the last directory, or of the one with the metadata log of a
- * controller, ends the node, and so does one that the controller does not learn of, with all that was in it, within `log.dir.failure.timeout.ms`: only
- * its end would let others lead then.
+ * Handles the failure of a log directory (ReplicaManager.handleLogDirFailure). The broker stops serving the directory's replicas and
+ * reports the failure in a heartbeat, and the controller elects other leaders.
+ *
+ * The node exits if the directory was the last one or holds the controller's metadata log. It also exits if the controller has not learned
+ * of the failure, and of every replica in the directory, within `log.dir.failure.timeout.ms`: exiting is then the only way to move
+ * leadership.
  */
-export class DirectoryFailures {
-  private readonly around: DirectoryFailureSurroundings
+export class DirectoryFailureHandler {
+  private readonly deps: DirectoryFailureDeps
   private readonly timers = new Set<Timer>()
 
-  constructor(around: DirectoryFailureSurroundings) {
-    this.around = around
+  constructor(deps: DirectoryFailureDeps) {
+    this.deps = deps
   }
 
   onOffline(path: string, error: DiskError): void {
-    const { clock, log, directories, hosted, lifecycle, timeoutMs, onFatal, holdsMetadata } = this.around
+    const { clock, log, directories, hosted, lifecycle, timeoutMs, onFatal, holdsMetadata } = this.deps
     log.write(
       'error',
       'log-directory-failed',
-      `${path} can no longer be trusted (${error.message}): its replicas leave this broker. Mend it, then start this node again while the others run`,
+      `Stopping serving replicas in log directory ${path}, which has failed: ${error.message}. Repair the disk, then restart this node while the other nodes are running.`,
     )
     if (directories.every((it) => it.failure !== null)) onFatal(`the last log directory has failed: ${error.message}`)
-    else if (holdsMetadata(path)) onFatal(`the log directory of the cluster's metadata, ${path}, has failed: ${error.message}`)
+    else if (holdsMetadata(path)) onFatal(`the metadata log directory ${path} has failed: ${error.message}`)
     const directory = directories.find((it) => it.path === path)
     if (directory === undefined) return
-    // What is in it is claimed and acknowledged no more, from here on; it leaves when the call that found out is over
-    for (const partition of hosted.all()) if (partition.directory === directory) this.around.unfollow(partition)
+    // Stop fetching now, because a fetch would claim records that may be lost. Remove the replicas only after the failing call has
+    // returned.
+    for (const partition of hosted.all()) if (partition.directory === directory) this.deps.unfollow(partition)
     clock.endOfIteration(() => {
       hosted.onDirectoryFailed(directory)
       lifecycle.onDirectoryFailed()
@@ -68,9 +71,9 @@ export class DirectoryFailures {
   }
 
   private check(directory: LogDirectory): void {
-    const { assignments, timeoutMs, onFatal } = this.around
+    const { assignments, timeoutMs, onFatal } = this.deps
     const id = directory.identity?.directoryId
-    if (id === undefined || (!this.around.registered().includes(id) && !assignments.isUntold(id))) return
-    onFatal(`${directory.path} has failed, and the controller could not be told of it within ${timeoutMs} ms`)
+    if (id === undefined || (!this.deps.registered().includes(id) && !assignments.hasPending(id))) return
+    onFatal(`${directory.path} has failed, and the failure could not be reported to the controller within ${timeoutMs} ms`)
   }
 }

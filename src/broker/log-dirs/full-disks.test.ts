@@ -9,7 +9,7 @@ import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
 const limit = { timeoutMs: requestMs }
 const at = { topic: 't', partition: 0 }
 const value = (text: string) => [{ value: Buffer.from(text) }]
-const handOverMsMax: Millis = 5_000
+const failoverMsMax: Millis = 5_000
 const recoveryMsMax: Millis = 10_000
 
 async function cluster(seed: number, properties: Readonly<Record<string, string>> = {}) {
@@ -28,8 +28,8 @@ function empty(world: ClusterWorld, id: NodeId): void {
   world.node(id).disk.spaceBytes = Infinity
 }
 
-function allLive(world: ClusterWorld): void {
-  for (const { id, life } of world.nodes.values()) assert.equal(life?.failure, null, `node ${id} lives`)
+function assertAllRunning(world: ClusterWorld): void {
+  for (const { id, life } of world.nodes.values()) assert.equal(life?.failure, null, `node ${id} is running`)
 }
 
 const ids = [1, 2, 3]
@@ -37,7 +37,7 @@ const isrIs = (world: ClusterWorld, size: number) => () => world.partition('t', 
 
 describe('a full disk', () => {
   for (const leftBytes of [0, 700]) {
-    test(`of the leader, with ${leftBytes} bytes left, moves leadership; its node lives, and is in sync again soon after there is room`, async () => {
+    test(`on the leader (${leftBytes} bytes left) moves leadership; the node stays up and rejoins the ISR once space is freed`, async () => {
       const { world } = await cluster(1 + leftBytes)
       const client = world.client()
       await world.run(client.produce(at, value('a'), limit))
@@ -46,18 +46,18 @@ describe('a full disk', () => {
       const from = world.clock.mono()
       for (let i = 0; i < 50; i++) await world.run(client.produce(at, value('x'.repeat(100)), limit))
       assert.notEqual(world.leaderOf('t', 0), leader)
-      assert.ok(world.clock.mono() - from < handOverMsMax, `${world.clock.mono() - from} ms`)
+      assert.ok(world.clock.mono() - from < failoverMsMax, `${world.clock.mono() - from} ms`)
       await world.clock.advance(15_000)
       assert.equal(world.partition('t', 0)?.isr.includes(leader), false)
-      allLive(world)
+      assertAllRunning(world)
       empty(world, leader)
       await world.until(isrIs(world, 3), recoveryMsMax)
       assert.equal(textsOf(world.recordsOf(leader, 't', 0)).length, 51)
-      allLive(world)
+      assertAllRunning(world)
     })
   }
 
-  test('of a follower is not waited for: it leaves the in-sync set, and comes back', async () => {
+  test('on a follower does not delay produces: the follower leaves the ISR and rejoins later', async () => {
     const { world } = await cluster(11)
     const client = world.client()
     await world.run(client.produce(at, value('a'), limit))
@@ -66,17 +66,17 @@ describe('a full disk', () => {
     fill(world, follower)
     const from = world.clock.mono()
     await world.run(client.produce(at, value('b'), limit))
-    assert.ok(world.clock.mono() - from < handOverMsMax, `${world.clock.mono() - from} ms`)
+    assert.ok(world.clock.mono() - from < failoverMsMax, `${world.clock.mono() - from} ms`)
     await world.clock.advance(3_000)
     assert.equal(world.leaderOf('t', 0), leader)
     assert.deepEqual(world.partition('t', 0)?.isr.includes(follower), false)
     empty(world, follower)
     await world.until(isrIs(world, 3), recoveryMsMax)
     assert.deepEqual(textsOf(world.recordsOf(follower, 't', 0)), ['a', 'b'])
-    allLive(world)
+    assertAllRunning(world)
   })
 
-  test('of a follower that is over before its leader has heard of it leaves no idle partition out of sync', async () => {
+  test('on a follower that recovers before the leader sees the ISR change leaves no idle partition under-replicated', async () => {
     const { world } = await cluster(61, { 'broker.session.timeout.ms': '60000' })
     const client = world.client()
     const controller = world.activeController() ?? 0
@@ -97,7 +97,7 @@ describe('a full disk', () => {
     for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { cut: true }) // prettier-ignore
     const isrOf = () => world.node(controller).life?.controller.image.partition(topicId, 0)?.isr ?? []
     fill(world, follower)
-    await world.until(() => !isrOf().includes(follower), handOverMsMax)
+    await world.until(() => !isrOf().includes(follower), failoverMsMax)
     empty(world, follower)
     await world.clock.advance(recoveryMsMax)
     for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { cut: false }) // prettier-ignore
@@ -105,16 +105,16 @@ describe('a full disk', () => {
     assert.equal(world.leaderOf('idle', 0), leader)
   })
 
-  test('of all nodes refuses produce for another try, serves fetches, elects, and ends by itself', async () => {
+  test('on all nodes fails produces with a retriable error, allows fetches and elections, and recovers automatically', async () => {
     const { world, topicId } = await cluster(21)
     const client = world.client()
     await world.run(client.produce(at, value('a'), limit))
     for (const id of ids) fill(world, id)
-    await world.until(isrIs(world, 1), handOverMsMax)
+    await world.until(isrIs(world, 1), failoverMsMax)
     await world.clock.advance(2_000)
     const leader = world.leaderOf('t', 0)
-    const refused = await produceRaw(world, leader, at, batchOf('b'), { acks: 1 })
-    assert.equal(refused.errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
+    const onOutOfSpace = await produceRaw(world, leader, at, batchOf('b'), { acks: 1 })
+    assert.equal(onOutOfSpace.errorCode, ErrorCode.KAFKA_STORAGE_ERROR)
     const read = await fetchRaw(world, leader, topicId, 0, 0)
     assert.deepEqual(textsOf(read.records), ['a'])
     const active = world.activeController() ?? 0
@@ -123,15 +123,15 @@ describe('a full disk', () => {
     await createTopic(world, 'u', 1)
     world.start(active)
     await world.until(() => world.node(active).life?.started === true, 10_000)
-    allLive(world)
+    assertAllRunning(world)
     for (const id of ids) empty(world, id)
     await world.until(isrIs(world, 3), recoveryMsMax)
     await world.run(client.produce(at, value('c'), limit))
     await world.run(client.produce({ topic: 'u', partition: 0 }, value('d'), limit))
-    allLive(world)
+    assertAllRunning(world)
   })
 
-  test('of a node that dies and is started again on it is no loss: what there was no room to open is led again when there is', async () => {
+  test('at a restart after a crash loses nothing: logs that could not open are served once space is freed', async () => {
     const { world } = await cluster(71, { 'log.index.interval.bytes': '0' })
     const client = world.client()
     const [id = 0, other = 0] = ids.filter((it) => it !== world.activeController())
@@ -140,7 +140,7 @@ describe('a full disk', () => {
     const configs = [{ name: 'min.insync.replicas', value: '1' }]
     const topics = [{ name: 'last', numPartitions: -1, replicationFactor: -1, assignments, configs }]
     await ask(world, id, apis.createTopics, { topics, timeoutMs: requestMs })
-    // So that no log here opens without a write
+    // After this, every log on the node needs a write to open.
     for (const text of ['x', 'y']) await world.run(client.produce(at, value(text), limit))
     world.kill(other)
     for (const text of ['a', 'b']) await world.run(client.produce(last, value(text), limit), 20_000)
@@ -150,14 +150,14 @@ describe('a full disk', () => {
     world.start(id)
     await world.until(() => world.node(id).life?.started === true, 10_000)
     await world.clock.advance(3_000)
-    assert.match(world.lines.join('\n'), /last-0 cannot be opened and is left as it is: write .* ENOSPC/)
+    assert.match(world.lines.join('\n'), /Failed to open the log of last-0 \(its files are unchanged\): write .* ENOSPC/)
     world.node(id).disk.fault = () => null
     await world.clock.advance(recoveryMsMax)
     await world.run(client.produce(last, value('c'), limit))
     assert.deepEqual(textsOf(world.recordsOf(id, 'last', 0)), ['a', 'b', 'c'])
   })
 
-  test('gets room from a topic that is deleted, although its log found none to open', async () => {
+  test('is freed by deleting a topic whose log could not be opened', async () => {
     const { world } = await cluster(72, { 'log.index.interval.bytes': '0', 'log.segment.delete.delay.ms': '100' })
     const client = world.client()
     const id = ids.find((it) => it !== world.activeController()) ?? 0
@@ -185,25 +185,25 @@ describe('a full disk', () => {
     await world.run(client.produce(at, value('elsewhere'), limit))
     assert.notEqual(world.leaderOf('t', 0), leader)
     await world.until(isrIs(world, 3), 30_000)
-    allLive(world)
+    assertAllRunning(world)
   })
 
-  test('of all nodes is freed everywhere by deleting records on the leader', async () => {
+  test('on all nodes is freed on every replica by DeleteRecords on the leader', async () => {
     const { world } = await cluster(51, { 'log.segment.bytes': '1048576' })
     const client = world.client()
     for (let i = 0; i < 5; i++) await world.run(client.produce(at, [{ value: Buffer.alloc(400_000, i) }], limit))
     for (const id of ids) fill(world, id)
-    await world.until(isrIs(world, 1), handOverMsMax)
+    await world.until(isrIs(world, 1), failoverMsMax)
     await world.clock.advance(2_000)
     const leader = world.leaderOf('t', 0)
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 5 }] }]
     await ask(world, leader, apis.deleteRecords, { topics, timeoutMs: 1_000 })
     await world.until(isrIs(world, 3), 15_000)
     await world.run(client.produce(at, value('again'), limit))
-    allLive(world)
+    assertAllRunning(world)
   })
 
-  test('of a node that is told to stop does not keep it from stopping, nor from starting again', async () => {
+  test('does not prevent a clean shutdown or a restart', async () => {
     const { world } = await cluster(41)
     const client = world.client()
     await world.run(client.produce(at, value('a'), limit))

@@ -17,7 +17,7 @@ const properties = {
 }
 
 const written = 1_700_000_000_000
-/** Of a batch that comes so late that it begins a segment: what is in the active one is not compacted. */
+/** A timestamp late enough to roll a new segment. The active segment is never compacted. */
 const later = written + 5_000
 
 function keyed(...records: readonly string[]): Buffer {
@@ -40,7 +40,7 @@ function checkpointOf(world: ClusterWorld, node: number): string {
   return disk.exists(path) ? disk.readSmall(path).toString() : ''
 }
 
-test('every replica compacts a compacted topic for itself, says so in its checkpoint, and knows it after a restart', async () => {
+test('every replica compacts its own log, and its cleaner checkpoint survives a restart', async () => {
   const world = new ClusterWorld(3, 1, properties)
   await world.startAll()
   const topicId = await createTopic(world, 't', 3, { 'cleanup.policy': 'compact' })
@@ -68,7 +68,7 @@ test('every replica compacts a compacted topic for itself, says so in its checkp
   }
 })
 
-test('a topic that is deleted and made anew is not taken for clean', async () => {
+test('a re-created topic does not inherit the cleaner checkpoint of the deleted one', async () => {
   const world = new ClusterWorld(1, 2, properties)
   await world.startAll()
   await createTopic(world, 't', 1, { 'cleanup.policy': 'compact' })
@@ -83,14 +83,14 @@ test('a topic that is deleted and made anew is not taken for clean', async () =>
   assert.doesNotMatch(checkpointOf(world, 1), /^t 0/m)
 })
 
-test('committed offsets are compacted, and the coordinator that reads them says the same as before', async () => {
+test('committed offsets are compacted, and the next coordinator loads the same offsets', async () => {
   const world = new ClusterWorld(3, 3, properties)
   await world.startAll()
   await createTopic(world, 't', 3, {}, 4)
   const find = async (): Promise<number> => {
     for (;;) {
-      const answer = await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['g'] })
-      const found = answer.coordinators[0]
+      const response = await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['g'] })
+      const found = response.coordinators[0]
       if (found?.errorCode === ErrorCode.NONE) return found.nodeId
       await world.clock.advance(50)
     }
@@ -100,8 +100,8 @@ test('committed offsets are compacted, and the coordinator that reads them says 
   const commit = async (i: number): Promise<void> => {
     const partitions = [{ partitionIndex: i % 4, committedOffset: i, committedMetadata: `m${i}` }]
     const body = { groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', topics: [{ name: 't', partitions }] }
-    const answer = await ask(world, first, apis.offsetCommit, body, 9)
-    assert.equal(answer.topics[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
+    const response = await ask(world, first, apis.offsetCommit, body, 9)
+    assert.equal(response.topics[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
   }
   for (let i = 1; i <= 40; i++) await commit(i)
   await world.clock.advance(2_000)
@@ -109,17 +109,17 @@ test('committed offsets are compacted, and the coordinator that reads them says 
   await world.clock.advance(6_000)
   for (const node of [1, 2, 3]) {
     const { disk } = world.node(node)
-    const folder = `/data/${node}/${OFFSETS_TOPIC}-0`
+    const directoryPath = `/data/${node}/${OFFSETS_TOPIC}-0`
     let bytes = 0
-    for (const name of disk.list(folder)) if (name.endsWith('.log')) bytes += disk.readSmall(`${folder}/${name}`).length
+    for (const name of disk.list(directoryPath)) if (name.endsWith('.log')) bytes += disk.readSmall(`${directoryPath}/${name}`).length
     assert.ok(bytes < 1_000, `${bytes} bytes on node ${node}`)
   }
   await world.stop(first)
   const read = async (): Promise<readonly number[] | null> => {
     const groups = [{ groupId: 'g', topics: [{ name: 't', partitionIndexes: [0, 1, 2, 3] }] }]
     for (const node of [1, 2, 3].filter((it) => it !== first)) {
-      const answer = await ask(world, node, apis.offsetFetch, { groups, requireStable: true }, 9)
-      const group = answer.groups[0]
+      const response = await ask(world, node, apis.offsetFetch, { groups, requireStable: true }, 9)
+      const group = response.groups[0]
       if (group?.errorCode === ErrorCode.NONE) return (group.topics[0]?.partitions ?? []).map((it) => it.committedOffset)
     }
     return null

@@ -9,7 +9,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures } from './task-failures.ts'
 
-/** Looking for dirty logs costs something for each partition: no more often than this, whatever log.cleaner.backoff.ms says. */
+/** Lower bound of `log.cleaner.backoff.ms`, because each search for dirty logs visits every partition. */
 const backoffMinMs: Millis = 50
 /** A long `log.cleaner.backoff.ms` is read again this often, so that lowering it takes effect. */
 const backoffRecheckMs: Millis = 15_000
@@ -20,10 +20,12 @@ const loadFactorMin = 0.05
 const secretWords = 4
 
 /**
- * Chooses which compacted log is cleaned next: the dirtiest of those that are due, `log.cleaner.threads` at a time
- * (org.apache.kafka.storage.internals.log.LogCleaner, LogCleanerManager). After a cleaning it looks again at once; when there is nothing to do, after
- * `log.cleaner.backoff.ms`, and so it does with a log whose cleaning ended without success. A log that cannot be read is left alone until the next
- * start. All settings but `log.cleaner.enable` may change at run time.
+ * Schedules log compaction: cleans the dirtiest eligible logs, `log.cleaner.threads` at a time
+ * (org.apache.kafka.storage.internals.log.LogCleaner, LogCleanerManager).
+ *
+ * After a successful cleaning it searches again immediately. It waits `log.cleaner.backoff.ms` when no log is eligible, and before retrying
+ * a log whose cleaning failed. An unreadable log is uncleanable until the next restart. All settings except `log.cleaner.enable` are
+ * dynamic.
  */
 export class LogCleaner {
   private readonly clock: Clock
@@ -54,35 +56,35 @@ export class LogCleaner {
   }
 
   start(): void {
-    if (this.settings().logCleanerEnable) this.lookLater()
+    if (this.settings().logCleanerEnable) this.scheduleCleaning()
   }
 
-  /** Resolves when no log is being cleaned any more: soon, as each cleaning ends where it is. */
+  /** Aborts running cleanings and resolves when they have ended. */
   async stop(): Promise<void> {
     this.stopped = true
     this.timer?.cancel()
     await Promise.all(this.running.values())
   }
 
-  private lookLater(waitedMs: Millis = 0): void {
+  private scheduleCleaning(waitedMs: Millis = 0): void {
     this.timer?.cancel()
     if (this.stopped) return
     const remainingMs = Math.max(backoffMinMs, this.settings().logCleanerBackoffMs - waitedMs)
     this.timer = this.clock.after(Math.min(remainingMs, backoffRecheckMs), () =>
-      remainingMs > backoffRecheckMs ? this.lookLater(waitedMs + backoffRecheckMs) : this.look(),
+      remainingMs > backoffRecheckMs ? this.scheduleCleaning(waitedMs + backoffRecheckMs) : this.cleanDirtyLogs(),
     )
   }
 
-  private look(): void {
-    this.lookLater()
+  private cleanDirtyLogs(): void {
+    this.scheduleCleaning()
     while (!this.stopped && this.running.size < this.settings().logCleanerThreads) {
       const partition = this.dirtiest()
       if (partition === null) return
-      // It may have another one when the work is done: a copy in another directory has taken its place
+      // Capture the log now: a move to another directory may replace `partition.log` before the cleaning ends.
       const { log } = partition
       const work = this.cleanContained(partition).then((success) => {
         this.running.delete(log)
-        if (success) this.look()
+        if (success) this.cleanDirtyLogs()
         else this.failedAt.set(log, this.clock.mono())
       })
       this.running.set(log, work)
@@ -101,11 +103,11 @@ export class LogCleaner {
     return best
   }
 
-  /** Null: not now. */
+  /** Returns null if the log is not eligible now. */
   private planOf(partition: HostedPartition): CleaningPlan | null {
     const { log, replica, directory } = partition
     if (!log.config.cleanupCompact) return null
-    // What is on its way to another directory is left as it is until it is there (LogManager.abortAndPauseCleaning)
+    // Cleaning pauses while a replica moves to another directory (LogManager.abortAndPauseCleaning).
     if (directory.failure !== null || partition.move !== null || this.running.has(log) || this.uncleanable.has(log)) return null
     if (
       this.clock.mono() - (this.failedAt.get(log) ?? -Infinity) < this.settings().logCleanerBackoffMs ||
@@ -132,27 +134,27 @@ export class LogCleaner {
     }
   }
 
-  /** True: something was cleaned. */
+  /** Returns true if the log was cleaned. */
   private async clean(partition: HostedPartition): Promise<boolean> {
     const { log, replica, directory } = partition
     const started = this.clock.mono()
-    const outcome = await log.clean(this.means(), replica.highWatermark, this.clock.wall())
+    const outcome = await log.clean(this.cleaningDeps(), replica.highWatermark, this.clock.wall())
     if (outcome.kind !== 'cleaned') {
-      this.tellFailure(partition, log, outcome)
+      this.logFailure(partition, log, outcome)
       return false
     }
     try {
       await directory.noteCleaned(log)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.log.write('error', 'cleaner-checkpoint-failed', `${partition.name}: ${error.message}`)
+      this.log.write('error', 'cleaner-checkpoint-failed', `Failed to write the cleaner checkpoint of ${partition.name}: ${error.message}`)
       return false
     }
-    this.tellSuccess(partition, outcome, this.clock.mono() - started)
+    this.logSuccess(partition, outcome, this.clock.mono() - started)
     return true
   }
 
-  private means(): CleaningMeans {
+  private cleaningDeps(): CleaningMeans {
     const settings = this.settings()
     const share = Math.max(1, settings.logCleanerThreads)
     const bytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
@@ -170,27 +172,27 @@ export class LogCleaner {
     }
   }
 
-  private tellSuccess(partition: HostedPartition, done: Cleaned, ms: Millis): void {
+  private logSuccess(partition: HostedPartition, done: Cleaned, ms: Millis): void {
     const { bytesBefore, bytesAfter, cleanedOffset } = done
     this.log.write(
       'info',
       'log-cleaned',
-      `${partition.name}: clean below ${cleanedOffset}; ${bytesBefore} bytes became ${bytesAfter} in ${Math.round(ms)} ms`,
+      `Log cleaner cleaned ${partition.name} up to offset ${cleanedOffset} in ${Math.round(ms)} ms: ${bytesBefore} bytes before, ${bytesAfter} after`,
       { bytesBefore, bytesAfter, cleanedOffset },
     )
     if (done.batchesInSubstituteCodec === 0) return
     this.log.write(
       'warn',
       'codec-substituted',
-      `${partition.name}: ${done.batchesInSubstituteCodec} batches were stored in gzip, as this Node cannot compress in their codec`,
+      `${partition.name}: the log cleaner wrote ${done.batchesInSubstituteCodec} batches with gzip, because this Node.js version cannot compress with their original codec`,
     )
   }
 
-  private tellFailure(partition: HostedPartition, log: PartitionLog, outcome: Exclude<CleaningOutcome, Cleaned>): void {
+  private logFailure(partition: HostedPartition, log: PartitionLog, outcome: Exclude<CleaningOutcome, Cleaned>): void {
     if (outcome.kind === 'failed')
-      this.log.write('error', 'cleaning-failed', `${partition.name}: ${outcome.error.message}; tried again later`)
+      this.log.write('error', 'cleaning-failed', `Failed to clean ${partition.name}; will retry: ${outcome.error.message}`)
     if (outcome.kind !== 'uncleanable') return
     this.uncleanable.add(log)
-    this.log.write('error', 'log-uncleanable', `${partition.name} is not compacted until the next start: ${outcome.error.message}`)
+    this.log.write('error', 'log-uncleanable', `Marking ${partition.name} as uncleanable until the next restart: ${outcome.error.message}`)
   }
 }

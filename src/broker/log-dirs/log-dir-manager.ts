@@ -6,26 +6,26 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
-import { Departures } from './departures.ts'
-import { incarnationFrom } from './directories.ts'
-import { DirectoryFailures } from './directory-failures.ts'
-import { LeaderStarts } from './leader-starts.ts'
+import { IsrWithdrawals } from './isr-withdrawals.ts'
+import { createIncarnationId } from './directories.ts'
+import { DirectoryFailureHandler } from './directory-failures.ts'
+import { LogStartSync } from './log-start-sync.ts'
 import { LogCleaner } from './log-cleaner.ts'
 import { openAllLogs } from './log-loading.ts'
 import { Scrubber } from './scrubber.ts'
-import { SlowWatch } from './slow-watch.ts'
-import { SpaceWatch } from './space-watch.ts'
-import { Upkeep } from './upkeep.ts'
+import { SlowDiskMonitor } from './slow-disk-monitor.ts'
+import { DiskSpaceMonitor } from './disk-space-monitor.ts'
+import { BackgroundTasks } from './background-tasks.ts'
 
 /** Loads and closes the log directories, handles full, slow and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
   private readonly context: BrokerContext
-  private readonly failures: DirectoryFailures
-  private readonly spaceMonitor: SpaceWatch
-  private readonly slowDiskMonitor: SlowWatch
+  private readonly failures: DirectoryFailureHandler
+  private readonly spaceMonitor: DiskSpaceMonitor
+  private readonly slowDiskMonitor: SlowDiskMonitor
   private readonly scrubber: Scrubber
   private readonly cleaner: LogCleaner
-  private readonly tasks: Upkeep
+  private readonly tasks: BackgroundTasks
 
   constructor(context: BrokerContext, { channel, lifecycle }: MetadataManager, { hosted, fetchers, assignments }: ReplicaManager) {
     const { ports, config, options, view, settings, directories } = context
@@ -33,9 +33,10 @@ export class LogDirManager {
     const image = () => view.image
     const partitions = () => hosted.all()
     // Each monitor has its own instance, so that one's request in flight does not suppress the other's.
-    const createDepartures = () => new Departures({ log: ports.log, channel, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
+    const createWithdrawals = () =>
+      new IsrWithdrawals({ log: ports.log, channel, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
     this.context = context
-    this.failures = new DirectoryFailures({
+    this.failures = new DirectoryFailureHandler({
       ...ports,
       directories,
       hosted,
@@ -47,19 +48,19 @@ export class LogDirManager {
       timeoutMs: config.logDirFailureTimeoutMs,
       onFatal: options.onFatal,
     })
-    this.spaceMonitor = new SpaceWatch(ports, {
+    this.spaceMonitor = new DiskSpaceMonitor(ports, {
       directories,
-      departures: createDepartures(),
-      starts: new LeaderStarts(ports, { brokerId, endpointOf: (leader) => view.interBrokerEndpoint(leader) }),
+      withdrawals: createWithdrawals(),
+      logStartSync: new LogStartSync(ports, { brokerId, endpointOf: (leader) => view.interBrokerEndpoint(leader) }),
       lowBytes: config.logDirLowSpaceBytes,
       intervalMs: config.logDirSpaceCheckIntervalMs,
       image,
       partitions,
-      onRoom: () => hosted.openMissing(),
+      onSpaceAvailable: () => hosted.openMissing(),
     })
-    this.slowDiskMonitor = new SlowWatch(ports, {
+    this.slowDiskMonitor = new SlowDiskMonitor(ports, {
       directories,
-      departures: createDepartures(),
+      withdrawals: createWithdrawals(),
       brokerId,
       slowMs: config.logDirSlowSyncMs,
       image,
@@ -68,7 +69,7 @@ export class LogDirManager {
     })
     this.scrubber = new Scrubber(ports, hosted, { bytesPerSecond: config.logScrubBytesPerSecond, intervalMs: config.logScrubIntervalMs })
     this.cleaner = new LogCleaner(ports, hosted, () => view.config)
-    this.tasks = new Upkeep(ports, hosted, directories, {
+    this.tasks = new BackgroundTasks(ports, hosted, directories, {
       checkpointIntervalMs: config.replicaHighWatermarkCheckpointIntervalMs,
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
@@ -76,11 +77,11 @@ export class LogDirManager {
     })
   }
 
-  /** Opens and recovers all logs and starts the disk monitors. Resolves with the values that the registration needs. Rejects with DiskError. */
+  /** Opens and recovers all logs and starts the disk monitors. Resolves with the inputs of the registration. Rejects with DiskError. */
   async load(): Promise<{ readonly previousBrokerEpoch: Offset; readonly incarnationId: Uuid }> {
     const { ports, directories, settings } = this.context
     const previousBrokerEpoch = await openAllLogs(ports, directories, (topic) => settings.of(topic).log)
-    const incarnationId = incarnationFrom(ports, previousBrokerEpoch)
+    const incarnationId = createIncarnationId(ports, previousBrokerEpoch)
     this.spaceMonitor.start()
     this.slowDiskMonitor.start()
     return { previousBrokerEpoch, incarnationId }
@@ -125,7 +126,7 @@ export class LogDirManager {
   }
 
   onOutOfSpace(directory: LogDirectory): void {
-    this.spaceMonitor.refused(directory)
+    this.spaceMonitor.onOutOfSpace(directory)
   }
 
   /** An append to the partition failed. */

@@ -4,12 +4,13 @@ import type { LogConfig } from '../../log/log-config.ts'
 import { holdPartitions } from '../../log/directory/stray-logs.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 
-/** While logs are opened for longer than this, it is said how far it has come. */
+/** Interval between progress lines while logs are loading. */
 const progressEveryMs: Millis = 1_000
 
 /**
- * Opens what is in all directories, the directories at the same time. A directory that fails meanwhile is left out, as one that fails later, while there are
- * others. Resolves with the broker epoch under which all that is there now was there; -1 when something may have been lost since. Rejects with DiskError.
+ * Loads the logs of all directories in parallel. A directory that fails meanwhile goes offline, unless it is the last one.
+ *
+ * Resolves with the previous broker epoch if no data can have been lost since that epoch, and with -1 otherwise. Rejects with DiskError.
  */
 export async function openAllLogs(
   { clock, disk, log }: Pick<Ports, 'clock' | 'disk' | 'log'>,
@@ -17,20 +18,23 @@ export async function openAllLogs(
   configOf: (topic: string) => LogConfig,
 ): Promise<Offset> {
   const started = clock.mono()
-  let told = started
+  let loggedAt = started
   const onOpened = (path: string) => (done: number, all: number) => {
     const now = clock.mono()
-    if (done === all || now - told < progressEveryMs) return
-    told = now
-    log.write('info', 'logs-loading', `${path}: ${done} of ${all} logs are open after ${Math.round(now - started)} ms`, { done, all })
+    if (done === all || now - loggedAt < progressEveryMs) return
+    loggedAt = now
+    log.write('info', 'logs-loading', `Loading logs in ${path}: ${done} of ${all} loaded after ${Math.round(now - started)} ms`, {
+      done,
+      all,
+    })
   }
   const allOpen = await Promise.all(
     directories.map((directory) => openOne(directory, directories, configOf, log, onOpened(directory.path))),
   )
   const ms = Math.round(clock.mono() - started)
   const count = directories.reduce((sum, directory) => sum + directory.logs.size, 0)
-  log.write('info', 'logs-loaded', `${count} logs are open after ${ms} ms`, { logs: count, ms })
-  // Marks without any log are of a cluster whose data were removed
+  log.write('info', 'logs-loaded', `Loaded ${count} logs in ${ms} ms`, { logs: count, ms })
+  // Shutdown markers without any log are left over from a cluster whose data was removed.
   const hasLogs = holdPartitions(
     disk,
     directories.map(({ path }) => path),
@@ -38,14 +42,14 @@ export async function openAllLogs(
   return hasLogs && allOpen.every(Boolean) ? commonEpoch(directories) : -1
 }
 
-/** Of rot the next lines say what is done about it. */
-export function tellNotOpened(log: Log, name: string, error: Error): void {
-  const mend = isOutOfSpace(error) ? '. It is opened when there is room' : '. Mend that, then start this node again'
-  const next = error instanceof DiskError ? mend : ''
-  log.write('error', 'partition-not-opened', `${name} cannot be opened and is left as it is: ${error.message}${next}`)
+/** Gives a remedy only for disk errors. For corruption, the quarantine logs what happens next. */
+export function logOpenFailure(log: Log, name: string, error: Error): void {
+  const remedy = isOutOfSpace(error) ? '. It will be opened once disk space is freed.' : '. Fix the cause, then restart this node.'
+  const next = error instanceof DiskError ? remedy : ''
+  log.write('error', 'partition-not-opened', `Failed to open the log of ${name} (its files are unchanged): ${error.message}${next}`)
 }
 
-/** Whether all that was found in it is there: open, or left for a moment when there is room to open it. */
+/** Returns true if every log in the directory is open, or only waits for free disk space. */
 async function openOne(
   directory: LogDirectory,
   all: readonly LogDirectory[],
@@ -55,7 +59,7 @@ async function openOne(
 ): Promise<boolean> {
   try {
     const { failed } = await directory.openAll(configOf, onOpened)
-    for (const { topic, partition, error } of failed) tellNotOpened(log, partitionName(topic, partition), error)
+    for (const { topic, partition, error } of failed) logOpenFailure(log, partitionName(topic, partition), error)
     return failed.every(({ error }) => isOutOfSpace(error))
   } catch (error) {
     if (!(error instanceof DiskError) || all.every((it) => it.failure !== null)) throw error
@@ -64,8 +68,8 @@ async function openOne(
 }
 
 /**
- * As in Kafka (LogManager.readBrokerEpochFromCleanShutdownFiles) all directories have to agree, and one that is new, or was replaced, does not; but of a
- * broker that was killed some may not have noted its last epoch yet.
+ * As in Kafka (LogManager.readBrokerEpochFromCleanShutdownFiles), all directories must have the same epoch; a new or replaced directory
+ * does not. After a kill, however, some directories may not have recorded the latest epoch yet, so the lowest one counts.
  */
 function commonEpoch(directories: readonly LogDirectory[]): Offset {
   const epochs = directories.map((it) => it.previousBrokerEpoch)

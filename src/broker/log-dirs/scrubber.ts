@@ -6,18 +6,18 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures } from './task-failures.ts'
 
 export interface ScrubberOptions {
-  /** `odradek.log.scrub.bytes.per.second`; 0: never. */
+  /** `odradek.log.scrub.bytes.per.second`; 0 disables scrubbing. */
   readonly bytesPerSecond: number
-  /** `odradek.log.scrub.interval.ms`: between the beginnings of two rounds, unless a round takes longer. */
+  /** `odradek.log.scrub.interval.ms`: the time between the starts of two rounds, unless a round takes longer. */
   readonly intervalMs: Millis
 }
 
-/** A single wait is no longer than this, so that a stop need not wait for it. */
+/** Long waits are split into steps of this length, so that `stop` takes effect promptly. */
 const waitMsMax: Millis = 200
 
 /**
- * Looks for rot where nobody reads: every log of this broker, segment by segment, over and over, at a limited rate and in slices. A replica with rot
- * goes into quarantine while its peers still have what it had.
+ * Finds corruption in data that no client reads. It repeatedly verifies every segment of every log, at a limited rate and in time slices,
+ * so that a corrupt replica is quarantined while other replicas still have the data.
  */
 export class Scrubber {
   private readonly clock: Clock
@@ -27,7 +27,7 @@ export class Scrubber {
   private readonly failures: TaskFailures
   private timer: Timer | null = null
   private stopped = false
-  /** What may be read by then has been read. */
+  /** The time at which the bytes read so far are within the rate limit. */
   private freeAt: Millis = 0
 
   constructor(ports: TaskFailureDeps & { readonly log: Log }, hosted: Pick<HostedPartitions, 'all'>, options: ScrubberOptions) {
@@ -65,28 +65,33 @@ export class Scrubber {
       const found = await this.scrub(partition)
       bytes += found.bytes
       logs += 1
-      if (found.isRotten) rotten += 1
+      if (found.isCorrupt) rotten += 1
     }
     const ms = Math.round(this.clock.mono() - began)
-    this.log.write(rotten === 0 ? 'debug' : 'warn', 'logs-scrubbed', `${logs} logs, ${bytes} bytes, read in ${ms} ms: rot in ${rotten}`, {
-      logs,
-      bytes,
-      ms,
-      rotten,
-    })
+    this.log.write(
+      rotten === 0 ? 'debug' : 'warn',
+      'logs-scrubbed',
+      `Scrubbed ${logs} logs (${bytes} bytes) in ${ms} ms: ${rotten} corrupt`,
+      {
+        logs,
+        bytes,
+        ms,
+        rotten,
+      },
+    )
     this.beginAfter(Math.max(waitMsMax, this.options.intervalMs - ms))
   }
 
-  private async scrub(partition: HostedPartition): Promise<{ readonly bytes: number; readonly isRotten: boolean }> {
-    const means: ScrubbingMeans = { pause: (bytes) => this.pause(bytes), isStopped: () => this.stopped }
+  private async scrub(partition: HostedPartition): Promise<{ readonly bytes: number; readonly isCorrupt: boolean }> {
+    const deps: ScrubbingMeans = { pause: (bytes) => this.pause(bytes), isStopped: () => this.stopped }
     try {
-      const { bytes, rot } = await partition.log.scrub(means)
+      const { bytes, rot } = await partition.log.scrub(deps)
       this.failures.onSuccess(partition)
-      return { bytes, isRotten: rot !== null }
+      return { bytes, isCorrupt: rot !== null }
     } catch (error) {
-      if (error instanceof DiskError) this.log.write('warn', 'scrub-failed', `${partition.name}: ${error.message}`)
+      if (error instanceof DiskError) this.log.write('warn', 'scrub-failed', `Failed to scrub ${partition.name}: ${error.message}`)
       else this.failures.onError(partition, error)
-      return { bytes: 0, isRotten: false }
+      return { bytes: 0, isCorrupt: false }
     }
   }
 

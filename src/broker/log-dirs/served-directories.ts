@@ -4,7 +4,7 @@ import type { ServedDirectory } from '../api/context.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { ReplicaMoves } from './moves/replica-moves.ts'
 
-/** The entries of `log.dirs` as DescribeLogDirs wants to see them. */
+/** Adapts the log directories to the view that the DescribeLogDirs handler needs. */
 export function servedDirectories(
   disk: Disk,
   directories: readonly LogDirectory[],

@@ -6,56 +6,56 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../../quorum/metadata-quorum.ts'
 
-/** Pause before a request that found no active controller is tried again, unless word of a new one comes first. */
+/** Backoff before retrying a request that found no active controller. A leader change ends it early. */
 const retryBackoffMs: Millis = 25
 
-/** Codes of requests that have certainly not reached the controller. */
+/** Errors that guarantee that the request did not reach the controller. */
 const neverSent: ReadonlySet<PeerErrorCode> = new Set(['ECONNREFUSED', 'EUNREACHABLE', 'EBUSY'])
 
 export interface ChannelRequest<Res> {
-  /** From now until the answer, searching for the active controller included. */
+  /** Total timeout, including the search for the active controller. */
   readonly timeoutMs: Millis
-  /** The error code of an answer that concerns the whole request: NOT_CONTROLLER sends it on to the next controller. */
+  /** Extracts the top-level error code. On NOT_CONTROLLER the request is retried. */
   readonly errorOf: (response: Res) => number
-  /** A request that was sent and whose answer was lost is not sent again: who asks must know that its outcome is unknown. */
+  /** Do not retry a request that may have been delivered. The caller must handle the unknown outcome. */
   readonly once?: boolean
 }
 
-/** The time is over, and no active controller has answered. */
+/** No active controller responded in time. */
 export class NoControllerError extends Error {
   override readonly name = 'NoControllerError'
 }
 
 /**
- * Requests to whoever is the active controller. Follows it as it moves; a request whose connection breaks is sent again, as in Kafka's
- * NodeToControllerChannelManager: what goes through here can be told apart by the controller when it comes twice.
+ * Sends requests to the active controller and follows controller changes. As in Kafka's NodeToControllerChannelManager, a request is
+ * retried when its connection breaks, so the controller must be able to detect duplicates.
  */
 export class ControllerChannel {
   private readonly ports: Ports
   private readonly clientId: string
-  private readonly leaderNow: () => QuorumLeader
+  private readonly currentLeader: () => QuorumLeader
   private peer: Peer | null = null
   private endpoint: QuorumEndpoint | null = null
   private readonly waiting = new Set<() => void>()
   private closed = false
 
-  constructor(ports: Ports, clientId: string, leaderNow: () => QuorumLeader) {
+  constructor(ports: Ports, clientId: string, currentLeader: () => QuorumLeader) {
     this.ports = ports
     this.clientId = clientId
-    this.leaderNow = leaderNow
+    this.currentLeader = currentLeader
   }
 
-  /** The quorum has a new leader, or none: requests that wait for one look again, those on their way to another one are given up. */
+  /** The quorum leader changed. Wakes the waiting requests, and aborts those in flight to another controller. */
   onLeaderChange(): void {
-    const { endpoint } = this.leaderNow()
+    const { endpoint } = this.currentLeader()
     if (endpoint !== null && this.peer !== null && !this.isAt(endpoint)) {
       this.peer.close()
       this.peer = null
     }
-    for (const go of [...this.waiting]) go()
+    for (const wake of [...this.waiting]) wake()
   }
 
-  /** @throws NoControllerError when the time is over */
+  /** @throws NoControllerError on timeout */
   async request<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
     version: number,
@@ -80,7 +80,7 @@ export class ControllerChannel {
           if (options.once === true && !neverSent.has(error.code)) throw new NoControllerError(`${api.name}: ${reason}`)
         }
       }
-      await this.wordOfLeader(clock, Math.min(retryBackoffMs, Math.max(0, deadline - clock.mono())))
+      await this.waitForLeaderChange(clock, Math.min(retryBackoffMs, Math.max(0, deadline - clock.mono())))
     }
   }
 
@@ -92,7 +92,7 @@ export class ControllerChannel {
   }
 
   private currentPeer(): Peer | null {
-    const { endpoint } = this.leaderNow()
+    const { endpoint } = this.currentLeader()
     if (endpoint === null) return null
     if (this.peer === null || !this.isAt(endpoint)) {
       this.peer?.close()
@@ -106,15 +106,15 @@ export class ControllerChannel {
     return this.endpoint?.host === endpoint.host && this.endpoint.port === endpoint.port
   }
 
-  private wordOfLeader(clock: Clock, atMost: Millis): Promise<void> {
+  private waitForLeaderChange(clock: Clock, timeoutMs: Millis): Promise<void> {
     return new Promise((resolve) => {
-      const go = (): void => {
+      const wake = (): void => {
         timer.cancel()
-        this.waiting.delete(go)
+        this.waiting.delete(wake)
         resolve()
       }
-      const timer = clock.after(atMost, go)
-      this.waiting.add(go)
+      const timer = clock.after(timeoutMs, wake)
+      this.waiting.add(wake)
     })
   }
 }

@@ -1,4 +1,4 @@
-/** Deleted topic names that are remembered one by one. */
+/** Maximum number of deleted topic names that are tracked individually. */
 export const deletedTopicNamesMax = 10_000
 
 /**

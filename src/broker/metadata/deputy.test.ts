@@ -5,63 +5,63 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
 import { Deputy } from './deputy.ts'
 
-const brief = { host: 'controller', port: 1, frame: Uint8Array.of(7) }
+const target = { host: 'controller', port: 1, frame: Uint8Array.of(7) }
 
-/** The broker's last heartbeat is at 0, and it waits for its disk. */
+/** The broker sends its last heartbeat at time 0 and then blocks on its disk. */
 async function setUp(latencyMs = 0) {
   const clock = new ManualClock(0)
   const network = new MemoryNetwork(clock, { latencyMs })
-  const heardAt: number[] = []
+  const receivedAt: number[] = []
   const open = new Set<Connection>()
   const listen = (port: number) =>
-    network.listen(brief.host, port, (connection) => {
+    network.listen(target.host, port, (connection) => {
       open.add(connection)
-      connection.start({ onData: () => void heardAt.push(clock.mono()), onDrain: () => {}, onClose: () => void open.delete(connection) })
+      connection.start({ onData: () => void receivedAt.push(clock.mono()), onDrain: () => {}, onClose: () => void open.delete(connection) })
     })
-  await listen(brief.port)
+  await listen(target.port)
   const broker = { waitsForDisk: true }
-  const deputy = new Deputy({ clock, network }, { intervalMs: 200, stallMsMax: 1_100 }, () => broker.waitsForDisk)
-  deputy.onHeartbeat(brief)
-  return { clock, network, listen, heardAt, open, broker, deputy }
+  const backup = new Deputy({ clock, network }, { intervalMs: 200, stallMsMax: 1_100 }, () => broker.waitsForDisk)
+  backup.onHeartbeat(target)
+  return { clock, network, listen, receivedAt, open, broker, backup }
 }
 
-test('a deputy speaks from the first heartbeat that is left out until the stall is too long, and hangs up', async () => {
-  const { clock, heardAt, open } = await setUp()
+test('backup heartbeats run from the first missed heartbeat until the stall limit, and then the connection closes', async () => {
+  const { clock, receivedAt, open } = await setUp()
   await clock.advance(10_000)
-  assert.deepEqual([heardAt, open.size], [[400, 600, 800, 1_000], 0])
+  assert.deepEqual([receivedAt, open.size], [[400, 600, 800, 1_000], 0])
 })
 
-test('a deputy is silent while its broker sends heartbeats', async () => {
-  const { clock, heardAt, deputy } = await setUp()
+test('no backup heartbeat is sent while the broker sends its own', async () => {
+  const { clock, receivedAt, backup } = await setUp()
   while (clock.mono() < 5_000) {
     await clock.advance(250)
-    deputy.onHeartbeat(brief)
+    backup.onHeartbeat(target)
   }
-  assert.deepEqual(heardAt, [])
+  assert.deepEqual(receivedAt, [])
 })
 
-test('a deputy does not speak for a broker that stands still for another reason than its disk', async () => {
-  const { clock, heardAt, broker } = await setUp()
+test('no backup heartbeat is sent for a broker that stalls for a reason other than disk I/O', async () => {
+  const { clock, receivedAt, broker } = await setUp()
   await clock.advance(500)
   broker.waitsForDisk = false
   await clock.advance(10_000)
-  assert.deepEqual(heardAt, [400])
+  assert.deepEqual(receivedAt, [400])
 })
 
-test('a deputy dials again when its connection broke and was refused', async () => {
-  const { clock, network, listen, heardAt } = await setUp()
+test('the sender reconnects after a broken connection and a refused connect', async () => {
+  const { clock, network, listen, receivedAt } = await setUp()
   await clock.advance(500)
-  network.kill(brief.host, brief.port)
+  network.kill(target.host, target.port)
   await clock.advance(200)
-  await listen(brief.port)
+  await listen(target.port)
   await clock.advance(10_000)
-  assert.deepEqual(heardAt, [400, 800, 1_000])
+  assert.deepEqual(receivedAt, [400, 800, 1_000])
 })
 
-test('a deputy that stands down while it dials says nothing, and leaves nothing open', async () => {
-  const { clock, heardAt, open, deputy } = await setUp(50)
+test('cancelling during a connect sends nothing and leaves no connection open', async () => {
+  const { clock, receivedAt, open, backup } = await setUp(50)
   await clock.advance(420)
-  deputy.standDown()
+  backup.standDown()
   await clock.advance(10_000)
-  assert.deepEqual([heardAt, open.size], [[], 0])
+  assert.deepEqual([receivedAt, open.size], [[], 0])
 })

@@ -1,11 +1,11 @@
 import { type Connection, NetworkError, type Ports, type Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
-/** What is to be said to whom, should the broker's next heartbeat not come. */
+/** The request to send, and the controller to send it to, if the broker misses its next heartbeat. */
 export interface Brief {
   readonly host: string
   readonly port: number
-  /** A whole request with its size (`signOfLife`). */
+  /** A complete, size-prefixed BrokerHeartbeat request. */
   readonly frame: Uint8Array
 }
 
@@ -16,43 +16,44 @@ export interface DeputyTimes {
   readonly stallMsMax: Millis
 }
 
-/** From one heartbeat of the broker to its next. */
+/** The state between two heartbeats of the broker. */
 interface Watch {
-  readonly brief: Brief
+  readonly target: Brief
   readonly until: Millis
   timer: Timer | null
   connection: Connection | 'dialling' | null
 }
 
 /**
- * Keeps a broker's session alive, from another thread, while the kernel holds the broker's own in a call to its disk (decision 0027). It speaks only
+ * Keeps a broker's session alive from another thread while the main thread is blocked in a disk system call (decision 0027). It sends a
+ * heartbeat only if all of these hold:
  *
- *  1. when a heartbeat of the broker has been left out,
- *  2. at moments at which the broker waits for its disk: one that stands still for another reason has to look failed,
- *  3. and until `stallMsMax` after the broker's last heartbeat: a disk that hangs is a failure.
+ *  1. The broker has missed a heartbeat.
+ *  2. The broker is waiting for its disk at that moment. A broker that stalls for any other reason must be fenced.
+ *  3. The broker's last heartbeat is at most `stallMsMax` old. A disk that hangs for longer has failed.
  *
- * Answers are not read. The broker's lease does not grow by them, so it ends before the session as ever.
+ * Responses are ignored. They do not extend the broker's lease, so the lease still expires before the session does.
  */
 export class Deputy {
   private readonly ports: Pick<Ports, 'clock' | 'network'>
-  private readonly times: DeputyTimes
+  private readonly options: DeputyTimes
   private readonly waitsForDisk: () => boolean
   private watch: Watch | null = null
 
-  constructor(ports: Pick<Ports, 'clock' | 'network'>, times: DeputyTimes, waitsForDisk: () => boolean) {
+  constructor(ports: Pick<Ports, 'clock' | 'network'>, options: DeputyTimes, waitsForDisk: () => boolean) {
     this.ports = ports
-    this.times = times
+    this.options = options
     this.waitsForDisk = waitsForDisk
   }
 
   /** The broker has just sent a heartbeat itself. */
-  onHeartbeat(brief: Brief): void {
+  onHeartbeat(target: Brief): void {
     this.standDown()
-    this.watch = { brief, until: this.ports.clock.mono() + this.times.stallMsMax, timer: null, connection: null }
-    this.lookAfter(2 * this.times.intervalMs, this.watch)
+    this.watch = { target, until: this.ports.clock.mono() + this.options.stallMsMax, timer: null, connection: null }
+    this.scheduleCheck(2 * this.options.intervalMs, this.watch)
   }
 
-  /** Until the next `onHeartbeat`. */
+  /** Stops sending until the next `onHeartbeat`. */
   standDown(): void {
     if (this.watch === null) return
     const { timer, connection } = this.watch
@@ -61,28 +62,28 @@ export class Deputy {
     if (connection !== 'dialling') connection?.destroy()
   }
 
-  private lookAfter(delay: Millis, watch: Watch): void {
+  private scheduleCheck(delay: Millis, watch: Watch): void {
     watch.timer = this.ports.clock.after(delay, () => {
       if (this.ports.clock.mono() > watch.until) return this.standDown()
-      if (this.waitsForDisk()) this.speak(watch)
-      this.lookAfter(this.times.intervalMs, watch)
+      if (this.waitsForDisk()) this.send(watch)
+      this.scheduleCheck(this.options.intervalMs, watch)
     })
   }
 
-  private speak(watch: Watch): void {
+  private send(watch: Watch): void {
     if (watch.connection === null) void this.dial(watch)
-    else if (watch.connection !== 'dialling') watch.connection.write([Buffer.from(watch.brief.frame)])
+    else if (watch.connection !== 'dialling') watch.connection.write([Buffer.from(watch.target.frame)])
   }
 
   private async dial(watch: Watch): Promise<void> {
-    const { host, port } = watch.brief
+    const { host, port } = watch.target
     watch.connection = 'dialling'
     try {
-      const connection = await this.ports.network.dial(host, port, { timeoutMs: 2 * this.times.intervalMs })
+      const connection = await this.ports.network.dial(host, port, { timeoutMs: 2 * this.options.intervalMs })
       connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => void (watch.connection = null) })
       if (this.watch !== watch) return connection.destroy()
       watch.connection = connection
-      this.speak(watch)
+      this.send(watch)
     } catch (error) {
       if (!(error instanceof NetworkError)) throw error
       watch.connection = null

@@ -7,82 +7,83 @@ import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/bro
 import { type ControllerChannel, NoControllerError } from './controller-channel.ts'
 
 /**
- * A broker's standing with the controller:
+ * The broker's state with respect to the controller (Kafka's BrokerLifecycleManager):
  *
- *   starting ── register ──► fenced ── heartbeat says so ──► running ──┐ fenced again after a silence; unfenced once caught up
- *                              ▲                                        │
- *                              └────────────────────────────────────────┘
- *   running or fenced ── stop ──► leaving (leaders are moved away) ── controller agrees, or time is over ──► left
+ *   starting          --registered-->                                fenced
+ *   fenced            --caught up, unfenced by the controller-->     running
+ *   running           --session expired, fenced by the controller--> fenced
+ *   running or fenced --controlled shutdown begins-->                shutting-down
+ *   shutting-down     --leadership has moved, or timeout-->          stopped
  */
-export type LifecycleState = 'starting' | 'fenced' | 'running' | 'leaving' | 'left'
+export type LifecycleState = 'starting' | 'fenced' | 'running' | 'shutting-down' | 'stopped'
 
 export interface LifecycleOptions {
   readonly brokerId: NodeId
   readonly heartbeatIntervalMs: Millis
-  /** After so long without a heartbeat the controller fences the broker. */
+  /** The controller fences the broker after this long without a heartbeat. */
   readonly sessionTimeoutMs: Millis
-  /** Beyond it a single registration attempt counts as failed, and is made again. */
+  /** Timeout of one registration attempt or heartbeat. */
   readonly requestTimeoutMs: Millis
-  /** A start that is not registered within this gives up (`initial.broker.registration.timeout.ms`). */
+  /** `initial.broker.registration.timeout.ms`: startup fails if the broker is not registered by then. */
   readonly registrationTimeoutMs: Millis
   readonly registration: (previousBrokerEpoch: number) => BrokerRegistrationRequestDraft
-  /** The last metadata record that this broker has applied. */
+  /** The offset of the last metadata record that this broker has applied. */
   readonly metadataOffset: () => Offset
   readonly offlineLogDirs: () => readonly Uuid[]
-  /** The metadata lacks something that this broker said when it registered, and has room for it now. */
-  readonly isUnderstated: () => boolean
-  /** The controller has given this broker an epoch: metadata is to be caught up with to there. */
+  /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
+  readonly isRegistrationIncomplete: () => boolean
+  /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
   readonly onRegistered: () => void
-  /** A heartbeat is about to leave. */
+  /** Called before each heartbeat is sent. */
   readonly onHeartbeat?: () => void
 }
 
-/** The controller will not have this broker; its message says why and what to do. */
+/** The controller rejected the registration, or it timed out. The message gives the cause and the remedy. */
 export class RegistrationRefusedError extends Error {
   override readonly name = 'RegistrationRefusedError'
 }
 
-/** While another incarnation of this broker is still believed alive, and between attempts in general. */
+/** Backoff between registration attempts, for example while the previous incarnation still has a session. */
 const registrationRetryMs: Millis = 50
-/** While leaders are being moved away, the controller is asked this often whether it is done. */
-const leavingPollMs: Millis = 10
+/** Heartbeat interval during a controlled shutdown. */
+const shutdownPollMs: Millis = 10
 
-/** A silence of the controllers is told of when it begins, so often while it lasts, and when it ends. */
-const silenceToldEveryMs: Millis = 60_000
+/** A lasting heartbeat or registration failure is logged again at this interval. */
+const failureLogIntervalMs: Millis = 60_000
 
-/** Heartbeats of a broker that leaves, each with its own time to find a controller; after so many without an answer it goes. */
-const unansweredLeavesMax = 2
+/** A controlled shutdown is abandoned after this many heartbeats have timed out. */
+const shutdownTimeoutsMax = 2
 
 const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INCONSISTENT_CLUSTER_ID]:
-    'its log directories belong to another cluster than the controllers, or are of a later time than the metadata. Check log.dirs, ' +
-    'controller.quorum.voters or zookeeper.connect, and whether the metadata began anew or were restored from an old backup. If these are to count all the same, remove ' +
-    '.kafka_cleanshutdown and .odradek_running from the log directories: topics that they do not know are removed then',
+    'its log directories belong to a different cluster than the controllers, or are newer than the metadata. Check log.dirs, ' +
+    'controller.quorum.voters or zookeeper.connect, and whether the metadata was reset or restored from an old backup. To accept the current metadata anyway, remove ' +
+    '.kafka_cleanshutdown and .odradek_running from the log directories; the broker then removes all topics that the metadata does not contain',
   [ErrorCode.UNSUPPORTED_VERSION]:
-    "the cluster has finalised a feature level that this release does not support. Start the release that did it, lower the level with 'kafka-features downgrade', and come back",
-  [ErrorCode.INVALID_REGISTRATION]: 'its log directories are empty, double or reserved. Check log.dirs and their meta.properties',
+    "the cluster has finalized a feature level that this release does not support. Start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
+  [ErrorCode.INVALID_REGISTRATION]: 'its log directory ids are missing, duplicated or reserved. Check log.dirs and their meta.properties',
   [ErrorCode.BROKER_ID_NOT_REGISTERED]: 'its id is not accepted. Check node.id',
 }
 
 export class BrokerLifecycle {
   state: LifecycleState = 'starting'
-  /** Of the newest registration; -1 before the first. */
+  /** The epoch of the latest registration; -1 before the first. */
   brokerEpoch = -1
   private readonly ports: Ports
   private readonly channel: ControllerChannel
   private readonly options: LifecycleOptions
   private timer: Timer | null = null
-  /** When the last heartbeat was sent that the controller answered without a fence. */
-  private heardOfSince: Millis = -Infinity
-  /** Since when heartbeats have not been answered, and when that was last said. */
-  private silence: { readonly since: Millis; toldAt: Millis } | null = null
-  /** When it was last said that a registration was refused that had been lost. */
-  private refusalToldAt: Millis = -Infinity
+  /** The send time of the last heartbeat whose response showed the broker as unfenced. */
+  private leaseStartedAt: Millis = -Infinity
+  /** When heartbeats began to fail, and when that was last logged. */
+  private outage: { readonly since: Millis; loggedAt: Millis } | null = null
+  /** When a rejected re-registration was last logged. */
+  private rejectionLoggedAt: Millis = -Infinity
   private inFlight = false
-  private again = false
-  private unansweredLeaves = 0
+  private isHeartbeatQueued = false
+  private shutdownTimeouts = 0
   private onRunning: (() => void) | null = null
-  private onMayLeave: (() => void) | null = null
+  private onShutdownApproved: (() => void) | null = null
 
   constructor(ports: Ports, channel: ControllerChannel, options: LifecycleOptions) {
     this.ports = ports
@@ -90,73 +91,77 @@ export class BrokerLifecycle {
     this.options = options
   }
 
-  /** Registers, then heartbeats until `stop`. Resolves when the controller has unfenced this broker. @throws RegistrationRefusedError */
+  /**
+   * Registers, then sends heartbeats until `stop`. Resolves when the controller has unfenced this broker. @throws RegistrationRefusedError
+   */
   async start(previousBrokerEpoch: number): Promise<void> {
     await this.register(previousBrokerEpoch, this.ports.clock.mono() + this.options.registrationTimeoutMs)
     const running = new Promise<void>((resolve) => {
       this.onRunning = resolve
     })
-    this.beat()
+    this.sendHeartbeat()
     await running
   }
 
   /**
-   * More metadata has been applied. A fenced broker that waits to be caught up says so at once, and so does any broker while another one is
-   * leaving: the controller lets that one go when all others know of it.
+   * More metadata has been applied. A fenced broker reports that immediately, to be unfenced sooner. So does a running broker while another
+   * one is in controlled shutdown, because the controller approves that shutdown only when all brokers have seen the new leaders.
    */
-  onMetadataApplied(someoneLeaves: boolean): void {
-    if (this.state === 'fenced' || (this.state === 'running' && someoneLeaves)) this.beat()
+  onMetadataApplied(isAnyBrokerShuttingDown: boolean): void {
+    if (this.state === 'fenced' || (this.state === 'running' && isAnyBrokerShuttingDown)) this.sendHeartbeat()
   }
 
-  /** A log directory has failed: the controller is told with the next heartbeat, which goes now. */
+  /** Reports a failed log directory to the controller with an immediate heartbeat. */
   onDirectoryFailed(): void {
-    this.beat()
+    this.sendHeartbeat()
   }
 
-  /** Asks to leave; resolves when the controller has moved leadership away, or after `timeoutMs`. */
-  async leave(timeoutMs: Millis): Promise<void> {
-    if (this.state === 'starting' || this.state === 'left') return
-    this.state = 'leaving'
+  /** Requests a controlled shutdown. Resolves when the controller has moved leadership away, or after `timeoutMs`. */
+  async controlledShutdown(timeoutMs: Millis): Promise<void> {
+    if (this.state === 'starting' || this.state === 'stopped') return
+    this.state = 'shutting-down'
     await new Promise<void>((resolve) => {
       const timer = this.ports.clock.after(timeoutMs, () => {
         this.ports.log.write(
           'warn',
           'shutdown-unanswered',
-          `no controller has let this broker go within ${timeoutMs} ms; it stops all the same`,
+          `The controller did not approve the controlled shutdown within ${timeoutMs} ms; shutting down anyway`,
         )
         resolve()
       })
-      this.onMayLeave = () => {
+      this.onShutdownApproved = () => {
         timer.cancel()
         resolve()
       }
-      this.beat()
+      this.sendHeartbeat()
     })
   }
 
   stop(): void {
-    this.state = 'left'
+    this.state = 'stopped'
     this.timer?.cancel()
     this.timer = null
   }
 
   private async register(previousBrokerEpoch: number, deadline: Millis): Promise<void> {
-    for (let told = false; ; told = true) {
+    for (let logged = false; ; logged = true) {
       const error = await this.tryToRegister(previousBrokerEpoch)
-      if (error === null || this.state === 'left') return
+      if (error === null || this.state === 'stopped') return
       const fatal = fatalRegistrationErrors[error]
       if (fatal !== undefined)
-        throw new RegistrationRefusedError(`The controller refuses broker ${this.options.brokerId} (${errorName(error)}): ${fatal}.`)
+        throw new RegistrationRefusedError(
+          `The controller rejected the registration of broker ${this.options.brokerId} (${errorName(error)}): ${fatal}.`,
+        )
       if (this.ports.clock.mono() >= deadline) {
         throw new RegistrationRefusedError(
-          `Broker ${this.options.brokerId} could not register in time (last answer: ${errorName(error)}). Are a majority of the controllers in controller.quorum.voters up?`,
+          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers in controller.quorum.voters is running.`,
         )
       }
-      if (!told)
+      if (!logged)
         this.ports.log.write(
           'info',
           'registration-waits',
-          `not registered yet: ${errorName(error)}. A majority of the controllers has to be up`,
+          `Unable to register the broker yet (${errorName(error)}); retrying. A majority of the controllers must be running.`,
         )
       await new Promise<void>((resolve) => void this.ports.clock.after(registrationRetryMs, resolve))
     }
@@ -173,7 +178,7 @@ export class BrokerLifecycle {
       if (response.errorCode !== ErrorCode.NONE) return response.errorCode
       const isSame = response.brokerEpoch === this.brokerEpoch
       this.brokerEpoch = response.brokerEpoch
-      if (!isSame && this.state !== 'leaving' && this.state !== 'left') this.state = 'fenced'
+      if (!isSame && this.state !== 'shutting-down' && this.state !== 'stopped') this.state = 'fenced'
       this.options.onRegistered()
       return null
     } catch (error) {
@@ -182,11 +187,11 @@ export class BrokerLifecycle {
     }
   }
 
-  /** Sends a heartbeat now, or right after the one on its way. */
-  private beat(): void {
-    if (this.state === 'left' || this.state === 'starting') return
+  /** Sends a heartbeat now, or right after the one in flight. */
+  private sendHeartbeat(): void {
+    if (this.state === 'stopped' || this.state === 'starting') return
     if (this.inFlight) {
-      this.again = true
+      this.isHeartbeatQueued = true
       return
     }
     this.timer?.cancel()
@@ -194,28 +199,28 @@ export class BrokerLifecycle {
     this.inFlight = true
     void this.exchange().finally(() => {
       this.inFlight = false
-      if (this.again) {
-        this.again = false
-        this.beat()
-      } else this.beatLater()
+      if (this.isHeartbeatQueued) {
+        this.isHeartbeatQueued = false
+        this.sendHeartbeat()
+      } else this.scheduleHeartbeat()
     })
   }
 
-  private beatLater(): void {
-    if (this.state === 'left' || this.timer !== null) return
-    const pause = this.state === 'leaving' ? leavingPollMs : this.options.heartbeatIntervalMs
+  private scheduleHeartbeat(): void {
+    if (this.state === 'stopped' || this.timer !== null) return
+    const pause = this.state === 'shutting-down' ? shutdownPollMs : this.options.heartbeatIntervalMs
     this.timer = this.ports.clock.after(pause, () => {
       this.timer = null
-      this.beat()
+      this.sendHeartbeat()
     })
   }
 
   /**
-   * Until when no controller can have fenced this broker for its silence, so that nobody else leads what it leads; reads of a coordinator rest on it.
-   * A broker that stood still for longer sees that here before it sees anything else.
+   * Until this time the broker's session cannot have expired, so no other broker has taken over its leaderships. Coordinator reads depend
+   * on it. A broker that resumes from a long pause sees the expired lease before any metadata arrives.
    */
   get leaseUntil(): Millis {
-    return this.heardOfSince + this.options.sessionTimeoutMs
+    return this.leaseStartedAt + this.options.sessionTimeoutMs
   }
 
   private async exchange(): Promise<void> {
@@ -231,84 +236,90 @@ export class BrokerLifecycle {
           brokerEpoch: this.brokerEpoch,
           currentMetadataOffset: options.metadataOffset(),
           wantFence: false,
-          wantShutDown: this.state === 'leaving',
+          wantShutDown: this.state === 'shutting-down',
           offlineLogDirs: options.offlineLogDirs(),
         },
         { timeoutMs: options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )
-      this.onAnswered()
-      if (response.errorCode === ErrorCode.NONE) this.heardOfSince = response.isFenced ? -Infinity : sentAt
-      await this.digest(response)
+      this.onHeartbeatSucceeded()
+      if (response.errorCode === ErrorCode.NONE) this.leaseStartedAt = response.isFenced ? -Infinity : sentAt
+      await this.handleResponse(response)
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error
-      if (this.state === 'leaving') return this.onUnansweredLeave()
-      this.onUnanswered(sentAt, error)
+      if (this.state === 'shutting-down') return this.onShutdownHeartbeatFailed()
+      this.onHeartbeatFailed(sentAt, error)
     }
   }
 
-  private onUnanswered(sentAt: Millis, error: NoControllerError): void {
+  private onHeartbeatFailed(sentAt: Millis, error: NoControllerError): void {
     const now = this.ports.clock.mono()
-    if (this.silence !== null && now - this.silence.toldAt < silenceToldEveryMs) return
-    const span = this.silence === null ? '' : ` for ${Math.round((now - this.silence.since) / 1000)} s now`
-    this.silence = { since: this.silence?.since ?? sentAt, toldAt: now }
+    if (this.outage !== null && now - this.outage.loggedAt < failureLogIntervalMs) return
+    const span = this.outage === null ? '' : ` for ${Math.round((now - this.outage.since) / 1000)} s`
+    this.outage = { since: this.outage?.since ?? sentAt, loggedAt: now }
     this.ports.log.write(
       'warn',
       'heartbeat-unanswered',
-      `no controller answers heartbeats${span}: ${error.message}. Is a majority of them up, and to be reached from here?`,
+      `Unable to send a heartbeat to the controller${span}: ${error.message}. Check that a majority of the controllers is running and reachable.`,
     )
   }
 
-  private onAnswered(): void {
-    if (this.silence === null) return
-    const ms = Math.round(this.ports.clock.mono() - this.silence.since)
-    this.silence = null
-    this.ports.log.write('info', 'heartbeat-answered', `a controller answers heartbeats again, after ${ms} ms`)
+  private onHeartbeatSucceeded(): void {
+    if (this.outage === null) return
+    const ms = Math.round(this.ports.clock.mono() - this.outage.since)
+    this.outage = null
+    this.ports.log.write('info', 'heartbeat-answered', `Heartbeats to the controller succeed again after ${ms} ms`)
   }
 
-  /** Where all nodes stop together there may be no controller left to let this one go: nobody takes its partitions over then. */
-  private onUnansweredLeave(): void {
-    this.unansweredLeaves += 1
-    if (this.unansweredLeaves < unansweredLeavesMax) return
-    this.ports.log.write('info', 'shutdown-alone', 'no controller answers any more: stopping without a hand-over')
-    this.onMayLeave?.()
+  /** When all nodes stop together, no controller may be left to approve the shutdown, and no broker to take over its partitions. */
+  private onShutdownHeartbeatFailed(): void {
+    this.shutdownTimeouts += 1
+    if (this.shutdownTimeouts < shutdownTimeoutsMax) return
+    this.ports.log.write('info', 'shutdown-alone', 'No controller responds; shutting down without transferring leadership')
+    this.onShutdownApproved?.()
   }
 
-  private async digest(response: BrokerHeartbeatResponse): Promise<void> {
-    if (this.state === 'left') return
+  private async handleResponse(response: BrokerHeartbeatResponse): Promise<void> {
+    if (this.state === 'stopped') return
     switch (response.errorCode) {
       case ErrorCode.NONE:
-        this.obey(response)
-        if (this.state === 'running' && this.options.isUnderstated()) await this.tryToRegister(this.brokerEpoch)
+        this.updateState(response)
+        if (this.state === 'running' && this.options.isRegistrationIncomplete()) await this.tryToRegister(this.brokerEpoch)
         return
       case ErrorCode.STALE_BROKER_EPOCH:
       case ErrorCode.BROKER_ID_NOT_REGISTERED: {
         const error = await this.tryToRegister(this.brokerEpoch)
-        if (error === null) this.again = true
-        this.tellRegistered(error)
+        if (error === null) this.isHeartbeatQueued = true
+        this.logReregistration(error)
         return
       }
       default:
-        this.ports.log.write('warn', 'heartbeat-refused', `heartbeat: ${errorName(response.errorCode)}`)
+        this.ports.log.write('warn', 'heartbeat-refused', `The controller rejected a heartbeat with ${errorName(response.errorCode)}`)
     }
   }
 
-  private tellRegistered(error: number | null): void {
+  private logReregistration(error: number | null): void {
     const now = this.ports.clock.mono()
-    if (error !== null && now - this.refusalToldAt < silenceToldEveryMs) return
-    this.refusalToldAt = error === null ? -Infinity : now
+    if (error !== null && now - this.rejectionLoggedAt < failureLogIntervalMs) return
+    this.rejectionLoggedAt = error === null ? -Infinity : now
     const outcome =
-      error === null ? 'registered again' : `refused (${errorName(error)}): ${fatalRegistrationErrors[error] ?? 'tried again'}`
-    this.ports.log.write('warn', 'registration-lost', `the controller did not know this broker's epoch; ${outcome}`)
+      error === null
+        ? 'registered again'
+        : `registering again failed (${errorName(error)}): ${fatalRegistrationErrors[error] ?? 'will retry'}`
+    this.ports.log.write('warn', 'registration-lost', `The controller did not recognize this broker's epoch; ${outcome}`)
   }
 
-  private obey(response: BrokerHeartbeatResponse): void {
-    if (this.state === 'leaving') {
-      if (response.shouldShutDown) this.onMayLeave?.()
+  private updateState(response: BrokerHeartbeatResponse): void {
+    if (this.state === 'shutting-down') {
+      if (response.shouldShutDown) this.onShutdownApproved?.()
       return
     }
     if (response.isFenced) {
       if (this.state === 'running')
-        this.ports.log.write('warn', 'broker-was-fenced', 'fenced by the controller; leads nothing until it has caught up')
+        this.ports.log.write(
+          'warn',
+          'broker-was-fenced',
+          'The controller has fenced this broker. It leads no partitions until it has caught up.',
+        )
       this.state = 'fenced'
       return
     }

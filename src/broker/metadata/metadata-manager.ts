@@ -4,7 +4,7 @@ import { raftObserver } from '../../quorum/raft-observer.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
-import { type MetadataFollowers, MetadataFollowing } from './metadata-following.ts'
+import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
 import { aliveBroker, lacksDirectories, registrationOf } from './self.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
@@ -19,20 +19,20 @@ export class MetadataManager {
   private readonly quorum: MetadataObserver
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
   private readonly heartbeatChannel: ControllerChannel
-  private readonly publisher: MetadataFollowing
+  private readonly publisher: MetadataPublisher
   private incarnationId: Uuid = NO_UUID
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
-  constructor(context: BrokerContext, subscribers: () => MetadataFollowers) {
+  constructor(context: BrokerContext, subscribers: () => MetadataSubscribers) {
     const { ports, config, options, view } = context
     const { clusterId } = context.identity
     this.context = context
-    this.quorum = options.observe?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, clusterId)
+    this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, clusterId)
     const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
-    this.publisher = new MetadataFollowing(ports.clock, view, this.lifecycle, subscribers, options)
+    this.publisher = new MetadataPublisher(ports.clock, view, this.lifecycle, subscribers, options)
   }
 
   /** Until this time, no other broker can have taken over this broker's leaderships. */
@@ -58,7 +58,7 @@ export class MetadataManager {
 
   /** Performs the controlled shutdown, if it is enabled, and stops the heartbeats. Metadata keeps arriving until `stop`. */
   async beginShutdown(): Promise<void> {
-    if (this.context.config.controlledShutdownEnable) await this.lifecycle.leave(controlledShutdownTimeoutMs)
+    if (this.context.config.controlledShutdownEnable) await this.lifecycle.controlledShutdown(controlledShutdownTimeoutMs)
     this.lifecycle.stop()
   }
 
@@ -85,14 +85,14 @@ export class MetadataManager {
         logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
         previousBrokerEpoch,
       }),
-      metadataOffset: () => this.publisher.actedOnOffset,
+      metadataOffset: () => this.publisher.publishedOffset,
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
-      isUnderstated: () => lacksDirectories(view.image, config.nodeId),
-      onHeartbeat: () => options.deputy?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
+      isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
+      onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onRegistered: () => {
         for (const directory of directories) void directory.noteRunning(this.lifecycle.brokerEpoch)
         this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))
-        this.publisher.hostIfCaughtUp()
+        this.publisher.maybeStartReplicas()
       },
     })
   }

@@ -15,23 +15,23 @@ interface OffsetWaiter {
 }
 import { DeletedTopics } from './deleted-topics.ts'
 
-/** What this broker knows of the cluster so far. A snapshot replaces the image as a whole: nobody keeps it across turns. */
+/** This broker's current view of the cluster. A snapshot replaces `image`, so callers must not keep it across an await. */
 export class MetadataView {
   image = new ClusterImage()
-  /** Of the last record that the image holds; -1 when none. */
+  /** The offset of the last record in the image; -1 if there is none. */
   appliedOffset: Offset = -1
-  /** The static configuration with the dynamic configuration of brokers laid over it. */
+  /** The static configuration, overlaid with the dynamic broker configuration. */
   config: ServerConfig
   readonly deletedTopics = new DeletedTopics()
-  private readonly given: ServerConfig
+  private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
 
-  constructor(given: ServerConfig) {
-    this.given = given
-    this.config = given
+  constructor(staticConfig: ServerConfig) {
+    this.staticConfig = staticConfig
+    this.config = staticConfig
   }
 
-  /** All of one committed batch, which ends with `lastOffset`. */
+  /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
     for (const record of records) this.image.apply(record)
     this.appliedOffset = lastOffset
@@ -55,7 +55,7 @@ export class MetadataView {
 
   /** The address at which other brokers reach a broker; undefined if it is not registered or has no such listener. */
   interBrokerEndpoint(brokerId: NodeId): { readonly host: string; readonly port: number } | undefined {
-    return this.image.brokers.byId(brokerId)?.endpoints.find((it) => it.name === this.given.interBrokerListenerName)
+    return this.image.brokers.byId(brokerId)?.endpoints.find((it) => it.name === this.staticConfig.interBrokerListenerName)
   }
 
   /** Resolves with true once the image holds the record at `offset`, or with false after `timeoutMs`. */
@@ -80,6 +80,6 @@ export class MetadataView {
 
   private reconfigure(): void {
     const { configs } = this.image
-    this.config = reconfigured(this.given, configs.ofAllBrokers(), configs.of(ResourceType.BROKER, String(this.given.nodeId)))
+    this.config = reconfigured(this.staticConfig, configs.ofAllBrokers(), configs.of(ResourceType.BROKER, String(this.staticConfig.nodeId)))
   }
 }

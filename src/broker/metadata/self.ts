@@ -9,10 +9,10 @@ import { writeRequest } from '../../protocol/frames.ts'
 import type { BrokerView } from '../../replication/partition-replica.ts'
 import type { AliveBroker } from '../../znodes/registration.ts'
 
-/** Of SecurityProtocol's ids: PLAINTEXT is the only one that is served. */
+/** The SecurityProtocol id of PLAINTEXT, the only supported protocol. */
 const plaintextId = 0
 
-/** What a broker says of itself when it registers with the controller. */
+/** The fields of the BrokerRegistration request that come from the configuration. */
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(({ name, host, port }) => ({ name, host, port, securityProtocol: plaintextId })),
@@ -21,13 +21,16 @@ export function registrationOf(config: ServerConfig) {
   }
 }
 
-/** What it says of itself beside the metadata log. */
+/** The broker's description for a registry outside the metadata log, such as its znode in ZooKeeper. */
 export function aliveBroker(config: ServerConfig, timestamp: Timestamp): AliveBroker {
   const listeners = config.advertisedListeners.map(({ name, host, port, protocol }) => ({ name, host, port, securityProtocol: protocol }))
   return { listeners, rack: config.brokerRack, features: features(), timestamp }
 }
 
-/** A heartbeat that prolongs a session and asks for nothing. It claims no metadata, so it brings no broker back that is fenced. In memory of its own, to be sent to another thread. */
+/**
+ * Encodes a backup heartbeat, which only extends the session. It reports no metadata offset, so it cannot unfence a broker. The bytes are
+ * copied out of the buffer pool, because they are sent to another thread.
+ */
 export function signOfLife(brokerId: NodeId, brokerEpoch: number): Uint8Array {
   const body = { brokerId, brokerEpoch, currentMetadataOffset: NO_OFFSET, wantFence: false, wantShutDown: false }
   return new Uint8Array(Buffer.concat(writeRequest(apis.brokerHeartbeat, 0, 0, `broker-${brokerId}-deputy`, body)))
@@ -39,12 +42,15 @@ function features() {
     .map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max }))
 }
 
-/** Below 3.7-IV2 log directories are not kept: after an upgrade the controller knows of none, and would not see that one has failed. */
+/**
+ * Registrations before metadata version 3.7-IV2 store no log directories. After an upgrade the broker must register again, or the
+ * controller could not detect a failed directory.
+ */
 export function lacksDirectories(image: ClusterImage, brokerId: NodeId): boolean {
   return hasDirectories(image.metadataVersion) && image.brokers.byId(brokerId)?.logDirs.length === 0
 }
 
-/** What the metadata says of brokers; of this one its own word counts, which may be newer. */
+/** Broker liveness and epochs from the metadata. This broker's own epoch comes from its registration, which may be newer. */
 export function brokerView(brokerId: number, image: () => ClusterImage, ownEpoch: () => number): BrokerView {
   return {
     isEligibleForIsr: (id, epoch) => {

@@ -15,56 +15,63 @@ import { truncationOffset } from '../../replication/truncation.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, endAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
-import { FetchNotes } from './fetch-notes.ts'
+import { FetchLogger } from './fetch-logger.ts'
 import { leaderOffsets } from './leader-offsets.ts'
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
-  /** A fetch without an answer for so long beyond its maximal wait has failed. Kafka has `replica.socket.timeout.ms` for it, which is without effect here. */
+  /**
+   * A fetch fails if it has no response this long after its maximum wait. Kafka uses `replica.socket.timeout.ms`, which has no effect here.
+   */
   readonly requestTimeoutMs: Millis
 }
 
-export interface FetchLoopSurroundings {
+export interface FetchLoopDeps {
   readonly ports: Ports
   readonly hosted: HostedPartitions
-  /** This broker's epoch, which followers say with each fetch (KIP-903). */
+  /** This broker's epoch, which followers send with each fetch (KIP-903). */
   brokerEpoch(): number
-  /** Where the leader listens for brokers; undefined when metadata does not say. */
+  /** The leader's inter-broker endpoint; undefined if the metadata has none. */
   endpointOf(leader: NodeId): { readonly host: string; readonly port: number } | undefined
   readonly longAppends: LongAppendOptions
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
-/** While many partitions are opened, those of so long go to their leader in one request: one for each turn would cost as much as to open them. */
-const gatherMs: Millis = 40
+/**
+ * While many partitions are being opened, those of this interval join one fetch request. A request per time slice would cost as much as
+ * opening them.
+ */
+const batchWindowMs: Millis = 40
 
-/** Drives the `ReplicaFetcher` of one leader: sends its requests, carries out its actions on the logs. */
+/**
+ * Drives the `ReplicaFetcher` for one leader broker: sends its requests and applies its actions to the logs (Kafka's ReplicaFetcherThread).
+ */
 export class FetchLoop {
   private readonly leader: NodeId
-  private readonly around: FetchLoopSurroundings
+  private readonly deps: FetchLoopDeps
   private readonly options: FetchLoopOptions
-  private readonly long: LongAppendOptions
+  private readonly longAppends: LongAppendOptions
   private readonly queues: AppendQueues
   private readonly fetcher: ReplicaFetcher
   private readonly followed = new Set<HostedPartition>()
-  /** When all are looked through again. */
+  /** The time of the next `repeatOutOfSync` scan. */
   private repeatAt: Millis = -Infinity
-  /** All are in sync, and know all that they have to be committed. */
-  private areSettled = false
-  private readonly notes: FetchNotes
+  /** Every followed replica is in the ISR, and its high watermark has reached its log end offset. */
+  private isCaughtUp = false
+  private readonly logger: FetchLogger
   private peer: Peer | null = null
   private timer: Timer | null = null
-  private pumping = false
+  private isFetchScheduled = false
   private stopped = false
-  /** Answers to requests of an earlier connection are void. */
+  /** Counts the connections. Responses from an earlier connection are ignored. */
   private generation = 0
 
-  constructor(leader: NodeId, around: FetchLoopSurroundings, options: FetchLoopOptions, queues: AppendQueues) {
+  constructor(leader: NodeId, deps: FetchLoopDeps, options: FetchLoopOptions, queues: AppendQueues) {
     this.leader = leader
-    this.around = around
+    this.deps = deps
     this.options = options
-    this.long = around.longAppends
+    this.longAppends = deps.longAppends
     this.queues = queues
-    this.notes = new FetchNotes(around.ports)
+    this.logger = new FetchLogger(deps.ports)
     this.fetcher = new ReplicaFetcher(options)
   }
 
@@ -74,11 +81,11 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
-    const { hosted, ports } = this.around
-    const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / gatherMs) * gatherMs : undefined
+    const { hosted, ports } = this.deps
+    const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
     this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
-    if (!partition.isSettled) this.positioned(partition, epoch)
-    this.pumpSoon()
+    if (!partition.isDurable) this.updatePosition(partition, epoch)
+    this.scheduleFetches()
   }
 
   unfollow(partition: HostedPartition): void {
@@ -87,10 +94,10 @@ export class FetchLoop {
   }
 
   onEndpointChanged(): void {
-    const endpoint = this.around.endpointOf(this.leader)
+    const endpoint = this.deps.endpointOf(this.leader)
     if (this.peer === null || (endpoint?.host === this.peer.host && endpoint.port === this.peer.port)) return
     this.dropConnection()
-    this.pumpSoon()
+    this.scheduleFetches()
   }
 
   stop(): void {
@@ -103,42 +110,45 @@ export class FetchLoop {
     this.generation += 1
     this.peer?.close()
     this.peer = null
-    this.fetcher.onFailure(this.around.ports.clock.mono())
+    this.fetcher.onFailure(this.deps.ports.clock.mono())
   }
 
-  /** All that one turn of metadata brings goes into one request. */
-  private pumpSoon(): void {
-    if (this.pumping || this.stopped) return
-    this.pumping = true
-    this.around.ports.clock.endOfIteration(() => {
-      this.pumping = false
-      this.pump()
+  /** Fetches at the end of the event-loop iteration, so that all partitions of one metadata batch share a request. */
+  private scheduleFetches(): void {
+    if (this.isFetchScheduled || this.stopped) return
+    this.isFetchScheduled = true
+    this.deps.ports.clock.endOfIteration(() => {
+      this.isFetchScheduled = false
+      this.sendFetches()
     })
   }
 
-  private pump(): void {
+  private sendFetches(): void {
     if (this.stopped) return
-    const now = this.around.ports.clock.mono()
+    const now = this.deps.ports.clock.mono()
     this.repeatOutOfSync(now)
-    const next = (): FetchRequestDraft | null => this.fetcher.nextRequest(now, this.around.brokerEpoch(), this.areSettled)
+    const next = (): FetchRequestDraft | null => this.fetcher.nextRequest(now, this.deps.brokerEpoch(), this.isCaughtUp)
     for (let request = next(); request !== null; request = next()) void this.exchange(request)
     this.arm(now)
   }
 
   /**
-   * A leader forgets where a replica stands that has left the in-sync set. It may hear of that late, when the replica has come back and said all that it has to
-   * say, and then nothing would ever bring an idle partition's replica back. Where something is not committed yet, this replica asks as often as ever: it should know
-   * soon when it is, for it may lead next.
+   * Sends the fetch positions of replicas outside the ISR again. A leader forgets the position of a replica that leaves the ISR, and it may
+   * learn of that change after the replica's last position update. Without the repetition, the replica of an idle partition would never
+   * rejoin.
+   *
+   * The scan also keeps the normal fetch wait while any record is uncommitted: this replica may be the next leader, so it should learn the
+   * high watermark promptly.
    */
   private repeatOutOfSync(now: Millis): void {
     if (now < this.repeatAt) return
     const { maxWaitMs, replicaId } = this.options
     this.repeatAt = now + maxWaitMs
-    this.areSettled = true
+    this.isCaughtUp = true
     for (const { topicId, partition, replica, log } of this.followed) {
-      if (replica.highWatermark < log.logEndOffset) this.areSettled = false
+      if (replica.highWatermark < log.logEndOffset) this.isCaughtUp = false
       if (replica.isr.includes(replicaId)) continue
-      this.areSettled = false
+      this.isCaughtUp = false
       this.fetcher.repeat(now, topicId, partition)
     }
   }
@@ -148,173 +158,178 @@ export class FetchLoop {
     this.timer = null
     const at = this.fetcher.wakeAt()
     if (at === NEVER) return
-    this.timer = this.around.ports.clock.after(Math.max(0, at - now), () => this.pump())
+    this.timer = this.deps.ports.clock.after(Math.max(0, at - now), () => this.sendFetches())
   }
 
   private async exchange(request: FetchRequestDraft): Promise<void> {
     const { generation } = this
-    const isVoid = (): boolean => generation !== this.generation || this.stopped
+    const isStale = (): boolean => generation !== this.generation || this.stopped
     const options = { timeoutMs: (request.maxWaitMs ?? 0) + this.options.requestTimeoutMs }
     try {
       await this.connected().requestInTurn(apis.fetch, apis.fetch.versionMax, request, options, (response) => {
-        if (isVoid()) return undefined
-        const actions = this.fetcher.onResponse(this.around.ports.clock.mono(), response)
-        if (recordBytesOf(actions) >= this.long.fromBytes) return this.carryOutInTurns(actions.map(withOwnRecords))
-        for (const action of actions) this.carryOut(action)
+        if (isStale()) return undefined
+        const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
+        if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
+        for (const action of actions) this.apply(action)
         return undefined
       })
-      if (isVoid()) return
-      this.pump()
+      if (isStale()) return
+      this.sendFetches()
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
-      if (isVoid()) return
+      if (isStale()) return
       this.dropConnection()
-      this.pump()
+      this.sendFetches()
     }
   }
 
   private connected(): Peer {
     if (this.peer !== null) return this.peer
-    const endpoint = this.around.endpointOf(this.leader)
-    if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no address`)
-    this.peer = new Peer(this.around.ports, { ...endpoint, clientId: `broker-${this.options.replicaId}-fetcher` })
+    const endpoint = this.deps.endpointOf(this.leader)
+    if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no inter-broker endpoint`)
+    this.peer = new Peer(this.deps.ports, { ...endpoint, clientId: `broker-${this.options.replicaId}-fetcher` })
     return this.peer
   }
 
-  /** Goes on to the end also when the connection is lost meanwhile: the fetcher waits for what becomes of each action. */
-  private async carryOutInTurns(actions: readonly FetchAction<Buffer>[]): Promise<void> {
+  /**
+   * Applies the actions over several time slices. It finishes even if the connection is lost, because the fetcher expects the result of
+   * each.
+   */
+  private async applyInSlices(actions: readonly FetchAction<Buffer>[]): Promise<void> {
     for (const action of actions) {
-      const partition = this.around.hosted.get(action.topicId, action.partition)
-      if (partition !== undefined) await this.queues.inTurn(partition, () => this.carryOutLong(partition, action))
+      const partition = this.deps.hosted.get(action.topicId, action.partition)
+      if (partition !== undefined) await this.queues.inTurn(partition, () => this.applyLargeAction(partition, action))
       if (action.type === 'append') largeFrames.release(action.records)
-      await yieldToEventLoop(this.around.ports.clock)
+      await yieldToEventLoop(this.deps.ports.clock)
     }
-    this.pumpSoon()
+    this.scheduleFetches()
   }
 
-  private async carryOutLong(partition: HostedPartition, action: FetchAction<Buffer>): Promise<void> {
+  private async applyLargeAction(partition: HostedPartition, action: FetchAction<Buffer>): Promise<void> {
     const { leaderEpoch } = action
-    // Followed in another epoch by now, perhaps from the same leader, it is the business of another answer
-    const isVoid = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
+    // The action is stale once the leader epoch has changed, even if the leader is the same.
+    const isStale = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
     if (action.type === 'append') {
       const { records } = action
-      const write = (bytes: number): boolean => isVoid() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
-      await writeAhead(this.around.ports.clock, records.length, this.long.pieceBytes, write)
+      const write = (bytes: number): boolean => isStale() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
+      await writeAhead(this.deps.ports.clock, records.length, this.longAppends.pieceBytes, write)
     }
-    if (!isVoid()) this.carryOut(action)
-    endAhead(partition, this.around.onDiskError)
+    if (!isStale()) this.apply(action)
+    endAhead(partition, this.deps.onDiskError)
   }
 
-  private carryOut(action: FetchAction): void {
-    const partition = this.around.hosted.get(action.topicId, action.partition)
+  private apply(action: FetchAction): void {
+    const partition = this.deps.hosted.get(action.topicId, action.partition)
     if (partition === undefined || partition.replica.leaderEpoch !== action.leaderEpoch || partition.isLeader) {
       this.fetcher.unfollow(action.topicId, action.partition)
       return
     }
     try {
-      this.carryOutOn(partition, action)
+      this.applyTo(partition, action)
     } catch (error) {
       this.onActionFailed(partition, action, error)
     }
   }
 
-  private carryOutOn(partition: HostedPartition, action: FetchAction): void {
+  private applyTo(partition: HostedPartition, action: FetchAction): void {
     switch (action.type) {
       case 'append':
         this.append(partition, action)
         return
       case 'advance':
-        this.leaderSaid(partition, action)
+        this.onLeaderOffsets(partition, action)
         return
       case 'truncate': {
-        const cut = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
-        this.truncate(partition, action, cut)
+        const offset = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
+        this.truncate(partition, action, offset)
         return
       }
       case 'truncateTo':
         this.truncate(partition, action, action.offset)
         return
       case 'startAt':
-        this.notes.tell(
+        this.logger.log(
           partition,
-          `the leader's log starts at ${action.offset}, ours ends at ${partition.log.logEndOffset}: begun anew there`,
+          `Truncating fully and starting at the leader's log start offset ${action.offset}, which is beyond the local log end offset ${partition.log.logEndOffset}`,
         )
         partition.truncateFullyAndStartAt(action.offset)
-        this.positioned(partition, action.leaderEpoch)
+        this.updatePosition(partition, action.leaderEpoch)
         return
       case 'askLeaderOffsets':
-        void this.askLeaderOffsets(partition, action.leaderEpoch)
+        void this.fetchLeaderOffsets(partition, action.leaderEpoch)
         return
       case 'refused':
         if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
-          this.notes.tellIfItLasts(partition, `broker ${this.leader} refuses a fetch: ${errorName(action.error)}`)
+          this.logger.logIfPersistent(partition, `Leader ${this.leader} rejected a fetch with ${errorName(action.error)}`)
     }
   }
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
     const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch)
     if (outcome.kind === 'refused') {
-      this.notes.tell(partition, `records of broker ${this.leader} are not appended: ${outcome.message}`)
-      this.fetcher.failed(this.around.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
+      this.logger.log(partition, `Failed to append records from leader ${this.leader}: ${outcome.message}`)
+      this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
       return
     }
-    this.leaderSaid(partition, action)
-    this.positioned(partition, action.leaderEpoch)
+    this.onLeaderOffsets(partition, action)
+    this.updatePosition(partition, action.leaderEpoch)
   }
 
-  private leaderSaid(
+  private onLeaderOffsets(
     partition: HostedPartition,
-    said: { readonly leaderEpoch: Epoch; readonly highWatermark: Offset; readonly logStartOffset: Offset },
+    offsets: { readonly leaderEpoch: Epoch; readonly highWatermark: Offset; readonly logStartOffset: Offset },
   ): void {
-    partition.tell({ type: 'leaderSaid', leaderEpoch: said.leaderEpoch, highWatermark: said.highWatermark })
-    // What the leader has deleted goes here too, as far as it is here; the next fetch says so, for the leader's low watermark.
-    if (said.logStartOffset <= partition.log.logStartOffset) return
-    partition.moveLogStart(Math.min(said.logStartOffset, partition.log.logEndOffset))
-    this.positioned(partition, said.leaderEpoch)
+    partition.tell({ type: 'leaderSaid', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
+    // Follow the leader's log start offset, up to the local log end. The next fetch reports it, which advances the leader's low watermark.
+    if (offsets.logStartOffset <= partition.log.logStartOffset) return
+    partition.moveLogStart(Math.min(offsets.logStartOffset, partition.log.logEndOffset))
+    this.updatePosition(partition, offsets.leaderEpoch)
   }
 
-  private truncate(partition: HostedPartition, action: FetchAction, cut: Offset): void {
+  private truncate(partition: HostedPartition, action: FetchAction, offset: Offset): void {
     const { log, replica } = partition
-    if (cut < log.logEndOffset) {
-      const below = cut < replica.highWatermark ? `, below its high watermark ${replica.highWatermark}` : ''
-      this.notes.tell(
+    if (offset < log.logEndOffset) {
+      const below = offset < replica.highWatermark ? `, below the high watermark ${replica.highWatermark}` : ''
+      this.logger.log(
         partition,
-        `cut from ${log.logEndOffset} to ${cut} to agree with broker ${this.leader} in epoch ${action.leaderEpoch}${below}`,
+        `Truncating from offset ${log.logEndOffset} to ${offset} to match leader ${this.leader} in epoch ${action.leaderEpoch}${below}`,
       )
     }
-    // also where there is nothing to cut: an epoch led here that wrote nothing has to leave the log's history, or the logs diverge for ever
-    partition.truncateTo(cut)
-    this.positioned(partition, action.leaderEpoch)
+    // Truncate even if no record is removed. An epoch in which this broker led but wrote nothing must leave the epoch cache, or the logs
+    // would diverge forever.
+    partition.truncateTo(offset)
+    this.updatePosition(partition, action.leaderEpoch)
   }
 
-  /** What the next fetch names as its offset it claims to hold: it has to wait until all of the log counts. */
-  private positioned(partition: HostedPartition, leaderEpoch: Epoch): void {
+  /** Gives the fetcher the next fetch offset. That offset acknowledges all records below it, so it waits until the whole log is durable. */
+  private updatePosition(partition: HostedPartition, leaderEpoch: Epoch): void {
     const { topicId, partition: index, log } = partition
-    if (partition.isSettled) return this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))
-    if (!this.fetcher.settling(this.around.ports.clock.mono(), topicId, index, leaderEpoch)) return
-    partition.awaitSettled(log.logEndOffset, (counts) => {
-      // By then it may be followed in another epoch, led here, or gone: the fetcher knows it by its epoch
-      if (!counts || this.stopped || partition.replica.leaderEpoch !== leaderEpoch) return
-      this.positioned(partition, leaderEpoch)
-      this.pumpSoon()
+    if (partition.isDurable) return this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))
+    if (!this.fetcher.settling(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return
+    partition.awaitSettled(log.logEndOffset, (isDurable) => {
+      // Meanwhile the replica may have changed epoch, become leader or been removed. The epoch identifies it to the fetcher.
+      if (!isDurable || this.stopped || partition.replica.leaderEpoch !== leaderEpoch) return
+      this.updatePosition(partition, leaderEpoch)
+      this.scheduleFetches()
     })
   }
 
-  /** The world failed, or the bytes were not what they claimed: the same is fetched again later. Anything else is a bug. */
+  /** Disk errors and bad data make the fetcher retry later. Any other error is a bug. */
   private onActionFailed(partition: HostedPartition, action: FetchAction, error: unknown): void {
-    if (error instanceof DiskError) this.around.onDiskError(partition, error)
-    else if (error instanceof CorruptLogError) this.notes.tell(partition, `its own log does not check: ${error.message}`)
-    else if (error instanceof MalformedError) this.notes.tell(partition, `bytes from broker ${this.leader} are malformed: ${error.message}`)
+    if (error instanceof DiskError) this.deps.onDiskError(partition, error)
+    else if (error instanceof CorruptLogError) this.logger.log(partition, `The local log is corrupt: ${error.message}`)
+    else if (error instanceof MalformedError)
+      this.logger.log(partition, `Received malformed records from leader ${this.leader}: ${error.message}`)
     else throw error
-    this.fetcher.failed(this.around.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
+    this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
   }
 
-  private async askLeaderOffsets(partition: HostedPartition, leaderEpoch: Epoch): Promise<void> {
-    const asking = { replicaId: this.options.replicaId, timeoutMs: this.options.requestTimeoutMs }
-    const known = await leaderOffsets(() => this.connected(), partition, leaderEpoch, asking)
-    const action = this.fetcher.leaderOffsets(this.around.ports.clock.mono(), partition.topicId, partition.partition, leaderEpoch, known)
-    if (action !== null) this.carryOut(action)
-    this.pump()
+  private async fetchLeaderOffsets(partition: HostedPartition, leaderEpoch: Epoch): Promise<void> {
+    const options = { replicaId: this.options.replicaId, timeoutMs: this.options.requestTimeoutMs }
+    const known = await leaderOffsets(() => this.connected(), partition, leaderEpoch, options)
+    const action = this.fetcher.leaderOffsets(this.deps.ports.clock.mono(), partition.topicId, partition.partition, leaderEpoch, known)
+    if (action !== null) this.apply(action)
+    this.sendFetches()
   }
 }
 
@@ -322,8 +337,8 @@ function recordBytesOf(actions: readonly FetchAction[]): number {
   return actions.reduce((bytes, action) => bytes + (action.type === 'append' ? action.records.length : 0), 0)
 }
 
-/** The answer's memory is somebody else's after this turn. */
-function withOwnRecords(action: FetchAction): FetchAction<Buffer> {
+/** Copies the records, because the response buffer is reused after the callback returns. */
+function retainRecords(action: FetchAction): FetchAction<Buffer> {
   return action.type === 'append' ? { ...action, records: retainBytes(action.records) } : action
 }
 

@@ -16,31 +16,34 @@ import {
   PartitionReplica,
   type PartitionReplicaOptions,
 } from '../../replication/partition-replica.ts'
-import { type Settled, Settling } from './settling.ts'
+import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import type { Sleeper, WakeQueue } from './wake-queue.ts'
 
-/** Where effects go that concern more than the partition itself. */
-export interface PartitionSurroundings {
+/** Handles the effects that reach beyond one partition. */
+export interface PartitionDeps {
   readonly clock: Clock
   readonly wakeQueue: WakeQueue
   proposeIsr(partition: HostedPartition, effect: Extract<PartitionEffect, { type: 'proposeIsr' }>): void
   follow(partition: HostedPartition, leader: NodeId, epoch: Epoch): void
-  /** The partition is led here now, or by nobody: fetch it from no one. */
+  /** Stops fetching the partition, for example because this broker leads it or it has no leader. */
   unfollow(partition: HostedPartition): void
   isrChanged(partition: HostedPartition, isr: readonly NodeId[]): void
   becameLeader(partition: HostedPartition): void
-  /** Something of the partition that a fetch may show has changed. */
+  /** State that a fetch response may include has changed. */
   touched(partition: HostedPartition, kind: TouchKind): void
 }
 
-/** What a truncation writes (checkpoints, indexes, a snapshot) is less: failing half-way would cost the directory. */
+/**
+ * Free space required before a truncation. It covers the checkpoints, indexes and snapshot; failing halfway would take the directory
+ * offline.
+ */
 const truncationBytes = 64 * 1024
 
 export type ProduceDone = (error: ErrorCode) => void
 
 /**
- * One replica on this broker: its log and its machine. Drives the machine: every input goes through `tell`, and its effects are carried out
- * before `tell` returns. Records pass from the network to the log and back here; the machine learns offsets only.
+ * One replica on this broker (Kafka's Partition): its log and its `PartitionReplica` state machine. Every input goes through `step`, which
+ * applies the effects before it returns. This class moves the record bytes; the state machine sees only offsets.
  */
 export class HostedPartition implements Sleeper {
   readonly topic: string
@@ -48,24 +51,24 @@ export class HostedPartition implements Sleeper {
   readonly topicId: Uuid
   readonly name: string
   readonly replica: PartitionReplica
-  /** On its way to another log directory. */
+  /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   private currentLog: PartitionLog
   private currentDirectory: LogDirectory
-  private readonly settling: Settling
-  private readonly around: PartitionSurroundings
+  private readonly groupCommit: GroupCommit
+  private readonly deps: PartitionDeps
   private readonly produces = new TurnoverMap<number, ProduceDone>()
   private readonly lowWatermarkWaiters = new Set<() => void>()
   private nextTicket = 1
-  /** Whom this replica is to fetch from, also while it does not for want of room. */
+  /** The leader to fetch from. It stays set while fetching is paused. */
   private following: { readonly leader: NodeId; readonly epoch: Epoch } | null = null
-  private hasNoRoom = false
-  /** The in-sync set is better off without it: its disk is slow. */
-  private isSpared = false
-  /** Rot was found in its log: it is not to be fetched on. */
-  private isDistrusted = false
+  private isDiskFull = false
+  /** The replica stays out of the ISR because its disk is slow. */
+  private isDiskSlow = false
+  /** The log is corrupt, so the replica must not fetch with it. */
+  private isCorrupt = false
 
-  constructor(topicId: Uuid, log: PartitionLog, directory: LogDirectory, options: PartitionReplicaOptions, around: PartitionSurroundings) {
+  constructor(topicId: Uuid, log: PartitionLog, directory: LogDirectory, options: PartitionReplicaOptions, deps: PartitionDeps) {
     this.topic = log.topic
     this.partition = log.partition
     this.topicId = topicId
@@ -73,9 +76,9 @@ export class HostedPartition implements Sleeper {
     this.currentLog = log
     this.currentDirectory = directory
     this.replica = new PartitionReplica(options)
-    this.around = around
-    this.settling = new Settling(log, around.clock, () => this.onSettled())
-    this.hasNoRoom = directory.isFull
+    this.deps = deps
+    this.groupCommit = new GroupCommit(log, deps.clock, () => this.onDurableOffsetChanged())
+    this.isDiskFull = directory.isFull
   }
 
   get log(): PartitionLog {
@@ -90,65 +93,68 @@ export class HostedPartition implements Sleeper {
     return this.replica.role === 'leader'
   }
 
-  /** The log counts up to here: see `Settling`. */
-  get settledOffset(): Offset {
-    return this.settling.offset
+  /** The offset up to which the log satisfies `flush.messages`; see `GroupCommit`. */
+  get durableOffset(): Offset {
+    return this.groupCommit.offset
   }
 
-  /** All of the log counts: a fetch from its end claims nothing that a loss of power may take against the topic's `flush.messages`. */
-  get isSettled(): boolean {
-    return this.settling.isSettled
+  /** The whole log satisfies `flush.messages`, so a fetch from the log end offset may acknowledge it. */
+  get isDurable(): boolean {
+    return this.groupCommit.isDurable
   }
 
-  /** Calls `done` when the log counts up to `offset`, with false if it will not here. */
-  awaitSettled(offset: Offset, done: Settled): void {
-    this.settling.await(offset, done)
+  /** Calls `done(true)` when the durable offset reaches `offset`, or `done(false)` if the wait is aborted. */
+  awaitSettled(offset: Offset, done: DurableCallback): void {
+    this.groupCommit.await(offset, done)
   }
 
-  /** Rejects with DiskError; the directory has failed then. */
+  /** Rejects with DiskError, after which the directory has failed. */
   flush(): Promise<void> {
-    return this.settling.flushNow()
+    return this.groupCommit.flushNow()
   }
 
-  /** The topic's configuration changed. What `flush.messages` asks for holds for all that is there already. */
+  /** Applies a changed topic configuration. A new `flush.messages` also covers existing records. */
   configure(config: LogConfig, minInsyncReplicas: number): void {
     this.log.config = config
-    this.settling.lookAnew()
+    this.groupCommit.refresh()
     this.tell({ type: 'configured', minInsyncReplicas })
-    this.onSettled()
+    this.onDurableOffsetChanged()
   }
 
-  private onSettled(): void {
-    this.tell({ type: 'settled', settledOffset: this.settling.offset })
+  private onDurableOffsetChanged(): void {
+    this.tell({ type: 'settled', settledOffset: this.groupCommit.offset })
   }
 
-  /** No flush begins that `flush.messages` asks for; whoever waits for one waits a little longer. */
+  /** While held, `flush.messages` starts no flush, and requests that need one keep waiting. */
   holdFlushes(isHeld: boolean): void {
-    this.settling.hold(isHeld)
+    this.groupCommit.hold(isHeld)
   }
 
-  /** A copy of the log in another directory has taken its place (`PartitionLog.succeed`). */
+  /** Switches to the future log that has replaced the current log. */
   moveTo(log: PartitionLog, directory: LogDirectory): void {
-    assert(log.logEndOffset === this.log.logEndOffset && log.logStartOffset === this.log.logStartOffset, `${this.name}: moved as it is`)
+    assert(
+      log.logEndOffset === this.log.logEndOffset && log.logStartOffset === this.log.logStartOffset,
+      `${this.name}: the future log has the offsets of the log it replaces`,
+    )
     this.currentLog = log
     this.currentDirectory = directory
-    this.settling.goOnIn(log)
-    this.pause(directory.isFull)
+    this.groupCommit.switchLog(log)
+    this.setDiskFull(directory.isFull)
   }
 
-  distrust(): void {
-    this.isDistrusted = true
-    this.around.unfollow(this)
+  markCorrupt(): void {
+    this.isCorrupt = true
+    this.deps.unfollow(this)
   }
 
   tell(input: PartitionInput): void {
     try {
-      const effects = this.replica.step(this.around.clock.mono(), input)
-      if (effects.length > 0) this.carryOut(effects)
+      const effects = this.replica.step(this.deps.clock.mono(), input)
+      if (effects.length > 0) this.applyEffects(effects)
     } catch (error) {
       throw asFatal(`replication of ${this.name}`, error)
     }
-    this.around.wakeQueue.look(this)
+    this.deps.wakeQueue.look(this)
   }
 
   wakeAt(): Millis {
@@ -156,20 +162,24 @@ export class HostedPartition implements Sleeper {
   }
 
   wake(now: Millis): void {
-    this.carryOut(this.replica.wake(now))
+    this.applyEffects(this.replica.wake(now))
   }
 
-  /** Batches that were checked by the caller, to a partition led here; `isLent` as in `PartitionLog.appendAsLeader`. @throws DiskError, with nothing changed */
+  /**
+   * Appends batches that the caller has validated. This broker must be the leader. For `isLent`, see `PartitionLog.appendAsLeader`.
+   * @throws DiskError, with nothing changed
+   */
   appendAsLeader(records: Buffer, now: Timestamp, isLent = false): AppendOutcome {
-    assert(this.isLeader, `${this.name} is not led here`)
-    this.demandRoom()
+    assert(this.isLeader, `this broker is not the leader of ${this.name}`)
+    this.requireFreeSpace()
     const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent)
     if (outcome.kind === 'appended') this.onAppended()
     return outcome
   }
 
   /**
-   * For appends that would keep the turn for too long (`PartitionLog.writeAheadAsLeader`); true where there is nothing to write ahead.
+   * Writes one piece of an append that is too large for one time slice (`PartitionLog.writeAheadAsLeader`). Returns true if nothing is left
+   * to write ahead.
    * @throws DiskError, with nothing changed
    */
   writeAheadAsLeader(records: Buffer, now: Timestamp, pieceBytes: number): boolean {
@@ -182,22 +192,23 @@ export class HostedPartition implements Sleeper {
     return this.log.writeAheadAsFollower(records, epoch, pieceBytes)
   }
 
-  /** What the leader answered to a fetch in `epoch`. @throws DiskError, with nothing changed */
+  /** Appends the records of a fetch response from leader epoch `epoch`. @throws DiskError, with nothing changed */
   appendAsFollower(records: Buffer, epoch: Epoch): FollowerOutcome {
-    this.demandRoom()
+    this.requireFreeSpace()
     const start = this.startInsideBatch(records)
     if (start !== null) this.directory.demandRoom(records.length + truncationBytes)
     if (start !== null) this.log.truncateFullyAndStartAt(baseOffsetAt(records, 0))
     if (start !== null) this.move?.truncated()
     const outcome = this.log.appendAsFollower(records, epoch)
     if (start !== null) this.log.advanceLogStartOffset(Math.min(start, this.log.logEndOffset))
-    if (outcome.kind === 'appended' && outcome.batches > 0) this.tellAppended()
+    if (outcome.kind === 'appended' && outcome.batches > 0) this.stepAppended()
     return outcome
   }
 
   /**
-   * The leader's log may start in the middle of a batch (DeleteRecords): a new replica, empty and starting there, is given that batch whole.
-   * It takes the batch from its beginning and then starts where it did (KAFKA-6361, Partition.appendRecordsToFollowerOrFutureReplica).
+   * After DeleteRecords, the leader's log start offset may be inside a batch. An empty replica that starts there receives the whole batch.
+   * It restarts its log at the batch's base offset, appends, and then restores its log start offset, which this method returns (KAFKA-6361,
+   * Partition.appendRecordsToFollowerOrFutureReplica).
    */
   private startInsideBatch(records: Buffer): Offset | null {
     const { logStartOffset, logEndOffset } = this.log
@@ -205,43 +216,43 @@ export class HostedPartition implements Sleeper {
     return baseOffsetAt(records, 0) < logEndOffset && lastOffsetAt(records, 0) >= logEndOffset ? logStartOffset : null
   }
 
-  private tellAppended(): void {
-    this.settling.look()
-    this.tell({ type: 'appended', logEndOffset: this.log.logEndOffset, settledOffset: this.settling.offset })
+  private stepAppended(): void {
+    this.groupCommit.update()
+    this.tell({ type: 'appended', logEndOffset: this.log.logEndOffset, settledOffset: this.groupCommit.offset })
   }
 
   private onAppended(): void {
-    this.tellAppended()
-    this.around.touched(this, 'appended')
+    this.stepAppended()
+    this.deps.touched(this, 'appended')
   }
 
-  /** Before any record is written: a directory that is known to be full is not tried. @throws DiskError ENOSPC */
-  private demandRoom(): void {
+  /** Fails an append to a full directory before anything is written. @throws DiskError ENOSPC */
+  private requireFreeSpace(): void {
     if (this.directory.isFull) throw new DiskError('ENOSPC', this.directory.path, `${this.name}: append in`)
   }
 
   private get isPaused(): boolean {
-    return this.hasNoRoom || this.isSpared
+    return this.isDiskFull || this.isDiskSlow
   }
 
-  /** While paused nothing is fetched, so that a replica without room does not claim to be in sync. */
-  pause(hasNoRoom: boolean): void {
+  /** A replica on a full disk does not fetch, so that its leader does not consider it in sync. */
+  setDiskFull(isDiskFull: boolean): void {
     const wasPaused = this.isPaused
-    this.hasNoRoom = hasNoRoom
-    this.pauseOrGoOn(wasPaused)
+    this.isDiskFull = isDiskFull
+    this.updateFetching(wasPaused)
   }
 
-  /** The same for a replica whose disk others would wait for. */
-  spare(isSpared: boolean): void {
+  /** A replica on a slow disk does not fetch either, so that acks=all does not wait for it. */
+  setDiskSlow(isDiskSlow: boolean): void {
     const wasPaused = this.isPaused
-    this.isSpared = isSpared
-    this.pauseOrGoOn(wasPaused)
+    this.isDiskSlow = isDiskSlow
+    this.updateFetching(wasPaused)
   }
 
-  private pauseOrGoOn(wasPaused: boolean): void {
-    if (this.isPaused === wasPaused || this.following === null || this.isDistrusted) return
-    if (this.isPaused) this.around.unfollow(this)
-    else this.around.follow(this, this.following.leader, this.following.epoch)
+  private updateFetching(wasPaused: boolean): void {
+    if (this.isPaused === wasPaused || this.following === null || this.isCorrupt) return
+    if (this.isPaused) this.deps.unfollow(this)
+    else this.deps.follow(this, this.following.leader, this.following.epoch)
   }
 
   /** @throws DiskError: ENOSPC with nothing changed */
@@ -249,7 +260,7 @@ export class HostedPartition implements Sleeper {
     this.directory.demandRoom(truncationBytes)
     this.log.truncateTo(offset)
     this.move?.truncated()
-    this.settling.look()
+    this.groupCommit.update()
     this.tell({ type: 'truncated', logEndOffset: this.log.logEndOffset })
   }
 
@@ -258,7 +269,7 @@ export class HostedPartition implements Sleeper {
     this.directory.demandRoom(truncationBytes)
     this.log.truncateFullyAndStartAt(offset)
     this.move?.truncated()
-    this.settling.look()
+    this.groupCommit.update()
     this.tell({ type: 'truncated', logEndOffset: this.log.logEndOffset })
     this.tell({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
   }
@@ -268,13 +279,13 @@ export class HostedPartition implements Sleeper {
     this.logStartMoved()
   }
 
-  /** Also after retention has deleted segments. */
+  /** Also called after retention has deleted segments. */
   logStartMoved(): void {
     this.tell({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
-    this.around.touched(this, 'state')
+    this.deps.touched(this, 'state')
   }
 
-  /** Calls `done` when all in-sync replicas have what ends at `lastOffset`, or why they have not by `deadline`. */
+  /** Calls `done` when the whole ISR has replicated `lastOffset`, or with an error by `deadline`. */
   awaitCommit(lastOffset: Offset, deadline: Millis, done: ProduceDone): void {
     const ticket = this.nextTicket
     this.nextTicket += 1
@@ -282,58 +293,58 @@ export class HostedPartition implements Sleeper {
     this.tell({ type: 'produce', ticket, lastOffset, deadline })
   }
 
-  /** Calls `look` at each rise of the low watermark, and when leadership is lost, until the returned function is called. */
-  watchLowWatermark(look: () => void): () => void {
-    this.lowWatermarkWaiters.add(look)
-    return () => this.lowWatermarkWaiters.delete(look)
+  /** Calls `listener` whenever the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
+  watchLowWatermark(listener: () => void): () => void {
+    this.lowWatermarkWaiters.add(listener)
+    return () => this.lowWatermarkWaiters.delete(listener)
   }
 
-  private carryOut(effects: readonly PartitionEffect[]): void {
-    for (const effect of effects) this.carryOutOne(effect)
+  private applyEffects(effects: readonly PartitionEffect[]): void {
+    for (const effect of effects) this.applyEffect(effect)
   }
 
-  private carryOutOne(effect: PartitionEffect): void {
+  private applyEffect(effect: PartitionEffect): void {
     switch (effect.type) {
       case 'highWatermark':
-        return this.around.touched(this, 'highWatermark')
+        return this.deps.touched(this, 'highWatermark')
       case 'lowWatermark':
-        for (const look of this.lowWatermarkWaiters) look()
+        for (const listener of this.lowWatermarkWaiters) listener()
         return
       case 'produceDone': {
         const done = this.produces.get(effect.ticket)
-        assert(done !== undefined, `${this.name}: produce ${effect.ticket} is answered twice`)
+        assert(done !== undefined, `${this.name}: produce ${effect.ticket} completed twice`)
         this.produces.delete(effect.ticket)
-        // Of a directory that has failed nothing is acknowledged, until the process has started anew and looked at what is there (S-6)
+        // A failed directory acknowledges nothing until a restart has recovered its logs (S-6).
         return done(this.log.failure === null ? effect.error : ErrorCode.KAFKA_STORAGE_ERROR)
       }
       case 'proposeIsr':
-        return this.around.proposeIsr(this, effect)
+        return this.deps.proposeIsr(this, effect)
       case 'isrChanged':
-        return this.around.isrChanged(this, effect.isr)
+        return this.deps.isrChanged(this, effect.isr)
       case 'becameLeader':
         this.following = null
         this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
-        this.around.unfollow(this)
-        this.around.touched(this, 'state')
-        return this.around.becameLeader(this)
+        this.deps.unfollow(this)
+        this.deps.touched(this, 'state')
+        return this.deps.becameLeader(this)
       case 'becameFollower':
         this.following = effect.leader < 0 ? null : { leader: effect.leader, epoch: effect.epoch }
-        if (effect.leader < 0 || this.isPaused || this.isDistrusted) return this.around.unfollow(this)
-        return this.around.follow(this, effect.leader, effect.epoch)
+        if (effect.leader < 0 || this.isPaused || this.isCorrupt) return this.deps.unfollow(this)
+        return this.deps.follow(this, effect.leader, effect.epoch)
       case 'lostLeadership':
-        this.settling.giveUp()
-        for (const look of this.lowWatermarkWaiters) look()
-        return this.around.touched(this, 'state')
+        this.groupCommit.failWaiters()
+        for (const listener of this.lowWatermarkWaiters) listener()
+        return this.deps.touched(this, 'state')
     }
   }
 
-  /** Not hosted any more: all who wait are answered, nothing is fetched. The log is the caller's to remove or abandon. */
-  unhost(): void {
-    this.settling.stop()
+  /** Takes the replica offline: completes all waiting requests and stops fetching. The caller deletes or abandons the log. */
+  close(): void {
+    this.groupCommit.stop()
     this.tell({ type: 'unassigned' })
     this.following = null
-    this.around.unfollow(this)
-    this.around.wakeQueue.forget(this)
-    assert(this.produces.size === 0, `${this.name} left ${this.produces.size} produces unanswered`)
+    this.deps.unfollow(this)
+    this.deps.wakeQueue.forget(this)
+    assert(this.produces.size === 0, `${this.name} still has ${this.produces.size} pending produces`)
   }
 }

@@ -11,54 +11,54 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import { isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../../replication/partition-replica.ts'
-import { HostedPartition, type PartitionSurroundings } from './hosted-partition.ts'
-import { tellNotOpened } from '../log-dirs/log-loading.ts'
+import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
+import { logOpenFailure } from '../log-dirs/log-loading.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { Openings } from './openings.ts'
-import { Removals } from './removals.ts'
-import { removeUnhosted, removeWhatIsGone, settleCorrupt, settleFutures } from './leftover-logs.ts'
+import { OpenQueue } from './openings.ts'
+import { RemovalQueue } from './removal-queue.ts'
+import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
 import type { Quarantine } from './quarantine.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
-import { choosePlace, placeToTell } from '../log-dirs/replica-places.ts'
+import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
 import type { SettingsOfTopics } from './topic-settings.ts'
 
-export interface HostingOptions {
+export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
   readonly replica: PartitionReplicaOptions
-  /** The image as it is now: a snapshot may replace it. */
+  /** A getter for the current image, which a snapshot may replace. */
   readonly image: ClusterImage
   readonly settings: SettingsOfTopics
   readonly directories: readonly LogDirectory[]
-  /** Entries of `log.dirs` did not open, and nobody knows their ids. */
-  readonly someUnknown: boolean
-  readonly around: PartitionSurroundings
-  readonly assignments: Pick<DirectoryAssignments, 'tell' | 'forget'>
+  /** Some entries of `log.dirs` failed to open, so their directory ids are unknown. */
+  readonly hasUnknownDirectories: boolean
+  readonly deps: PartitionDeps
+  readonly assignments: Pick<DirectoryAssignments, 'report' | 'forget'>
   readonly quarantine: Quarantine
   readonly moves: ReplicaMoves
   readonly log: Log
-  /** A partition could not be opened or made in the directory, for want of room: `openMissing` is to be called when there is some. */
-  readonly onNoRoom: (directory: LogDirectory) => void
+  /** A log could not be opened or created because the directory is full. The owner must call `openMissing` once there is free space. */
+  readonly onOutOfSpace: (directory: LogDirectory) => void
   readonly onBurst: OnBurst | undefined
 }
 
 /**
- * The partitions that have a replica on this broker. Follows the metadata: what is hosted already is told of changes in the turn in which they
- * are applied; what is new is opened one after the other, and takes up the state that metadata has by then.
+ * The partitions that have a replica on this broker, kept in line with the metadata. Open replicas see each change synchronously. New
+ * replicas are opened one at a time, and start from the metadata that is current when they are open.
  */
 export class HostedPartitions {
-  private readonly options: HostingOptions
+  private readonly options: HostedPartitionsOptions
   private readonly byTopic = new Map<Uuid, Map<number, HostedPartition>>()
   private resyncing = false
   private started = false
   private stopped = false
   private readonly failedDirectories = new Set<LogDirectory>()
-  private readonly openings: Openings
-  private readonly removals: Removals
+  private readonly openQueue: OpenQueue
+  private readonly removals: RemovalQueue
 
-  constructor(options: HostingOptions) {
+  constructor(options: HostedPartitionsOptions) {
     this.options = options
-    this.openings = new Openings(options.around.clock, options.onBurst)
-    this.removals = new Removals(options.around.clock)
+    this.openQueue = new OpenQueue(options.deps.clock, options.onBurst)
+    this.removals = new RemovalQueue(options.deps.clock)
   }
 
   get(topicId: Uuid, partition: number): HostedPartition | undefined {
@@ -80,20 +80,23 @@ export class HostedPartitions {
     return count
   }
 
-  /** Many more are about to be hosted, a few in each turn. */
+  /** Many more replicas are waiting to be opened. */
   get isOpening(): boolean {
-    return this.openings.hasBacklog
+    return this.openQueue.hasBacklog
   }
 
-  /** Takes up the whole image: to be called once, when the metadata has been caught up with. Resolves when all that is assigned is open. */
+  /**
+   * Opens every replica that the image assigns to this broker, and resolves when all are open. Called once, when the metadata has caught
+   * up.
+   */
   async start(): Promise<void> {
-    assert(!this.started, 'hosting starts once')
+    assert(!this.started, 'start is called once')
     this.started = true
-    // Logs were opened before this broker knew of any topic's configuration
-    this.options.settings.forgetAll()
-    removeWhatIsGone(this.options, (it) => this.isAssigned(it))
-    this.takeUpAll()
-    await this.openings.hurry()
+    // The logs were opened before the topic configurations were known.
+    this.options.settings.invalidateAll()
+    removeUnassignedLogs(this.options, (it) => this.isAssigned(it))
+    this.reconcileAll()
+    await this.openQueue.drain()
   }
 
   apply(changes: ClusterChanges): void {
@@ -104,35 +107,35 @@ export class HostedPartitions {
     if (changes.brokers.size > 0) this.onBrokersChanged()
   }
 
-  /** The image was replaced as a whole (a snapshot, after this broker had fallen far behind): everything is looked at anew. */
+  /** Reconciles all replicas with the image after a snapshot has replaced it, which happens when the broker has fallen far behind. */
   resync(): void {
     if (!this.started) return
-    this.options.settings.forgetAll()
+    this.options.settings.invalidateAll()
     for (const hosted of [...this.all()]) {
-      if (this.wanted(hosted.topicId, hosted.partition) === undefined) this.drop(hosted)
+      if (this.assignedState(hosted.topicId, hosted.partition) === undefined) this.drop(hosted)
       else this.configure(hosted)
     }
-    this.tryRemoving('what is not assigned to this broker', () => removeWhatIsGone(this.options, (it) => this.isAssigned(it)))
+    this.tryRemoving('logs that are not assigned to this broker', () => removeUnassignedLogs(this.options, (it) => this.isAssigned(it)))
     this.resyncing = true
-    this.takeUpAll()
+    this.reconcileAll()
     this.resyncing = false
     this.onBrokersChanged()
   }
 
-  private takeUpAll(): void {
+  private reconcileAll(): void {
     for (const { topic, state } of partitionsOf(this.options.image)) this.onPartition(topic, state)
   }
 
   private applyConfigs(changes: ClusterChanges): void {
     const { settings, image } = this.options
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) {
-      settings.forgetAll()
+      settings.invalidateAll()
       for (const partition of this.all()) this.configure(partition)
       return
     }
     for (const { type, name } of changes.configs) {
       if (type !== ResourceType.TOPIC) continue
-      settings.forget(name)
+      settings.invalidate(name)
       const topic = image.topics.byName(name)
       for (const partition of (topic === undefined ? undefined : this.byTopic.get(topic.id))?.values() ?? []) this.configure(partition)
     }
@@ -155,23 +158,23 @@ export class HostedPartitions {
     } else if (hosted !== undefined) {
       this.assign(hosted, state)
     } else {
-      this.openings.add(() => this.openOne(topic, state.partition))
+      this.openQueue.add(() => this.openOne(topic, state.partition))
     }
   }
 
-  /** Bytes of a log that is open here do not check. */
-  onRot(topic: string, partition: number, error: CorruptLogError): void {
+  /** Corruption was found in an open log. */
+  onCorruption(topic: string, partition: number, error: CorruptLogError): void {
     const hosted = this.byName(topic, partition)
     if (hosted === undefined) return
-    this.options.moves.onGone(hosted)
-    if (!this.options.quarantine.onRot(hosted, error)) return
-    const state = this.wanted(hosted.topicId, partition)
-    if (state !== undefined) this.options.quarantine.look(hosted, state)
+    this.options.moves.onRemoved(hosted)
+    if (!this.options.quarantine.onCorruption(hosted, error)) return
+    const state = this.assignedState(hosted.topicId, partition)
+    if (state !== undefined) this.options.quarantine.nextStep(hosted, state)
   }
 
   private assign(hosted: HostedPartition, state: PartitionImage): void {
-    if (this.options.quarantine.look(hosted, state) === 'set aside') return this.replaceLog(hosted, state)
-    this.tellPlace(hosted, state)
+    if (this.options.quarantine.nextStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
+    this.reportDirectory(hosted, state)
     hosted.tell({
       type: 'assigned',
       assignment: {
@@ -187,14 +190,14 @@ export class HostedPartitions {
         removingReplicas: state.removingReplicas,
         minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
         logEndOffset: hosted.log.logEndOffset,
-        settledOffset: hosted.settledOffset,
+        settledOffset: hosted.durableOffset,
         logStartOffset: hosted.log.logStartOffset,
         storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
       },
     })
   }
 
-  /** Takes up what could not be opened before, for want of room. */
+  /** Opens the replicas that could not be opened while a directory was full. */
   openMissing(): void {
     if (!this.started) return
     for (const { topic, state } of partitionsOf(this.options.image)) {
@@ -202,106 +205,106 @@ export class HostedPartitions {
     }
   }
 
-  /** Its files are set aside, and it begins anew with an empty log. */
+  /** Quarantines the replica's files and reopens it with an empty log. */
   private replaceLog(hosted: HostedPartition, state: PartitionImage): void {
     const topic = this.options.image.topics.byId(hosted.topicId)
-    this.options.moves.onGone(hosted)
-    hosted.unhost()
+    this.options.moves.onRemoved(hosted)
+    hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     try {
       hosted.directory.setAside(hosted.topic, hosted.partition)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.options.log.write('error', 'partition-not-set-aside', `${hosted.name}: ${error.message}`)
+      this.options.log.write('error', 'partition-not-set-aside', `Failed to quarantine the log of ${hosted.name}: ${error.message}`)
       return
     }
     this.options.log.write(
       'warn',
       'replica-set-aside',
-      `${hosted.name}: its files are kept as -stray; it is fetched again from broker ${state.leader}`,
+      `${hosted.name}: renamed the corrupt log to -stray; replicating it again from leader ${state.leader}`,
     )
     if (topic !== undefined) this.onPartition(topic, state)
   }
 
-  private tellPlace(hosted: HostedPartition, state: PartitionImage): void {
+  private reportDirectory(hosted: HostedPartition, state: PartitionImage): void {
     const { brokerId, directories, assignments, moves } = this.options
-    const actual = moves.placeOf(hosted).identity?.directoryId
-    const told = actual === undefined ? null : placeToTell(state, brokerId, actual, directories)
-    if (told !== null) assignments.tell({ topicId: hosted.topicId, partition: hosted.partition, directory: told })
+    const actual = moves.reportedDirectory(hosted).identity?.directoryId
+    const directory = actual === undefined ? null : directoryToReport(state, brokerId, actual, directories)
+    if (directory !== null) assignments.report({ topicId: hosted.topicId, partition: hosted.partition, directory: directory })
   }
 
-  /** Metadata may have moved on before and while the log opens: what counts is what it says afterwards. */
+  /** The metadata may change before and while the log opens, so it is read again afterwards. */
   private async openOne(topic: TopicImage, partition: number): Promise<void> {
-    const before = this.wanted(topic.id, partition)
+    const before = this.assignedState(topic.id, partition)
     if (this.stopped || before === undefined || this.get(topic.id, partition) !== undefined) return
     this.removals.finishOne(partitionName(topic.name, partition))
     let log: PartitionLog
     let directory: LogDirectory | undefined
     try {
-      if (!settleCorrupt(this.options, topic, before)) return
+      if (!quarantineUnopenedLog(this.options, topic, before)) return
       directory = this.directoryFor(topic.name, before)
-      if (directory === undefined || !settleFutures(this.options, topic, before)) return
+      if (directory === undefined || !discardOrphanedFutures(this.options, topic, before)) return
       log = await this.openLog(directory, topic, partition)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
-      tellNotOpened(this.options.log, partitionName(topic.name, partition), error)
-      if (isOutOfSpace(error) && directory !== undefined) this.options.onNoRoom(directory)
+      logOpenFailure(this.options.log, partitionName(topic.name, partition), error)
+      if (isOutOfSpace(error) && directory !== undefined) this.options.onOutOfSpace(directory)
       return
     }
     if (this.stopped) return
-    const state = this.wanted(topic.id, partition)
+    const state = this.assignedState(topic.id, partition)
     if (state === undefined) {
       directory.remove(topic.name, partition)
       return
     }
-    const hosted = new HostedPartition(topic.id, log, directory, this.options.replica, this.options.around)
+    const hosted = new HostedPartition(topic.id, log, directory, this.options.replica, this.options.deps)
     let ofTopic = this.byTopic.get(topic.id)
     if (ofTopic === undefined) this.byTopic.set(topic.id, (ofTopic = new Map()))
     ofTopic.set(partition, hosted)
     this.options.moves.onHosted(hosted)
     this.assign(hosted, state)
-    if (log.doubt !== null) this.onRot(topic.name, partition, log.doubt)
+    if (log.doubt !== null) this.onCorruption(topic.name, partition, log.doubt)
   }
 
-  /** A log of the same name but another topic id belongs to a topic that was deleted while this broker was away (REP-17). */
+  /** A log with the same name but another topic id belongs to a topic that was deleted while this broker was down (REP-17). */
   private async openLog(directory: LogDirectory, topic: TopicImage, partition: number): Promise<PartitionLog> {
-    const there = directory.logs.get(partitionName(topic.name, partition))
-    if (there !== undefined && there.topicId === topic.id) {
-      there.config = this.options.settings.of(topic.name).log
-      return there
+    const existing = directory.logs.get(partitionName(topic.name, partition))
+    if (existing !== undefined && existing.topicId === topic.id) {
+      existing.config = this.options.settings.of(topic.name).log
+      return existing
     }
-    const state = this.wanted(topic.id, partition)
-    const isCountedOn = state !== undefined && isTrusted(state, this.options.brokerId)
-    if (there?.topicId === null && isCountedOn) {
-      // partition.metadata is gone or cannot be read, and this broker is counted on: only with the right log has it come into the ISR
-      there.assignTopicId(topic.id)
-      there.config = this.options.settings.of(topic.name).log
-      return there
+    const state = this.assignedState(topic.id, partition)
+    const isInIsrOrElr = state !== undefined && isTrusted(state, this.options.brokerId)
+    if (existing?.topicId === null && isInIsrOrElr) {
+      // partition.metadata is missing or unreadable. The replica is in the ISR or ELR, which it can only have joined with the right log.
+      existing.assignTopicId(topic.id)
+      existing.config = this.options.settings.of(topic.name).log
+      return existing
     }
-    if (there !== undefined) directory.setAside(topic.name, partition)
+    if (existing !== undefined) directory.setAside(topic.name, partition)
     return await directory.create(topic.name, partition, topic.id, this.options.settings.of(topic.name).log)
   }
 
-  private wanted(topicId: Uuid, partition: number): PartitionImage | undefined {
+  private assignedState(topicId: Uuid, partition: number): PartitionImage | undefined {
     const state = this.options.image.partition(topicId, partition)
     return state?.replicas.includes(this.options.brokerId) === true ? state : undefined
   }
 
   private directoryFor(topic: string, state: PartitionImage): LogDirectory | undefined {
-    const { brokerId, directories, someUnknown, log } = this.options
+    const { brokerId, directories, hasUnknownDirectories, log } = this.options
     const name = partitionName(topic, state.partition)
     const healthy = directories.filter((it) => it.failure === null && !this.failedDirectories.has(it))
     const failed = directories.filter((it) => !healthy.includes(it))
     const preferred = this.options.moves.preferredFor(name)
     const isUsable = preferred !== undefined && healthy.includes(preferred)
-    const choice = choosePlace(state, brokerId, name, healthy, failed, someUnknown, isUsable ? preferred : undefined)
+    const choice = chooseDirectory(state, brokerId, name, healthy, failed, hasUnknownDirectories, isUsable ? preferred : undefined)
     if (choice === 'offline') return undefined
     if (choice === 'lost') {
       log.write(
         'error',
         'partition-lost',
-        `${name}: its log directory is not in log.dirs any more, and this broker is counted on for it: bring the directory back and start ` +
-          'again, or let another replica lead with an unclean election',
+        `${name}: this replica is in the ISR or ELR, but its log directory is missing from log.dirs. Restore the directory and restart ` +
+          'the broker, or elect another replica with an unclean leader election.',
       )
       return undefined
     }
@@ -314,21 +317,21 @@ export class HostedPartitions {
       if (state === undefined) continue
       const hosted = this.get(topic.id, state.partition)
       if (hosted === undefined) this.removeUnhosted({ topic: topic.name, partition: state.partition })
-      else this.removals.add(hosted.name, this.letGo(hosted))
+      else this.removals.add(hosted.name, this.release(hosted))
     }
-    this.removals.goOn()
+    this.removals.runSlice()
     this.byTopic.delete(topic.id)
-    this.options.settings.forget(topic.name)
+    this.options.settings.invalidate(topic.name)
   }
 
   private drop(hosted: HostedPartition): void {
-    this.letGo(hosted)()
+    this.release(hosted)()
   }
 
-  /** Nobody is served any more. Gives what removes its files. */
-  private letGo(hosted: HostedPartition): () => void {
-    this.options.moves.onGone(hosted)
-    hosted.unhost()
+  /** Takes the replica offline, and returns a function that deletes its files. */
+  private release(hosted: HostedPartition): () => void {
+    this.options.moves.onRemoved(hosted)
+    hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     this.options.assignments.forget(hosted.topicId, hosted.partition)
     return () => this.tryRemoving(hosted.name, () => hosted.directory.remove(hosted.topic, hosted.partition))
@@ -338,41 +341,41 @@ export class HostedPartitions {
     this.tryRemoving(partitionName(at.topic, at.partition), () => removeUnhosted(this.options, at))
   }
 
-  private tryRemoving(what: string, remove: () => void): void {
+  private tryRemoving(description: string, remove: () => void): void {
     try {
       remove()
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.options.log.write('error', 'partition-not-removed', `${what}: ${error.message}`)
+      this.options.log.write('error', 'partition-not-removed', `Failed to delete ${description}: ${error.message}`)
     }
   }
 
   private isAssigned({ topic, partition }: TopicPartition): boolean {
     const known = this.options.image.topics.byName(topic)
-    return known !== undefined && this.wanted(known.id, partition) !== undefined
+    return known !== undefined && this.assignedState(known.id, partition) !== undefined
   }
 
   /**
-   * Nothing in the directory may be trusted any more: its partitions are not served until it is back. The controller moves those away that it
-   * knows to be in it; of the others it has been told, or is being told.
+   * Takes the directory's replicas offline until a restart. The controller moves leadership away from the replicas that it knows to be in
+   * the directory; the assignments of the others have been reported or are pending.
    */
   onDirectoryFailed(directory: LogDirectory): void {
     this.failedDirectories.add(directory)
     this.options.moves.onDirectoryFailed(directory)
     for (const hosted of [...this.all()]) {
       if (hosted.directory !== directory) continue
-      hosted.unhost()
+      hosted.close()
       this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     }
   }
 
-  /** All who wait are answered; the logs are left to their directories. */
+  /** Completes all waiting requests. The log directories close the logs. */
   stop(): void {
-    // Metadata comes on for a while: a replica that was taken up again would write to a log that is being closed
+    // Metadata keeps arriving for a while, and a reopened replica would write to a log that is being closed.
     this.stopped = true
     this.options.moves.stop()
     this.removals.finish()
-    for (const hosted of [...this.all()]) hosted.unhost()
+    for (const hosted of [...this.all()]) hosted.close()
     this.byTopic.clear()
   }
 }

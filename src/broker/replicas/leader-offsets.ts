@@ -4,25 +4,25 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
-/** ListOffsets' special timestamps. */
+/** The ListOffsets timestamps that request the log end offset and the log start offset. */
 const latest = -1
 const earliest = -2
 
-interface Asking {
+interface RequestOptions {
   readonly replicaId: NodeId
   readonly timeoutMs: Millis
 }
 
-/** Where a partition's log starts and ends at its leader, as a replica asks for it; null where it does not say. @throws PeerError when `peer` does */
+/** Asks the leader for its log start offset and log end offset, as a replica. Returns null if either request fails. */
 export async function leaderOffsets(
   peer: () => Peer,
   partition: HostedPartition,
   leaderEpoch: Epoch,
-  asking: Asking,
+  options: RequestOptions,
 ): Promise<{ readonly logStartOffset: Offset; readonly logEndOffset: Offset } | null> {
   const [logStartOffset, logEndOffset] = await Promise.all([
-    leaderOffset(peer, partition, leaderEpoch, earliest, asking),
-    leaderOffset(peer, partition, leaderEpoch, latest, asking),
+    leaderOffset(peer, partition, leaderEpoch, earliest, options),
+    leaderOffset(peer, partition, leaderEpoch, latest, options),
   ])
   return logStartOffset === null || logEndOffset === null ? null : { logStartOffset, logEndOffset }
 }
@@ -32,7 +32,7 @@ async function leaderOffset(
   { topic: name, partition: partitionIndex }: HostedPartition,
   currentLeaderEpoch: Epoch,
   timestamp: number,
-  { replicaId, timeoutMs }: Asking,
+  { replicaId, timeoutMs }: RequestOptions,
 ): Promise<Offset | null> {
   const topics = [{ name, partitions: [{ partitionIndex, currentLeaderEpoch, timestamp }] }]
   try {
@@ -42,8 +42,8 @@ async function leaderOffset(
       { replicaId, isolationLevel: 0, topics },
       { timeoutMs },
     )
-    const answer = response.topics[0]?.partitions[0]
-    return answer?.errorCode === ErrorCode.NONE ? answer.offset : null
+    const result = response.topics[0]?.partitions[0]
+    return result?.errorCode === ErrorCode.NONE ? result.offset : null
   } catch (error) {
     if (error instanceof PeerError) return null
     throw error

@@ -5,82 +5,88 @@ import { OldFormatError } from '../../log/old-format.ts'
 import { DIRECTORY_LOST, directoryOf, isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { rotFields, stepForUnopened } from './quarantine.ts'
+import { corruptionFields, stepForUnopened } from './quarantine.ts'
 
-export interface LeftoverSurroundings {
+export interface LeftoverLogDeps {
   readonly brokerId: NodeId
   readonly directories: readonly LogDirectory[]
-  readonly assignments: Pick<DirectoryAssignments, 'tell'>
+  readonly assignments: Pick<DirectoryAssignments, 'report'>
   readonly log: Log
 }
 
 /**
- * Logs of topics that went, or of replicas that moved, while this broker was away. What did not open for its rot is set aside: nobody asks for it, and it
- * would be in the way if the partition came back. So are all logs when none of them is assigned: the metadata may be those of a cluster that began anew.
- * Throws DiskError.
+ * Deletes the logs of topics that were deleted, and of replicas that were reassigned, while this broker was down.
+ *
+ * Two kinds of logs are renamed to -stray instead. A log too corrupt to open is renamed because it would block the partition's return. If
+ * no log at all is assigned, all are renamed, because the metadata may belong to a re-created cluster. Throws DiskError.
  */
-export function removeWhatIsGone(
-  { directories, log }: Pick<LeftoverSurroundings, 'directories' | 'log'>,
+export function removeUnassignedLogs(
+  { directories, log }: Pick<LeftoverLogDeps, 'directories' | 'log'>,
   isAssigned: (at: TopicPartition) => boolean,
 ): void {
-  const isOfUse = directories.some((directory) => [...directory.logs.values()].some(isAssigned))
+  const isAnyAssigned = directories.some((directory) => [...directory.logs.values()].some(isAssigned))
   for (const directory of directories) {
     for (const it of [...directory.futures.values()]) if (!isAssigned(it)) directory.removeFuture(it.topic, it.partition)
     for (const it of [...directory.logs.values(), ...directory.closed.values()]) {
-      // One of another topic id is set aside when its successor is opened
+      // A log with an assigned name but another topic id is renamed when the new topic's replica opens.
       if (isAssigned(it)) continue
-      tellGone(log, it, isOfUse ? 'its log is removed' : 'as no other log here is assigned, it is kept as -stray for a while')
-      if (isOfUse) directory.remove(it.topic, it.partition)
+      logUnassigned(
+        log,
+        it,
+        isAnyAssigned ? 'deleting its log' : "keeping its log as -stray for a while, because none of this broker's logs is assigned",
+      )
+      if (isAnyAssigned) directory.remove(it.topic, it.partition)
       else directory.setAside(it.topic, it.partition)
     }
     for (const it of [...directory.corrupt.values()]) {
       if (isAssigned(it.at)) continue
-      tellGone(log, it.at, keptAsStray)
+      logUnassigned(log, it.at, keptAsStray)
       directory.setAside(it.at.topic, it.at.partition)
     }
   }
 }
 
 /**
- * The same for one partition that went while this broker runs, and that it does not host: its log did not open, or has not been taken up yet. Throws
- * DiskError.
+ * Does the same for one partition that was unassigned at run time and is not hosted, because its log failed to open or is still waiting to.
+ * Throws DiskError.
  */
-export function removeUnhosted({ directories, log }: Pick<LeftoverSurroundings, 'directories' | 'log'>, at: TopicPartition): void {
+export function removeUnhosted({ directories, log }: Pick<LeftoverLogDeps, 'directories' | 'log'>, at: TopicPartition): void {
   const name = partitionName(at.topic, at.partition)
   for (const directory of directories) {
     if (directory.failure !== null) continue
     if (directory.hasFuture(name)) directory.removeFuture(at.topic, at.partition)
     if (directory.logs.has(name) || directory.closed.has(name)) {
-      tellGone(log, at, 'its log is removed')
+      logUnassigned(log, at, 'deleting its log')
       directory.remove(at.topic, at.partition)
     }
     if (directory.corrupt.has(name)) {
-      tellGone(log, at, keptAsStray)
+      logUnassigned(log, at, keptAsStray)
       directory.setAside(at.topic, at.partition)
     }
   }
 }
 
-const keptAsStray = 'its log, which did not open, is kept as -stray for a while'
+const keptAsStray = 'keeping its log, which failed to open, as -stray for a while'
 
-function tellGone(log: Log, { topic, partition }: TopicPartition, what: string): void {
-  log.write('info', 'partition-gone', `${partitionName(topic, partition)} is no longer assigned to this broker: ${what}`)
+function logUnassigned(log: Log, { topic, partition }: TopicPartition, action: string): void {
+  log.write('info', 'partition-gone', `${partitionName(topic, partition)} is no longer assigned to this broker: ${action}`)
 }
 
 /**
- * A copy without the log that it is made of (its directory was exchanged) is not all that the replica had. Who is counted on is given up first, as for rot;
- * then it goes. False: it has to stay, and nothing is opened. Throws DiskError.
+ * Handles a future log whose source log is gone, for example after a disk replacement. The future log may be incomplete, so the replica is
+ * reported as LOST, as for corruption, and then the future log is deleted. Returns false if it must be kept; the replica then stays
+ * offline. Throws DiskError.
  */
-export function settleFutures(around: LeftoverSurroundings, topic: TopicImage, state: PartitionImage): boolean {
-  const { directories, log } = around
+export function discardOrphanedFutures(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
+  const { directories, log } = deps
   const name = partitionName(topic.name, state.partition)
   const holders = directories.filter((it) => it.failure === null && it.hasFuture(name))
   if (holders.length === 0 || directories.some((it) => it.holds(name))) return true
-  if (!mayGo(around, topic, state)) {
+  if (!reportLost(deps, topic, state)) {
     log.write(
       'error',
       'replica-irreplaceable',
-      `${name}: only a copy that was being made is left, in ${holders[0]?.path ?? ''}. ${whatToDoUnopened}`,
+      `${name}: only the incomplete future log in ${holders[0]?.path ?? ''} is left. ${unopenedRemedy}`,
     )
     return false
   }
@@ -88,34 +94,42 @@ export function settleFutures(around: LeftoverSurroundings, topic: TopicImage, s
   return true
 }
 
-/** What this broker has of a replica cannot be used: the controller is told, and when nobody counts on it any more it may go. */
-function mayGo(around: LeftoverSurroundings, topic: TopicImage, state: PartitionImage): boolean {
-  const { brokerId, assignments } = around
+/** Reports an unusable replica as LOST. Returns true once the cluster does not rely on it, so that its files can be discarded. */
+function reportLost(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
+  const { brokerId, assignments } = deps
   if (isTrusted(state, brokerId) && directoryOf(state, brokerId) !== DIRECTORY_LOST)
-    assignments.tell({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
+    assignments.report({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
   return !isTrusted(state, brokerId) || stepForUnopened(state, brokerId) !== 'wait'
 }
 
-/** A log that did not open for its rot makes room when others have what it had. False: it has to stay, and nothing is opened. Throws DiskError. */
-export function settleCorrupt(around: LeftoverSurroundings, topic: TopicImage, state: PartitionImage): boolean {
-  const { brokerId, assignments, directories, log } = around
+/**
+ * Quarantines a log that is too corrupt to open, if other replicas have its data. Returns false if it must be kept; the replica then stays
+ * offline. Throws DiskError.
+ */
+export function quarantineUnopenedLog(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
+  const { brokerId, assignments, directories, log } = deps
   const name = partitionName(topic.name, state.partition)
   const holder = directories.find((it) => it.corrupt.has(name))
-  const rot = holder?.corrupt.get(name)?.error
-  if (holder === undefined || rot === undefined) return true
+  const corruption = holder?.corrupt.get(name)?.error
+  if (holder === undefined || corruption === undefined) return true
   // The log is intact and stays where it is. The cause was logged when it failed to open.
-  if (rot instanceof OldFormatError) return false
+  if (corruption instanceof OldFormatError) return false
   if (directoryOf(state, brokerId) !== DIRECTORY_LOST)
-    assignments.tell({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
+    assignments.report({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
   if (stepForUnopened(state, brokerId) === 'wait') {
-    log.write('error', 'replica-irreplaceable', `${name}: ${rot.message}. ${whatToDoUnopened}`, rotFields(rot))
+    log.write('error', 'replica-irreplaceable', `${name}: ${corruption.message}. ${unopenedRemedy}`, corruptionFields(corruption))
     return false
   }
   holder.setAside(topic.name, state.partition)
-  log.write('warn', 'replica-set-aside', `${name}: ${rot.message}. Its files are kept as -stray; it is fetched again`, rotFields(rot))
+  log.write(
+    'warn',
+    'replica-set-aside',
+    `${name}: ${corruption.message}. Renamed the log to -stray; replicating it again from the leader.`,
+    corruptionFields(corruption),
+  )
   return true
 }
 
-const whatToDoUnopened =
-  'No other replica leads, so it is left as it is, and not led: bring back a broker with another replica; or restore the file from a backup and start ' +
-  'again; or let a replica that has lost data lead (an unclean election)'
+const unopenedRemedy =
+  'No other replica is the leader, so the files are kept and the partition stays offline. Start a broker that has another replica, restore the file ' +
+  'from a backup and restart, or accept data loss with an unclean leader election.'

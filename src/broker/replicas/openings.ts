@@ -3,23 +3,26 @@ import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 
-/** From so many on, opening them is most of what a node does for a while. */
+/** A queue of this length counts as a burst: opening partitions then dominates the node's work for a while. */
 export const manyPartitions = 200
 
-/** Opened in a row before others get their turn, however little time that has taken. */
-const perTurnMax = 32
-/** Each turn of openings brings as much work again, for fetches take up what is new. With 3 ms it is over a fifth sooner, and twice as many others wait for more than 20 ms. */
-const turnMsMin: Millis = 1
-const turnMsMax: Millis = 5
-/** Of the time that others have had since the last turn: a busy broker comes to an end too. */
+/** Maximum partitions opened per time slice, however fast they open. */
+const perSliceMax = 32
+/**
+ * Each slice causes as much work again, because the fetchers pick up the new partitions. With 3 ms, opening finishes over a fifth sooner,
+ * but twice as many requests wait more than 20 ms.
+ */
+const sliceMsMin: Millis = 1
+const sliceMsMax: Millis = 5
+/** A slice grows to this share of the time that other work took since the last slice, so that a busy broker makes progress too. */
 const share = 1 / 4
 
-/** Opens partitions one after the other, in the order in which they come. A topic of a thousand takes many turns: what others ask comes in between. */
-export class Openings {
+/** Opens partitions one at a time, in FIFO order. A large topic takes many time slices, and requests are served between them. */
+export class OpenQueue {
   private readonly clock: Clock
   private readonly onBurst: OnBurst | undefined
   private readonly waiting: (() => Promise<void>)[] = []
-  private underWay: Promise<void> | null = null
+  private running: Promise<void> | null = null
   private isAwaited = false
   private endBurst: (() => void) | undefined
 
@@ -28,44 +31,44 @@ export class Openings {
     this.onBurst = onBurst
   }
 
-  /** More wait than any turn takes. */
+  /** More partitions are queued than one time slice can open. */
   get hasBacklog(): boolean {
-    return this.waiting.length > perTurnMax
+    return this.waiting.length > perSliceMax
   }
 
   add(open: () => Promise<void>): void {
     this.waiting.push(open)
     if (this.waiting.length >= manyPartitions) this.endBurst ??= this.onBurst?.()
-    this.underWay ??= this.openAll()
+    this.running ??= this.openAll()
   }
 
-  /** For a broker that serves nobody yet: turns are longer until none is left, which is when this resolves. */
-  async hurry(): Promise<void> {
+  /** Resolves when the queue is empty, using the longest time slices until then. Meant for startup, when no client is being served. */
+  async drain(): Promise<void> {
     this.isAwaited = true
-    while (this.underWay !== null) await this.underWay
+    while (this.running !== null) await this.running
     this.isAwaited = false
   }
 
   private async openAll(): Promise<void> {
-    let endsAt = this.clock.mono() + turnMsMin
+    let endsAt = this.clock.mono() + sliceMsMin
     let opened = 0
     for (let open = this.waiting.shift(); open !== undefined; open = this.waiting.shift()) {
       await open()
       opened += 1
-      if (opened < perTurnMax && this.clock.mono() < endsAt) continue
-      endsAt = await this.giveWay()
+      if (opened < perSliceMax && this.clock.mono() < endsAt) continue
+      endsAt = await this.nextSlice()
       opened = 0
     }
-    this.underWay = null
+    this.running = null
     this.endBurst?.()
     this.endBurst = undefined
   }
 
-  /** Tells when the turn that begins then is over. */
-  private async giveWay(): Promise<Millis> {
-    const left = this.clock.mono()
+  /** Yields to the event loop, and returns the deadline of the next time slice. */
+  private async nextSlice(): Promise<Millis> {
+    const yieldedAt = this.clock.mono()
     await yieldToEventLoop(this.clock)
     const now = this.clock.mono()
-    return now + (this.isAwaited ? turnMsMax : Math.min(turnMsMax, Math.max(turnMsMin, (now - left) * share)))
+    return now + (this.isAwaited ? sliceMsMax : Math.min(sliceMsMax, Math.max(sliceMsMin, (now - yieldedAt) * share)))
   }
 }

@@ -4,108 +4,118 @@ import type { CorruptLogError } from '../../log/outcomes.ts'
 import { DIRECTORY_LOST, directoryOf, isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 
-/** A replica of this broker, as far as its quarantine goes. */
-export interface Quarantined {
+/** The properties of a replica that the quarantine needs. */
+export interface QuarantinedReplica {
   readonly name: string
   readonly topicId: Uuid
   readonly partition: number
-  /** Fetches no more with the log that it has. */
-  distrust(): void
+  /** Stops fetching with the current log. */
+  markCorrupt(): void
 }
 
-/** What is to be done with a replica in which rot was found. */
-export type QuarantineStep = 'wait' | 'give up' | 'set aside'
+/** The next step for a corrupt replica. */
+export type QuarantineStep = 'wait' | 'report-lost' | 'quarantine'
 
-interface Case {
-  /** The leader epoch in which the controller was asked to take the replica for lost; null: not yet. */
-  askedIn: Epoch | null
-  hasTold: boolean
+interface CorruptReplica {
+  /** The leader epoch in which the replica was reported as LOST; null if it has not been. */
+  reportedInEpoch: Epoch | null
+  hasLogged: boolean
 }
 
 /**
- * A replica in whose log bytes do not check, and that did once, cannot be trusted: what else the disk has damaged nobody knows (S-5). It is given up as
- * a whole and fetched again from its peers, every byte of it with its checksum.
+ * Handles replicas whose logs have become corrupt (S-5). The disk may have damaged more than was detected, so the whole log is discarded
+ * and replicated again, which verifies the checksum of every batch.
  *
- *   sound --rot is found--> waiting --others have all that is committed--> given up (LOST) --metadata says so--> set aside; a new log is fetched
- *              ▲                ▲                                            │
- *              │                └── it is the last in-sync replica after all ─┘ (placeToTell takes it back)
- *              └──── it has caught up with its leader, joins the ISR, and metadata learns its directory again
+ *   healthy     --corruption is found-->                         waiting
+ *   waiting     --other replicas have all committed records-->   reported as LOST
+ *   reported    --it is the last ISR member after all-->         waiting (`directoryToReport` withdraws the report)
+ *   reported    --the metadata shows it as LOST-->               quarantined, with a new empty log
+ *   quarantined --the new log catches up and joins the ISR-->    healthy (the metadata learns its directory again)
  *
- *  1. The files are touched only when metadata says that the replica is lost, that it is neither in the ISR nor eligible, and that another one leads. So nothing
- *     is thrown away that nobody else has; the last in-sync replica goes on with what is good of it, and the rest is refused.
- *  2. That the replica is lost is in the metadata log before anything happens to the files, and stays there until the replica has joined the ISR: who crashes in
- *     between finds it there, and neither a crash nor an election makes an empty or half-fetched log a leader (PartitionChangeBuilder: a replica
- *     in LOST is not elected).
- *  3. As a leader it hands over with the same record. The leader epoch rises with it, and in the new epoch it fetches only with its new log: no
- *     fetch of the old one can bring it into the ISR. As a follower it stops fetching when rot is found.
- *  4. The old files are renamed as Kafka does with what is stray, and are kept for a while.
+ *  1. The files are touched only when the metadata shows the replica as LOST, outside the ISR and ELR, and with another leader. So the only
+ *     copy of a record is never discarded. The last ISR member keeps serving its intact data and rejects reads of the rest.
+ *  2. LOST is in the metadata log before the files change, and stays there until the replica joins the ISR. So neither a crash nor an
+ *     election can turn an empty or partly replicated log into the leader (PartitionChangeBuilder never elects a LOST replica).
+ *  3. The same metadata record moves leadership away from a corrupt leader and bumps the leader epoch. In the new epoch the replica fetches
+ *     only with its new log, so no fetch from the old log can bring it into the ISR. A follower stops fetching as soon as corruption is
+ *     found.
+ *  4. The old files are renamed like Kafka's stray logs, and kept for a while.
  *
- * LOST by KIP-858 means that no directory has the replica, which is what its broker says of it. Cutting the log before the rotten batch was rejected: it
- * fetches less, but trusts the rest of a disk that has just lied, and a log that ends early must not be taken for one that is complete.
+ * In KIP-858, LOST means that no directory has the replica, which matches this case. Truncating before the corrupt batch would replicate
+ * less, but it would rely on the rest of a disk that has just returned bad data, and the shortened log could be mistaken for a complete
+ * one.
  */
 export class Quarantine {
-  private readonly cases = new WeakMap<Quarantined, Case>()
+  private readonly corruptReplicas = new WeakMap<QuarantinedReplica, CorruptReplica>()
   private readonly brokerId: NodeId
-  private readonly assignments: Pick<DirectoryAssignments, 'tell'>
+  private readonly assignments: Pick<DirectoryAssignments, 'report'>
   private readonly log: Log
-  /** Replicas in which rot was found since the start. */
+  /** The number of replicas found corrupt since startup. */
   found = 0
 
-  constructor(brokerId: NodeId, assignments: Pick<DirectoryAssignments, 'tell'>, log: Log) {
+  constructor(brokerId: NodeId, assignments: Pick<DirectoryAssignments, 'report'>, log: Log) {
     this.brokerId = brokerId
     this.assignments = assignments
     this.log = log
   }
 
-  isRotten(replica: Quarantined): boolean {
-    return this.cases.has(replica)
+  isCorrupt(replica: QuarantinedReplica): boolean {
+    return this.corruptReplicas.has(replica)
   }
 
-  /** Rot was come across. True: first seen of this replica; look at what metadata says of it now. */
-  onRot(replica: Quarantined, error: CorruptLogError): boolean {
-    if (this.cases.has(replica)) return false
+  /** Records corruption in a replica. Returns true the first time; the caller should then call `nextStep` with the current metadata. */
+  onCorruption(replica: QuarantinedReplica, error: CorruptLogError): boolean {
+    if (this.corruptReplicas.has(replica)) return false
     this.found += 1
-    this.cases.set(replica, { askedIn: null, hasTold: false })
-    this.log.write('error', 'replica-rotten', `${replica.name}: ${error.message} (offset ${error.soundUntil})`, rotFields(error))
-    replica.distrust()
+    this.corruptReplicas.set(replica, { reportedInEpoch: null, hasLogged: false })
+    this.log.write(
+      'error',
+      'replica-rotten',
+      `Found corruption in ${replica.name} at offset ${error.soundUntil}: ${error.message}`,
+      corruptionFields(error),
+    )
+    replica.markCorrupt()
     return true
   }
 
-  /** Metadata says this of a replica; what is to be done with its files now. */
-  look(replica: Quarantined, state: PartitionImage): QuarantineStep {
-    const found = this.cases.get(replica)
+  /** Returns the next step for a replica, given its current metadata, and reports the replica as LOST if that is the step. */
+  nextStep(replica: QuarantinedReplica, state: PartitionImage): QuarantineStep {
+    const found = this.corruptReplicas.get(replica)
     if (found === undefined) return 'wait'
-    const step = stepFor(state, this.brokerId, found.askedIn)
-    if (step === 'give up' && found.askedIn !== state.leaderEpoch) {
-      found.askedIn = state.leaderEpoch
-      this.assignments.tell({ topicId: replica.topicId, partition: replica.partition, directory: DIRECTORY_LOST })
+    const step = stepFor(state, this.brokerId, found.reportedInEpoch)
+    if (step === 'report-lost' && found.reportedInEpoch !== state.leaderEpoch) {
+      found.reportedInEpoch = state.leaderEpoch
+      this.assignments.report({ topicId: replica.topicId, partition: replica.partition, directory: DIRECTORY_LOST })
     }
-    if (step === 'wait' && !found.hasTold) {
-      found.hasTold = true
-      this.log.write('error', 'replica-irreplaceable', `${replica.name}: ${whatToDo}`)
+    if (step === 'wait' && !found.hasLogged) {
+      found.hasLogged = true
+      this.log.write('error', 'replica-irreplaceable', `${replica.name}: ${remedy}`)
     }
     return step
   }
 }
 
-const whatToDo =
-  'no other replica is in sync, so nothing is thrown away: what is sound is served, reads of the rest are refused. Bring back a broker with ' +
-  'another replica; or, if there is none, delete the records up to the damaged ones (kafka-delete-records), or restore the file from a backup with the broker stopped'
+const remedy =
+  'No other replica is in sync, so the log is kept. Intact records are served; reads of corrupt records fail. Start a broker that has ' +
+  'another replica. If there is none, delete the records up to the end of the corruption (kafka-delete-records), or stop the broker and restore the file from a backup.'
 
-export function rotFields(error: CorruptLogError): Readonly<Record<string, string | number>> {
+export function corruptionFields(error: CorruptLogError): Readonly<Record<string, string | number>> {
   return { file: error.path, position: error.position, offset: error.soundUntil, reason: error.reason }
 }
 
-/** `askedIn`: see Case. */
-export function stepFor(state: PartitionImage, broker: NodeId, askedIn: Epoch | null): QuarantineStep {
-  if (state.isr.includes(broker)) return state.isr.length > 1 ? 'give up' : 'wait'
+/** `reportedInEpoch` is the leader epoch in which the replica was reported as LOST, or null. */
+export function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): QuarantineStep {
+  if (state.isr.includes(broker)) return state.isr.length > 1 ? 'report-lost' : 'wait'
   if (state.leader < 0 || state.leader === broker) return 'wait'
   const isLost =
-    !isTrusted(state, broker) && directoryOf(state, broker) === DIRECTORY_LOST && askedIn !== null && state.leaderEpoch > askedIn
-  return isLost ? 'set aside' : 'give up'
+    !isTrusted(state, broker) &&
+    directoryOf(state, broker) === DIRECTORY_LOST &&
+    reportedInEpoch !== null &&
+    state.leaderEpoch > reportedInEpoch
+  return isLost ? 'quarantine' : 'report-lost'
 }
 
-/** What to do with a log that could not be opened for its rot; nothing of it was hosted. */
+/** The next step for a log that was too corrupt to open, and so was never served. */
 export function stepForUnopened(state: PartitionImage, broker: NodeId): QuarantineStep {
-  return !isTrusted(state, broker) && state.leader >= 0 && state.leader !== broker ? 'set aside' : 'wait'
+  return !isTrusted(state, broker) && state.leader >= 0 && state.leader !== broker ? 'quarantine' : 'wait'
 }

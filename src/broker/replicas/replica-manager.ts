@@ -6,15 +6,15 @@ import { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { longAppendDefaults, type LongAppendOptions } from '../api/produce/long-appends.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { makeMoves } from '../log-dirs/moves/making-moves.ts'
+import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
 import { brokerView } from '../metadata/self.ts'
-import type { HostedPartition, PartitionSurroundings } from './hosted-partition.ts'
+import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
-import { IsrProposals } from './isr-proposals.ts'
-import { IsrStory } from './isr-story.ts'
-import { fetchingOptionsOf, ReplicaFetcherManager } from './leader-fetching.ts'
+import { AlterPartitionManager } from './alter-partition-manager.ts'
+import { IsrChangeLogger } from './isr-change-logger.ts'
+import { fetcherOptions, ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import { Quarantine } from './quarantine.ts'
 
 const isrRetryBackoffMs = 50
@@ -44,14 +44,14 @@ export class ReplicaManager {
     this.longAppends = options.longAppends ?? longAppendDefaults
     this.assignments = new DirectoryAssignments(ports, metadata.channel, brokerId, brokerEpoch)
     const quarantine = new Quarantine(brokerId, this.assignments, ports.log)
-    this.moves = makeMoves(ports, config, {
+    this.moves = createReplicaMoves(ports, config, {
       directories,
       settings,
       assignments: this.assignments,
       quarantine,
       hosted: () => this.hosted,
       image: () => view.image,
-      refused: (directory) => events.onOutOfSpace(directory),
+      onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
     this.hosted = new HostedPartitions({
       brokerId,
@@ -66,13 +66,13 @@ export class ReplicaManager {
       },
       settings,
       directories,
-      someUnknown: directories.length < config.logDirs.length,
-      around: this.createPartitionDeps(context, new IsrProposals(ports, metadata.channel, brokerId, brokerEpoch), events),
+      hasUnknownDirectories: directories.length < config.logDirs.length,
+      deps: this.createPartitionDeps(context, new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch), events),
       assignments: this.assignments,
       quarantine,
       moves: this.moves,
       log: ports.log,
-      onNoRoom: (directory) => events.onOutOfSpace(directory),
+      onOutOfSpace: (directory) => events.onOutOfSpace(directory),
       onBurst: options.onBurst,
     })
     this.fetchers = new ReplicaFetcherManager(
@@ -84,7 +84,7 @@ export class ReplicaManager {
         endpointOf: (leader) => view.interBrokerEndpoint(leader),
         onDiskError: (partition, error) => events.onDiskError(partition, error),
       },
-      fetchingOptionsOf(config),
+      fetcherOptions(config),
     )
     this.sessions = new FetchSessions({
       slotsMax: config.maxIncrementalFetchSessionCacheSlots,
@@ -109,8 +109,8 @@ export class ReplicaManager {
     return highWatermarks
   }
 
-  private createPartitionDeps({ ports, wakeQueue }: BrokerContext, proposals: IsrProposals, events: ReplicaEvents): PartitionSurroundings {
-    const isrLogger = new IsrStory(ports)
+  private createPartitionDeps({ ports, wakeQueue }: BrokerContext, proposals: AlterPartitionManager, events: ReplicaEvents): PartitionDeps {
+    const isrLogger = new IsrChangeLogger(ports)
     return {
       clock: ports.clock,
       wakeQueue,
@@ -121,7 +121,7 @@ export class ReplicaManager {
       },
       unfollow: (partition) => this.fetchers.unfollow(partition),
       isrChanged: (partition, isr) => {
-        if (partition.isLeader) isrLogger.note(partition, isr)
+        if (partition.isLeader) isrLogger.onIsrChanged(partition, isr)
       },
       becameLeader: (partition) => {
         ports.log.write('debug', 'became-leader', `${partition.name}: became leader at leader epoch ${partition.replica.leaderEpoch}`)

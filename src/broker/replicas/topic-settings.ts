@@ -10,37 +10,37 @@ export interface TopicSettings {
   readonly log: LogConfig
 }
 
-/** What is in force for each topic, worked out once and kept until a configuration changes: partitions of a topic share one object. */
+/** Caches the effective configuration of each topic until a configuration changes. All partitions of a topic share one object. */
 export class SettingsOfTopics {
-  private readonly imageNow: () => ClusterImage
+  private readonly currentImage: () => ClusterImage
   private readonly config: ServerConfig
   private readonly byTopic = new Map<string, TopicSettings>()
   private broker: ConfigLayer | null = null
 
-  constructor(imageNow: () => ClusterImage, config: ServerConfig) {
-    this.imageNow = imageNow
+  constructor(currentImage: () => ClusterImage, config: ServerConfig) {
+    this.currentImage = currentImage
     this.config = config
   }
 
   of(topic: string): TopicSettings {
     let settings = this.byTopic.get(topic)
     if (settings === undefined) {
-      const effective = topicConfigOf(this.imageNow().configs.ofTopic(topic), this.ofBroker())
+      const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
       settings = { topic: effective, log: logSettings(effective) }
       this.byTopic.set(topic, settings)
     }
     return settings
   }
 
-  /** What is set for this broker, dynamically or by its file. */
+  /** This broker's settings, both dynamic and static. */
   ofBroker(): ConfigLayer {
     this.broker ??= merged(this.layers())
     return this.broker
   }
 
-  /** The layers from which a broker's configuration is made, the dynamic ones as they are now. */
+  /** The current layers of this broker's configuration. */
   layers(): BrokerLayers {
-    const { configs } = this.imageNow()
+    const { configs } = this.currentImage()
     return {
       dynamicBroker: configs.of(ResourceType.BROKER, String(this.config.nodeId)),
       dynamicDefault: configs.ofAllBrokers(),
@@ -48,13 +48,13 @@ export class SettingsOfTopics {
     }
   }
 
-  /** A topic's configuration changed, or the topic went. */
-  forget(topic: string): void {
+  /** A topic's configuration changed, or the topic was deleted. */
+  invalidate(topic: string): void {
     this.byTopic.delete(topic)
   }
 
   /** A broker's configuration changed, which every topic may inherit. */
-  forgetAll(): void {
+  invalidateAll(): void {
     this.byTopic.clear()
     this.broker = null
   }

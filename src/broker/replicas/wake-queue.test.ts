@@ -4,7 +4,7 @@ import { NEVER } from '../../base/units.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { type Sleeper, WakeQueue } from './wake-queue.ts'
 
-/** Wants to be woken at one time after the other. */
+/** A sleeper with a list of deadlines. */
 class Planned implements Sleeper {
   readonly woken: number[] = []
   plan: number[]
@@ -28,7 +28,7 @@ function setUp() {
   return { clock, queue: new WakeQueue(clock) }
 }
 
-test('sleepers are woken at their times, in order, and again when they have a next one', async () => {
+test('sleepers wake at their deadlines, in order, and again at their next deadline', async () => {
   const { clock, queue } = setUp()
   const [one, other] = [new Planned(30, 50), new Planned(10, 40)]
   queue.look(one)
@@ -44,7 +44,7 @@ test('sleepers are woken at their times, in order, and again when they have a ne
   assert.equal(queue.size, 0)
 })
 
-test('who comes to want an earlier time is woken then, and only once', async () => {
+test('a sleeper whose deadline moves earlier wakes then, and only once', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(80)
   queue.look(sleeper)
@@ -54,7 +54,7 @@ test('who comes to want an earlier time is woken then, and only once', async () 
   assert.deepEqual(sleeper.woken, [20])
 })
 
-test('who comes to want a later time is not woken before, even without being looked at', async () => {
+test('a sleeper whose deadline moves later does not wake early, even if it is not rescheduled', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(20)
   queue.look(sleeper)
@@ -65,7 +65,7 @@ test('who comes to want a later time is not woken before, even without being loo
   assert.deepEqual(sleeper.woken, [90])
 })
 
-test('who is forgotten is not woken, unless it is looked at again', async () => {
+test('a cancelled sleeper does not wake until it is scheduled again', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(20)
   queue.look(sleeper)
@@ -77,7 +77,7 @@ test('who is forgotten is not woken, unless it is looked at again', async () => 
   assert.deepEqual(sleeper.woken, [50])
 })
 
-test('a sleeper whose time never moves on does not hold up the loop, nor the others', async () => {
+test('a sleeper whose deadline never advances blocks neither the event loop nor other sleepers', async () => {
   const { clock, queue } = setUp()
   const restless: Sleeper & { count: number } = { count: 0, wakeAt: () => 10, wake: () => void (restless.count += 1) }
   const other = new Planned(12)
@@ -88,7 +88,7 @@ test('a sleeper whose time never moves on does not hold up the loop, nor the oth
   assert.ok(restless.count >= 5 && restless.count <= 11, `${restless.count} times`)
 })
 
-test('one that is forgotten by another in the same wake is not woken', async () => {
+test('a sleeper that is cancelled by another with the same deadline does not wake', async () => {
   const { clock, queue } = setUp()
   const second = new Planned(10)
   const first = new Planned(10)
@@ -102,7 +102,7 @@ test('one that is forgotten by another in the same wake is not woken', async () 
   assert.deepEqual(second.woken, [])
 })
 
-test('after stop nobody is woken', async () => {
+test('no sleeper wakes after stop', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(10)
   queue.look(sleeper)

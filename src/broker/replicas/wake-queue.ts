@@ -3,30 +3,30 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 
-/** Something with deadlines: it says when it next wants to be woken and is told when the time has come. */
+/** An object with deadlines. `wakeAt` returns the next one, and `wake` is called when it has passed. */
 export interface Sleeper {
   wakeAt(): Millis
   wake(now: Millis): void
 }
 
-/** Who is woken and wants to be woken again at once waits for so long, so that the loop of the wakes comes to its end. */
+/** Minimum delay before a sleeper wakes again, so that the wake loop terminates. */
 const rewakePauseMs: Millis = 1
 
 interface Entry {
   readonly at: Millis
   readonly order: number
-  /** Null: forgotten, or entered anew for an earlier time. What comes up later keeps nothing alive until then. */
+  /** Null if the entry was cancelled or superseded by an earlier one, so that a stale entry does not keep its sleeper in memory. */
   sleeper: Sleeper | null
 }
 
 /**
- * One timer for any number of sleepers. `look` is cheap enough for hot paths: a sleeper is entered only when it wants to wake earlier than
- * it is already entered for; an entry that has become too early finds that out when it comes up, and is entered anew.
+ * Serves any number of sleepers with one timer. `schedule` is cheap enough for hot paths: it adds an entry only if the deadline has moved
+ * earlier. If the deadline has moved later, the old entry is rescheduled when it fires.
  */
 export class WakeQueue {
   private readonly clock: Clock
   private readonly heap = new Heap<Entry>((a, b) => a.at - b.at || a.order - b.order)
-  private readonly entered = new TurnoverMap<Sleeper, Entry>()
+  private readonly entries = new TurnoverMap<Sleeper, Entry>()
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
   private order = 0
@@ -36,40 +36,40 @@ export class WakeQueue {
     this.clock = clock
   }
 
-  /** Who waits to be woken. */
+  /** The number of scheduled sleepers. */
   get size(): number {
-    return this.entered.size
+    return this.entries.size
   }
 
-  /** To be called whenever the sleeper's `wakeAt` may have come nearer. */
+  /** Must be called whenever the sleeper's `wakeAt` may have moved earlier. */
   look(sleeper: Sleeper): void {
-    this.enter(sleeper, sleeper.wakeAt())
+    this.addEntry(sleeper, sleeper.wakeAt())
   }
 
-  private enter(sleeper: Sleeper, at: Millis): void {
+  private addEntry(sleeper: Sleeper, at: Millis): void {
     if (at === NEVER) return
-    const before = this.entered.get(sleeper)
+    const before = this.entries.get(sleeper)
     if (before !== undefined && at >= before.at) return
     if (before !== undefined) before.sleeper = null
     this.order += 1
     const entry: Entry = { at, order: this.order, sleeper }
-    this.entered.set(sleeper, entry)
+    this.entries.set(sleeper, entry)
     this.heap.push(entry)
     this.arm()
   }
 
-  /** It is not woken any more (until the next `look`). */
+  /** The sleeper will not wake until the next `schedule`. */
   forget(sleeper: Sleeper): void {
-    const entry = this.entered.get(sleeper)
+    const entry = this.entries.get(sleeper)
     if (entry === undefined) return
     entry.sleeper = null
-    this.entered.delete(sleeper)
+    this.entries.delete(sleeper)
   }
 
   stop(): void {
     this.stopped = true
     this.timer?.cancel()
-    this.entered.clear()
+    this.entries.clear()
   }
 
   private arm(): void {
@@ -77,25 +77,25 @@ export class WakeQueue {
     if (this.stopped || next === undefined || next.at >= this.timerAt) return
     this.timer?.cancel()
     this.timerAt = next.at
-    this.timer = this.clock.after(Math.max(0, next.at - this.clock.mono()), () => this.ring())
+    this.timer = this.clock.after(Math.max(0, next.at - this.clock.mono()), () => this.onTimer())
   }
 
-  private ring(): void {
+  private onTimer(): void {
     this.timer = null
     this.timerAt = NEVER
     const now = this.clock.mono()
     for (let due = this.heap.peek(); due !== undefined && due.at <= now; due = this.heap.peek()) {
       this.heap.pop()
-      this.rouse(due, now)
+      this.fire(due, now)
     }
     this.arm()
   }
 
-  private rouse(entry: Entry, now: Millis): void {
+  private fire(entry: Entry, now: Millis): void {
     const { sleeper } = entry
     if (sleeper === null) return
-    this.entered.delete(sleeper)
+    this.entries.delete(sleeper)
     if (sleeper.wakeAt() <= now) sleeper.wake(now)
-    this.enter(sleeper, Math.max(sleeper.wakeAt(), now + rewakePauseMs))
+    this.addEntry(sleeper, Math.max(sleeper.wakeAt(), now + rewakePauseMs))
   }
 }

@@ -72,7 +72,7 @@ test('a broker whose logs are newer than the metadata does not start', async () 
   await world.until(() => world.node(2).life?.started === true, 20_000)
   const life = world.start(1)
   await world.until(() => life.failure !== null, 20_000)
-  assert.match(life.failure ?? '', /INCONSISTENT_CLUSTER_ID.*later time than the metadata/)
+  assert.match(life.failure ?? '', /INCONSISTENT_CLUSTER_ID.*newer than the metadata/)
   assert.deepEqual(textsOf(world.recordsOf(1, 'orders', 0)), values)
 })
 

@@ -29,9 +29,9 @@ export const clusterMutants = [
     edits: [
       {
         file: hosted,
-        find: 'return this.around.follow(this, effect.leader, effect.epoch)',
+        find: 'return this.deps.follow(this, effect.leader, effect.epoch)',
         replace:
-          'this.truncateTo(Math.min(this.replica.highWatermark, this.log.logEndOffset))\nreturn this.around.follow(this, effect.leader, effect.epoch)',
+          'this.truncateTo(Math.min(this.replica.highWatermark, this.log.logEndOffset))\nreturn this.deps.follow(this, effect.leader, effect.epoch)',
       },
     ],
     hunters: [cluster(40, failovers)],
@@ -47,7 +47,7 @@ export const clusterMutants = [
     name: 'a follower never truncates',
     history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
     rule: 'REP-4',
-    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(cut)\n', replace: '' }],
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(offset)\n', replace: '' }],
     hunters: [cluster(60, failovers)],
   },
   {

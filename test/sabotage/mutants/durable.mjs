@@ -1,11 +1,11 @@
 // Bugs in durable topics (`flush.messages`), corruption handling and full disks.
 const durable = [
-  { test: 'broker/durable.test.ts' },
-  { test: 'broker/replicas/settling.test.ts' },
+  { test: 'broker/replicas/durability.test.ts' },
+  { test: 'broker/replicas/group-commit.test.ts' },
   { test: 'replication/partition-replica.test.ts' },
 ]
 const controller = [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/brokers/brokers.test.ts' }]
-const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/space-watch.test.ts' }]
+const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/disk-space-monitor.test.ts' }]
 const corruption = [{ test: 'broker/log-dirs/corruption.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
@@ -24,8 +24,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'broker/replicas/fetch-loop.ts',
-        find: 'if (!this.fetcher.settling(this.around.ports.clock.mono(), topicId, index, leaderEpoch)) return',
-        replace: 'this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))\n    return',
+        find: 'if (!this.fetcher.settling(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return',
+        replace: 'this.fetcher.updatePosition(topicId, index, leaderEpoch, positionOf(partition))\n    return',
       },
     ],
     hunters: durable,
@@ -89,13 +89,13 @@ export const durableMutants = [
     edits: [
       {
         file: 'broker/replicas/hosted-partition.ts',
-        find: '    if (this.isPaused) this.around.unfollow(this)\n',
+        find: '    if (this.isPaused) this.deps.unfollow(this)\n',
         replace: '    if (this.isPaused) return\n',
       },
       {
         file: 'broker/replicas/hosted-partition.ts',
-        find: 'if (effect.leader < 0 || this.isPaused || this.isDistrusted)',
-        replace: 'if (effect.leader < 0 || this.isDistrusted)',
+        find: 'if (effect.leader < 0 || this.isPaused || this.isCorrupt)',
+        replace: 'if (effect.leader < 0 || this.isCorrupt)',
       },
     ],
     hunters: full,
@@ -107,11 +107,11 @@ export const durableMutants = [
     edits: [
       {
         file: 'broker/replicas/fetch-loop.ts',
-        find: '    if (error instanceof DiskError) this.around.onDiskError(partition, error)\n',
+        find: '    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n',
         replace:
-          "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.positioned(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.around.onDiskError(partition, error)\n",
+          "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.updatePosition(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n",
       },
     ],
-    hunters: [...full, { test: 'broker/cluster-requests.test.ts' }],
+    hunters: [...full, { test: 'broker/cluster-tests/produce-and-fetch.test.ts' }],
   },
 ]

@@ -4,25 +4,26 @@ import type { PartitionLog } from '../../../log/partition-log.ts'
 import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
 import { baseOffsetAt } from '../../../protocol/records/batch-header.ts'
 
-/** The log cannot be copied: it does not hold what it should, or the copy does not take it. */
+/** The log cannot be copied: the source lacks expected batches, or the copy rejects one. */
 export class CopyError extends Error {
   override readonly name = 'CopyError'
 }
 
 /**
- * A copy of a log of this broker, made batch by batch as a follower makes it, from a log that goes on growing, may be cut and may lose its beginning.
+ * Copies a local log into a future log, batch by batch, as a follower would. Meanwhile the source may grow, be truncated or advance its log
+ * start offset.
  *
- *  1. The copy is at each moment a stretch of the log as it is now, from its start: a cut of the log is made in the copy in the same turn (`truncated`), and
- *     what was read before a cut is not appended after it.
- *  2. A copy that was found at a start is first cut to what it has in common with the log (`align`): the log may have been cut where the copy was not.
+ *  1. The copy is always a prefix of the current source. A truncation of the source is applied to the copy synchronously (`truncated`), and
+ *     batches that were read before a truncation are discarded.
+ *  2. A copy found at startup is first truncated to its common prefix with the source (`align`), because it may have missed a truncation.
  *
- * Every call throws DiskError (or rejects with it); the caller tells by the failure of the directories whose it is.
+ * Every method may throw or reject with DiskError. The caller finds the failed disk by checking both directories.
  */
 export class ReplicaCopy {
   readonly log: PartitionLog
   private readonly source: PartitionLog
-  /** Counts cuts of the source. */
-  private cuts = 0
+  /** The number of truncations of the source so far. */
+  private truncations = 0
 
   constructor(source: PartitionLog, copy: PartitionLog) {
     this.source = source
@@ -33,11 +34,11 @@ export class ReplicaCopy {
     return Math.max(0, this.source.logEndOffset - this.log.logEndOffset)
   }
 
-  get isLevel(): boolean {
+  get isCaughtUp(): boolean {
     return this.log.logEndOffset === this.source.logEndOffset && this.log.logStartOffset === this.source.logStartOffset
   }
 
-  /** KIP-101, between two logs of one broker: of the last epoch of the copy, and of those before, no more is kept than the log has. */
+  /** Truncates the copy by leader epoch, as KIP-101 does for a follower: no epoch may end later in the copy than in the source. */
   align(): void {
     const { source, log } = this
     for (;;) {
@@ -45,55 +46,55 @@ export class ReplicaCopy {
       const end = source.endOffsetForEpoch(epoch)
       const common = epoch < 0 ? log.logEndOffset : Math.min(end.endOffset, log.endOffsetForEpoch(end.epoch).endOffset)
       if (common >= log.logEndOffset) break
-      this.cutTo(Math.max(common, 0))
+      this.truncateTo(Math.max(common, 0))
       if (end.epoch === epoch || log.logEndOffset === log.logStartOffset) break
     }
     this.truncated()
   }
 
-  /** In the turn in which the source was cut, or lost its beginning. */
+  /** Must be called synchronously after the source was truncated or its log start offset advanced. */
   truncated(): void {
-    this.cuts += 1
-    if (this.log.logEndOffset > this.source.logEndOffset) this.cutTo(this.source.logEndOffset)
+    this.truncations += 1
+    if (this.log.logEndOffset > this.source.logEndOffset) this.truncateTo(this.source.logEndOffset)
     this.followStart()
   }
 
-  /** Bytes copied; 0: the copy has all there is. */
+  /** Returns the number of bytes copied; 0 means that the copy has caught up. */
   async step(maxBytes: number): Promise<number> {
-    const { cuts } = this
+    const { truncations } = this
     this.followStart()
     if (this.log.logEndOffset >= this.source.logEndOffset) return 0
     const outcome = await this.read(maxBytes)
-    return cuts === this.cuts ? this.take(outcome) : 1
+    return truncations === this.truncations ? this.appendRead(outcome) : 1
   }
 
-  /** As many steps as it takes, within this turn; false when not all that is missing is in memory, or it is more than `maxBytes`. */
-  stepNow(maxBytes: number): boolean {
+  /** Catches up synchronously. Returns false if the missing batches are not all in memory or exceed `maxBytes`. */
+  catchUpSync(maxBytes: number): boolean {
     this.followStart()
     let left = maxBytes
     while (this.log.logEndOffset < this.source.logEndOffset) {
       const outcome = left > 0 ? this.read(left) : null
       if (outcome === null || outcome instanceof Promise) {
-        // Asked for and not wanted: whether it can be read shows with the next step
+        // Discard the disk read. The next step repeats it and sees any error.
         void outcome?.catch(() => undefined)
         return false
       }
-      left -= this.take(outcome)
+      left -= this.appendRead(outcome)
     }
-    return this.isLevel
+    return this.isCaughtUp
   }
 
   private read(maxBytes: number): ReadOutcome | Promise<ReadOutcome> {
     return this.source.read(this.log.logEndOffset, maxBytes, this.source.logEndOffset, true)
   }
 
-  private take(outcome: ReadOutcome): number {
+  private appendRead(outcome: ReadOutcome): number {
     if (outcome.kind !== 'read') {
       this.followStart()
       return 1
     }
     if (outcome.sizeBytes === 0)
-      throw new CopyError(`nothing is found at ${outcome.startOffset}, the log ends at ${this.source.logEndOffset}`)
+      throw new CopyError(`no batch at offset ${outcome.startOffset}, although the log end offset is ${this.source.logEndOffset}`)
     for (const records of outcome.records) this.append(records)
     this.followStart()
     return outcome.sizeBytes
@@ -102,14 +103,14 @@ export class ReplicaCopy {
   private append(records: Read['records'][number]): void {
     const base = baseOffsetAt(records, 0)
     const { log } = this
-    // The log starts in the middle of a batch, which is copied whole
+    // The log start offset is inside this batch, which is copied whole.
     if (log.logStartOffset === log.logEndOffset && base < log.logEndOffset) log.truncateFullyAndStartAt(base)
     const outcome = log.appendAsFollower(records, this.source.latestEpoch)
-    if (outcome.kind === 'refused') throw new CopyError(`a batch at ${base} is not taken: ${outcome.message}`)
-    if (outcome.skippedBatches > 0) throw new CopyError(`a batch at ${base} is of a later epoch than the log`)
+    if (outcome.kind === 'refused') throw new CopyError(`the future log rejected the batch at offset ${base}: ${outcome.message}`)
+    if (outcome.skippedBatches > 0) throw new CopyError(`the batch at offset ${base} has a later leader epoch than the log`)
   }
 
-  /** Where the log's beginning went, that of the copy goes. */
+  /** Sets the copy's log start offset to the source's. */
   private followStart(): void {
     const { source, log } = this
     const start = source.logStartOffset
@@ -120,10 +121,10 @@ export class ReplicaCopy {
 
   private beginAt(offset: Offset): void {
     this.log.truncateFullyAndStartAt(offset)
-    assert(this.log.logStartOffset === offset, 'a copy begins where its log does')
+    assert(this.log.logStartOffset === offset, 'the copy has the log start offset of its source')
   }
 
-  private cutTo(offset: Offset): void {
+  private truncateTo(offset: Offset): void {
     if (offset <= this.log.logStartOffset) this.beginAt(this.source.logStartOffset)
     else this.log.truncateTo(offset)
   }

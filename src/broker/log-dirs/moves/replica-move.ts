@@ -6,72 +6,75 @@ import { CorruptLogError } from '../../../log/outcomes.ts'
 import type { PartitionLog } from '../../../log/partition-log.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { TaskFailures } from '../task-failures.ts'
-import type { Pace } from './pace.ts'
+import type { MoveThrottle } from './move-throttle.ts'
 import { CopyError, ReplicaCopy } from './replica-copy.ts'
 
-/** What a move needs of its broker. */
-export interface MoveSurroundings {
+export interface MoveDeps {
   readonly log: Log
-  readonly pace: Pace
+  readonly throttle: MoveThrottle
   readonly failures: TaskFailures
-  /** The directory in which metadata says that this broker's replica is. */
-  placeOf(partition: HostedPartition): Uuid | undefined
-  /** Tells the controller where the replica is (to be). */
-  tell(partition: HostedPartition, directory: LogDirectory): void
-  /** There is room to spare in the directory, beyond what its own replicas may need. */
-  hasRoom(directory: LogDirectory, bytes: number): boolean
-  /** A write found no room there. */
-  refused(directory: LogDirectory): void
-  ended(move: ReplicaMove, how: 'moved' | 'given up'): void
+  /** The directory that the metadata assigns to this broker's replica. */
+  assignedDirectory(partition: HostedPartition): Uuid | undefined
+  /** Reports the replica's current or future directory to the controller. */
+  reportDirectory(partition: HostedPartition, directory: LogDirectory): void
+  /** Whether the directory can take `bytes` and still keep a reserve for its own replicas. */
+  hasFreeSpace(directory: LogDirectory, bytes: number): boolean
+  /** A write to the directory ran out of space. */
+  onOutOfSpace(directory: LogDirectory): void
+  onEnded(move: ReplicaMove, outcome: 'moved' | 'cancelled'): void
   /** Starts the move again, with a new copy, after `backoffMs`. */
   retry(move: ReplicaMove, backoffMs: Millis): void
 }
 
 const outOfFilesBackoffMs: Millis = 1_000
-/** Read and appended in one step. */
+/** Bytes read and appended per step. */
 const stepBytes = 1024 * 1024
-/** Copied at most within the turn in which the copy takes the place of the log. */
+/** Maximum bytes copied synchronously in the final step, in which the copy replaces the log. */
 const lastBytesMax = 4 * 1024 * 1024
-/** Before it is looked again whether there is room. */
-const noRoomPauseMs: Millis = 500
-/** … whether metadata has heard of it; whether there is more to copy. */
+/** Delay before free space is checked again. */
+const outOfSpaceBackoffMs: Millis = 500
+/** Delay before the metadata and the copy's lag are checked again. */
 const waitPauseMs: Millis = 20
 const attemptsMax = 5
 
 /**
- * A replica on its way to another log directory of its broker (KIP-113, KIP-858; ReplicaAlterLogDirsThread, Partition.maybeReplaceCurrentWithFutureReplica).
+ * Moves one replica to another log directory of the same broker (KIP-113, KIP-858; ReplicaAlterLogDirsThread,
+ * Partition.maybeReplaceCurrentWithFutureReplica).
  *
- *   copying --the copy has all--> announced --metadata says so, the copy has all, durably--> moved --the new name is durable--> over
- *      |  ^-there is room again-.     |                                                        the old files go
- *      '--no room--> waiting ---'     '-- given up (another request, a failed directory): the controller is told the old place again
+ *   copying   --the copy has caught up-->                                    announced (to the controller)
+ *   announced --the metadata has the new directory, the copy is flushed-->   moved
+ *   moved     --the rename is durable, the old files are deleted-->          done
+ *   copying or announced --another request, or a directory fails-->          cancelled (the old directory is reported again)
  *
- *  1. The log is served, appended to and cut as ever; a cut is made in the copy in the same turn. Nobody waits for a copy.
- *  2. The controller knows the new place before the copy takes the log's place (KIP-858): should that directory fail then, it is known who is in it. In
- *     between the log is where metadata does not say; a failure of its directory tells the controller so (`left`).
- *  3. The copy takes the place of the log in one turn in which it has all that the log has, and as much of it durably: while that is brought about flushes
- *     of the log are held back, so that nothing is promised meanwhile that the copy could not keep (`PartitionLog.succeed`).
- *  4. The old files stay under their name until the new name is durable. A crash in between leaves both: the log is where metadata says, which is the new place.
- *  5. A copy in a directory without room to spare waits; it never takes the room that the replicas of that directory need.
+ *  1. The source log serves reads, appends and truncations as usual. Truncations reach the copy synchronously. No request waits for the
+ *     copy.
+ *  2. The controller learns the new directory before the copy replaces the log (KIP-858), so that it knows the affected replicas if that
+ *     directory fails. Until the replacement the metadata is wrong; if the source directory fails then, `abandon` corrects it.
+ *  3. The copy replaces the log in one synchronous step, when it has the same records and has flushed at least as far. Flushes of the
+ *     source are held back meanwhile, so that no record is acknowledged as durable that is not durable in the copy.
+ *  4. The old files keep their name until the rename of the copy is durable. A crash in between leaves both logs, and the metadata selects
+ *     the new one.
+ *  5. A move waits while its target directory is low on space. It never uses the space that the directory's own replicas need.
  */
 export class ReplicaMove {
   readonly partition: HostedPartition
   readonly target: LogDirectory
-  private readonly around: MoveSurroundings
+  private readonly deps: MoveDeps
   private readonly copy: ReplicaCopy
   private isPrepared = false
   private hasAnnounced = false
-  /** Where the old files are. */
+  /** The directory that holds the old files, once the copy has replaced the log. */
   private from: LogDirectory | null = null
-  private state: 'copying' | 'moved' | 'over' = 'copying'
+  private state: 'copying' | 'moved' | 'done' = 'copying'
 
-  constructor(partition: HostedPartition, target: LogDirectory, future: PartitionLog, around: MoveSurroundings) {
+  constructor(partition: HostedPartition, target: LogDirectory, future: PartitionLog, deps: MoveDeps) {
     this.partition = partition
     this.target = target
-    this.around = around
+    this.deps = deps
     this.copy = new ReplicaCopy(partition.log, future)
   }
 
-  /** The copy; null when it has become the log. */
+  /** The future log; null once it has replaced the log or the move has ended. */
   get future(): PartitionLog | null {
     return this.state === 'copying' ? this.copy.log : null
   }
@@ -80,17 +83,17 @@ export class ReplicaMove {
     return this.copy.lag
   }
 
-  /** Where metadata is to say that the replica is. */
-  get place(): LogDirectory {
+  /** The directory that the metadata should assign to the replica. */
+  get reportedDirectory(): LogDirectory {
     return this.hasAnnounced ? this.target : this.partition.directory
   }
 
-  /** The old files are still there, and the move can no longer be given up. */
+  /** The copy has replaced the log, so the move cannot be cancelled. The old files still exist. */
   get isMoved(): boolean {
     return this.state === 'moved'
   }
 
-  /** In the turn in which the log was cut. */
+  /** Must be called synchronously after the log was truncated. */
   truncated(): void {
     if (this.state !== 'copying') return
     try {
@@ -100,36 +103,44 @@ export class ReplicaMove {
     }
   }
 
-  /** Resolves when the move is over, well or not. */
+  /** Resolves when the move has completed or was cancelled. */
   async run(): Promise<void> {
-    while (this.state === 'copying') await this.attempt(() => this.goOn())
-    if (this.state === 'moved') await this.settle()
+    while (this.state === 'copying') await this.attempt(() => this.copyNext())
+    if (this.state === 'moved') await this.complete()
   }
 
-  /** Given up: the copy goes, the controller is told the old place if it has heard of the new one. */
-  giveUp(why: string): void {
+  /** Cancels the move: deletes the copy, and reports the old directory to the controller if the new one was announced. */
+  cancel(reason: string): void {
     if (this.state !== 'copying') return
-    this.leave()
-    this.around.log.write('info', 'replica-move-given-up', `${this.partition.name} stays in ${this.partition.directory.path}: ${why}`)
+    this.abandon()
+    this.deps.log.write(
+      'info',
+      'replica-move-given-up',
+      `Cancelled the move of ${this.partition.name}, which stays in ${this.partition.directory.path}: ${reason}`,
+    )
     if (this.target.failure !== null) return
     try {
       this.target.removeFuture(this.partition.topic, this.partition.partition)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.around.log.write('warn', 'replica-copy-not-removed', `${this.copy.log.directory}: ${error.message}`)
+      this.deps.log.write(
+        'warn',
+        'replica-copy-not-removed',
+        `Failed to delete the future log ${this.copy.log.directory}: ${error.message}`,
+      )
     }
   }
 
-  /** The replica's own directory has failed, or the broker ends: the copy stays as it is. */
-  leave(): void {
+  /** Ends the move but keeps the copy. Used when the source directory has failed or the broker shuts down. */
+  abandon(): void {
     if (this.state !== 'copying') return
-    this.state = 'over'
-    if (this.hasAnnounced) this.around.tell(this.partition, this.partition.directory)
+    this.state = 'done'
+    if (this.hasAnnounced) this.deps.reportDirectory(this.partition, this.partition.directory)
     this.hasAnnounced = false
-    this.around.ended(this, 'given up')
+    this.deps.onEnded(this, 'cancelled')
   }
 
-  /** Also when the partition goes from this broker. Throws DiskError. */
+  /** Deletes the replaced log. Also called when the replica leaves this broker. Throws DiskError. */
   removeOld(): void {
     this.from?.removeReplaced(this.partition.topic, this.partition.partition)
   }
@@ -139,23 +150,23 @@ export class ReplicaMove {
       await work()
     } catch (error) {
       this.onError(error)
-      if (this.state === 'copying') await this.around.pace.pause(noRoomPauseMs)
+      if (this.state === 'copying') await this.deps.throttle.pause(outOfSpaceBackoffMs)
     }
   }
 
-  private async goOn(): Promise<void> {
-    const { pace } = this.around
-    if (this.target.isFull || !this.around.hasRoom(this.target, stepBytes)) return pace.pause(noRoomPauseMs)
+  private async copyNext(): Promise<void> {
+    const { throttle } = this.deps
+    if (this.target.isFull || !this.deps.hasFreeSpace(this.target, stepBytes)) return throttle.pause(outOfSpaceBackoffMs)
     if (!this.isPrepared) return this.prepare()
-    const bytes = await pace.inTurn(() => (this.state === 'copying' ? this.copy.step(stepBytes) : Promise.resolve(0)))
+    const bytes = await throttle.withSlot(() => (this.state === 'copying' ? this.copy.step(stepBytes) : Promise.resolve(0)))
     if (this.state !== 'copying') return
-    if (bytes > 0) return pace.rest(() => this.state !== 'copying')
+    if (bytes > 0) return throttle.waitForQuota(() => this.state !== 'copying')
     if (!this.hasAnnounced) this.announce()
-    if (this.isKnown) await this.takePlace()
-    else await pace.pause(waitPauseMs)
+    if (this.isTargetInMetadata) await this.replaceLog()
+    else await throttle.pause(waitPauseMs)
   }
 
-  /** What a cleaning has taken out of the log leaves gaps between batches, which elsewhere would be a loss. */
+  /** A compacted log has offset gaps between batches. The copy is marked as compacted too, so that the gaps do not count as lost data. */
   private async prepare(): Promise<void> {
     const { cleanedOffset, config } = this.partition.log
     if (cleanedOffset !== null || config.cleanupCompact) this.copy.log.noteCleanedSource(0)
@@ -166,16 +177,16 @@ export class ReplicaMove {
 
   private announce(): void {
     this.hasAnnounced = true
-    if (!this.isKnown) this.around.tell(this.partition, this.target)
+    if (!this.isTargetInMetadata) this.deps.reportDirectory(this.partition, this.target)
   }
 
-  private get isKnown(): boolean {
-    const known = this.around.placeOf(this.partition)
+  private get isTargetInMetadata(): boolean {
+    const known = this.deps.assignedDirectory(this.partition)
     return known !== undefined && known === this.target.identity?.directoryId
   }
 
-  /** Flushes of the log are held back for about as long as one of them takes. */
-  private async takePlace(): Promise<void> {
+  /** Holds back flushes of the source for about the duration of one flush. */
+  private async replaceLog(): Promise<void> {
     const { partition, copy } = this
     await copy.log.flush()
     partition.holdFlushes(true)
@@ -184,19 +195,19 @@ export class ReplicaMove {
         while (this.state === 'copying' && copy.lag > 0 && (await copy.step(stepBytes)) > 0);
         if (this.state !== 'copying') return
         await copy.log.flush()
-        if (this.state !== 'copying' || !this.isKnown) return
+        if (this.state !== 'copying' || !this.isTargetInMetadata) return
         if (this.swap()) return
       }
     } finally {
       partition.holdFlushes(false)
     }
-    await this.around.pace.pause(waitPauseMs)
+    await this.deps.throttle.pause(waitPauseMs)
   }
 
-  /** All in one turn. False: not yet. */
+  /** Replaces the log with the copy, synchronously. Returns false if the copy is not ready. */
   private swap(): boolean {
     const { partition, copy, target } = this
-    if (!copy.stepNow(lastBytesMax) || copy.log.isFlushing || copy.log.flushedOffset < partition.log.flushedOffset) return false
+    if (!copy.catchUpSync(lastBytesMax) || copy.log.isFlushing || copy.log.flushedOffset < partition.log.flushedOffset) return false
     if (target.failure !== null || partition.directory.failure !== null) return false
     const from = partition.directory
     const old = partition.log
@@ -211,40 +222,40 @@ export class ReplicaMove {
     return true
   }
 
-  /** The old files go when the new name is durable; when it cannot be made durable the directory has failed, and they stay. */
-  private async settle(): Promise<void> {
+  /** Deletes the old files once the rename is durable. If the flush fails, the target directory has failed and the old files are kept. */
+  private async complete(): Promise<void> {
     const { partition, from, target } = this
     try {
       await partition.log.flush()
       this.removeOld()
-      this.around.failures.onSuccess(partition)
-      this.around.log.write('info', 'replica-moved', `${partition.name} is in ${target.path} now, no longer in ${from?.path ?? ''}`)
+      this.deps.failures.onSuccess(partition)
+      this.deps.log.write('info', 'replica-moved', `Moved ${partition.name} from ${from?.path ?? ''} to ${target.path}`)
     } catch (error) {
       if (!(error instanceof DiskError)) {
-        await this.around.pace.pause(this.around.failures.onError(partition, error))
-        return this.settle()
+        await this.deps.throttle.pause(this.deps.failures.onError(partition, error))
+        return this.complete()
       }
-      this.around.log.write(
+      this.deps.log.write(
         'warn',
         'replica-move-unsettled',
-        `${partition.name}: ${error.message}; old files of it are left in ${from?.path ?? ''}`,
+        `Failed to complete the move of ${partition.name}: ${error.message}. Its old files remain in ${from?.path ?? ''}.`,
       )
     }
-    this.state = 'over'
-    this.around.ended(this, 'moved')
+    this.state = 'done'
+    this.deps.onEnded(this, 'moved')
   }
 
   private onError(error: unknown): void {
-    if (isOutOfSpace(error)) return this.around.refused(this.target)
+    if (isOutOfSpace(error)) return this.deps.onOutOfSpace(this.target)
     if (isOutOfFiles(error)) return this.restart(error.message, outOfFilesBackoffMs)
-    if (error instanceof DiskError || error instanceof CorruptLogError || error instanceof CopyError) return this.giveUp(error.message)
-    this.restart('the move hit an unexpected error', this.around.failures.onError(this.partition, error))
+    if (error instanceof DiskError || error instanceof CorruptLogError || error instanceof CopyError) return this.cancel(error.message)
+    this.restart('the move hit an unexpected error', this.deps.failures.onError(this.partition, error))
   }
 
   /** The copy may differ from the log after an error, so it is discarded. */
-  private restart(why: string, backoffMs: Millis): void {
+  private restart(reason: string, backoffMs: Millis): void {
     if (this.state !== 'copying') return
-    this.giveUp(`${why}; it will start again`)
-    this.around.retry(this, backoffMs)
+    this.cancel(`${reason}; it will start again`)
+    this.deps.retry(this, backoffMs)
   }
 }

@@ -1,0 +1,85 @@
+import type { OnBurst } from '../../base/burst.ts'
+import type { Clock, Timer } from '../../base/ports.ts'
+import { TimeSlices } from '../../base/time-slices.ts'
+import { decodeRecord } from '../../metadata/record-frame.ts'
+import type { MetadataRecord } from '../../metadata/record-types.ts'
+import type { CommittedBatch } from '../../quorum/metadata-quorum.ts'
+
+/** A time slice also ends on its deadline: before the JIT has warmed up, decoding is ten times slower. */
+const recordsPerSliceDefault = 200
+
+export interface MetadataLoaderOptions {
+  /** Maximum number of records decoded per time slice. */
+  readonly metadataPerSlice?: number
+  /** A burst begins when a batch exceeds that number, and ends when the queue is empty. */
+  readonly onBurst?: OnBurst
+}
+
+/** A queued batch, with the records decoded so far. */
+interface QueuedBatch {
+  readonly batch: CommittedBatch
+  readonly values: Iterator<Buffer>
+  readonly records: MetadataRecord[]
+}
+
+type Apply = (batch: CommittedBatch, records: readonly MetadataRecord[]) => void
+
+/**
+ * Decodes committed metadata batches and applies them in order, each one atomically. A large batch (a topic with a thousand partitions) is
+ * decoded over several time slices, so that requests are served meanwhile; later batches wait. UnsupportedRecordError and MalformedError
+ * propagate to the quorum or the timer, and end the process.
+ */
+export class MetadataLoader {
+  private readonly clock: Clock
+  private readonly apply: Apply
+  private readonly recordsPerSlice: number
+  private readonly onBurst: OnBurst | undefined
+  private endBurst: (() => void) | undefined
+  private queue: QueuedBatch[] = []
+  private timer: Timer | null = null
+
+  constructor(clock: Clock, apply: Apply, { metadataPerSlice = recordsPerSliceDefault, onBurst }: MetadataLoaderOptions) {
+    this.clock = clock
+    this.apply = apply
+    this.recordsPerSlice = metadataPerSlice
+    this.onBurst = onBurst
+  }
+
+  enqueue(batch: CommittedBatch): void {
+    if (batch.lastOffset - batch.baseOffset >= this.recordsPerSlice) this.endBurst ??= this.onBurst?.()
+    this.queue.push({ batch, values: batch.values[Symbol.iterator](), records: [] })
+    if (this.timer === null) this.runSlice()
+  }
+
+  /** Discards the queue, because a snapshot supersedes it or the broker is stopping. */
+  clear(): void {
+    this.queue = []
+    this.timer?.cancel()
+    this.timer = null
+    this.onQueueEmpty()
+  }
+
+  private onQueueEmpty(): void {
+    this.endBurst?.()
+    this.endBurst = undefined
+  }
+
+  private runSlice(): void {
+    this.timer = null
+    const slices = new TimeSlices(this.clock)
+    let left = this.recordsPerSlice
+    for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {
+      const { batch, values, records } = next
+      for (let value = values.next(); value.done !== true; value = values.next()) {
+        records.push(decodeRecord(value.value))
+        left -= 1
+        if (left > 0 && !slices.isOver) continue
+        this.timer = this.clock.after(0, () => this.runSlice())
+        return
+      }
+      this.queue.shift()
+      this.apply(batch, records)
+    }
+    this.onQueueEmpty()
+  }
+}

@@ -1,0 +1,93 @@
+import type { Clock } from '../../base/ports.ts'
+import type { Offset } from '../../base/units.ts'
+import type { MetadataRecord } from '../../metadata/record-types.ts'
+import type { CommittedBatch, MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
+import type { Gate } from '../gate.ts'
+import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import type { BrokerLifecycle } from './lifecycle.ts'
+import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
+import type { MetadataView } from './metadata-view.ts'
+
+export interface MetadataSubscribers {
+  readonly replicas: ReplicaManager
+  readonly groups: GroupCoordinator
+  /** Opens once this broker's replicas are open. */
+  readonly gate: Gate
+}
+
+/** Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). */
+export class MetadataPublisher {
+  private readonly view: MetadataView
+  private readonly lifecycle: BrokerLifecycle
+  private readonly subscribers: () => MetadataSubscribers
+  private readonly loader: MetadataLoader
+  private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
+
+  constructor(
+    clock: Clock,
+    view: MetadataView,
+    lifecycle: BrokerLifecycle,
+    subscribers: () => MetadataSubscribers,
+    options: MetadataLoaderOptions,
+  ) {
+    this.view = view
+    this.lifecycle = lifecycle
+    this.subscribers = subscribers
+    this.loader = new MetadataLoader(clock, (batch, records) => this.apply(batch.lastOffset, records), options)
+  }
+
+  /** The offset up to which the broker has acted on the metadata; -1 until its replicas are open. */
+  get publishedOffset(): Offset {
+    return this.replicasState === 'started' ? this.view.appliedOffset : -1
+  }
+
+  onCommitted(batch: CommittedBatch): void {
+    this.loader.enqueue(batch)
+  }
+
+  onSnapshot(snapshot: MetadataSnapshot): void {
+    const { view, lifecycle } = this
+    const { replicas, groups } = this.subscribers()
+    this.loader.clear()
+    const namesBefore = [...view.image.topics.names()]
+    view.replaceWith(snapshot)
+    groups.onMetadataReplaced(namesBefore)
+    if (this.replicasState !== 'waiting') replicas.hosted.resync()
+    this.maybeStartReplicas()
+    lifecycle.onMetadataApplied(false)
+  }
+
+  /** Starts the replicas once the metadata includes this broker's registration. Older metadata may have stale assignments. */
+  maybeStartReplicas(): void {
+    const { view, lifecycle } = this
+    if (this.replicasState !== 'waiting' || lifecycle.brokerEpoch < 0 || view.appliedOffset < lifecycle.brokerEpoch) return
+    this.replicasState = 'starting'
+    void this.startReplicas()
+  }
+
+  stop(): void {
+    this.loader.clear()
+  }
+
+  private apply(lastOffset: Offset, records: readonly MetadataRecord[]): void {
+    const { view, lifecycle } = this
+    const { replicas, groups } = this.subscribers()
+    const changes = view.apply(lastOffset, records)
+    if (this.replicasState !== 'waiting') {
+      replicas.hosted.apply(changes)
+      for (const id of changes.brokers.keys()) replicas.fetchers.onBrokerChanged(id)
+    }
+    groups.onMetadata(changes)
+    this.maybeStartReplicas()
+    lifecycle.onMetadataApplied([...changes.brokers.values()].some(({ after }) => after?.inControlledShutdown === true))
+  }
+
+  private async startReplicas(): Promise<void> {
+    const { replicas, gate } = this.subscribers()
+    await replicas.start()
+    this.replicasState = 'started'
+    gate.open()
+    this.lifecycle.onMetadataApplied(false)
+  }
+}

@@ -1,0 +1,153 @@
+import { grouped } from '../../base/grouped.ts'
+import { LastingFailure } from '../../base/lasting-failure.ts'
+import type { Clock, Log } from '../../base/ports.ts'
+import type { Millis, NodeId, Uuid } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
+import type { IsrAnswer, PartitionEffect } from '../../replication/partition-replica.ts'
+import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
+import type { HostedPartition } from './hosted-partition.ts'
+
+type Proposal = Extract<PartitionEffect, { type: 'proposeIsr' }>
+
+/** After this timeout, the outcome of an AlterPartition request is unknown. */
+const alterPartitionTimeoutMs: Millis = 5_000
+const alterPartitionVersion = apis.alterPartition.versionMax
+
+/** The partition that submits a proposal and receives its result. */
+type Proposer = Pick<HostedPartition, 'partition' | 'tell'>
+
+interface PendingProposal {
+  readonly partition: Proposer
+  readonly proposal: Proposal
+}
+
+/**
+ * Sends the ISR proposals of all partitions to the controller (Kafka's AlterPartitionManager). Proposals from one event-loop iteration
+ * share a request. One request is in flight at a time, and later proposals are batched meanwhile. Each proposal gets exactly one result.
+ *
+ * The controller rejects a request that lists a partition twice, so only the newest proposal of each partition is sent. Metadata has
+ * superseded the older ones.
+ */
+export class AlterPartitionManager {
+  private readonly clock: Clock
+  private readonly log: Log
+  private readonly channel: ControllerChannel
+  private readonly brokerId: NodeId
+  private readonly brokerEpoch: () => number
+  /** A request is lost whenever the active controller moves, and its proposals are sent again. */
+  private readonly failure: LastingFailure
+  private pending: PendingProposal[] = []
+  private sending = false
+  private scheduled = false
+
+  constructor(
+    ports: { readonly clock: Clock; readonly log: Log },
+    channel: ControllerChannel,
+    brokerId: NodeId,
+    brokerEpoch: () => number,
+  ) {
+    this.clock = ports.clock
+    this.log = ports.log
+    this.failure = new LastingFailure(ports.clock)
+    this.channel = channel
+    this.brokerId = brokerId
+    this.brokerEpoch = brokerEpoch
+  }
+
+  propose(partition: Proposer, proposal: Proposal): void {
+    this.pending.push({ partition, proposal })
+    if (this.sending || this.scheduled) return
+    this.scheduled = true
+    this.clock.endOfIteration(() => {
+      this.scheduled = false
+      void this.drain()
+    })
+  }
+
+  private async drain(): Promise<void> {
+    if (this.sending) return
+    this.sending = true
+    while (this.pending.length > 0) {
+      const queued = this.pending
+      this.pending = []
+      const batch = newestOfEach(queued)
+      const newest = new Set(batch)
+      for (const it of queued) if (!newest.has(it)) complete(it, { error: ErrorCode.OPERATION_NOT_ATTEMPTED })
+      await this.send(batch)
+    }
+    this.sending = false
+  }
+
+  private async send(batch: readonly PendingProposal[]): Promise<void> {
+    let response: AlterPartitionResponse | null = null
+    try {
+      response = await this.channel.request(apis.alterPartition, alterPartitionVersion, this.buildRequest(batch), {
+        timeoutMs: alterPartitionTimeoutMs,
+        errorOf: (it) => it.errorCode,
+        once: true,
+      })
+      this.failure.reset()
+    } catch (error) {
+      if (!(error instanceof NoControllerError)) throw error
+      this.log.write(
+        this.failure.onFailure(),
+        'isr-proposals-unanswered',
+        `AlterPartition for ${batch.length} partitions got no response: ${error.message}`,
+      )
+    }
+    const results = resultsOf(response)
+    for (const it of batch) complete(it, results.get(it.proposal.topicId)?.get(it.partition.partition) ?? missingResult(response))
+  }
+
+  private buildRequest(batch: readonly PendingProposal[]) {
+    return {
+      brokerId: this.brokerId,
+      brokerEpoch: this.brokerEpoch(),
+      topics: [...grouped(batch, (it) => it.proposal.topicId)].map(([topicId, list]) => ({
+        topicId,
+        partitions: list.map(({ partition, proposal }) => ({
+          partitionIndex: partition.partition,
+          leaderEpoch: proposal.leaderEpoch,
+          newIsrWithEpochs: proposal.isr,
+          leaderRecoveryState: proposal.leaderRecoveryState,
+          partitionEpoch: proposal.partitionEpoch,
+        })),
+      })),
+    }
+  }
+}
+
+function newestOfEach(queued: readonly PendingProposal[]): readonly PendingProposal[] {
+  return [...new Map(queued.map((it) => [`${it.proposal.topicId}:${it.partition.partition}`, it])).values()]
+}
+
+function complete({ partition, proposal }: PendingProposal, result: IsrAnswer): void {
+  partition.tell({ type: 'isrAnswered', proposal: proposal.proposal, answer: result })
+}
+
+/**
+ * The result for a partition that the response does not list: the top-level error, or NETWORK_EXCEPTION (unknown outcome) without a
+ * response.
+ */
+function missingResult(response: AlterPartitionResponse | null): IsrAnswer {
+  const code = response?.errorCode ?? ErrorCode.NETWORK_EXCEPTION
+  return { error: (code === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : code) as Exclude<ErrorCode, 0> }
+}
+
+function resultsOf(response: AlterPartitionResponse | null): ReadonlyMap<Uuid, ReadonlyMap<number, IsrAnswer>> {
+  return new Map(
+    (response?.topics ?? []).map((topic) => [
+      topic.topicId,
+      new Map(
+        topic.partitions.map((it): [number, IsrAnswer] => [
+          it.partitionIndex,
+          it.errorCode === ErrorCode.NONE
+            ? { error: ErrorCode.NONE, isr: it.isr, leaderEpoch: it.leaderEpoch, partitionEpoch: it.partitionEpoch }
+            : { error: it.errorCode as Exclude<ErrorCode, 0> },
+        ]),
+      ),
+    ]),
+  )
+}

@@ -1,0 +1,164 @@
+import { type Clock, DiskError, isOutOfSpace } from '../../base/ports.ts'
+import type { Millis, Offset } from '../../base/units.ts'
+
+/** Backoff after a flush ran out of space for a checkpoint file. */
+const outOfSpaceBackoffMs: Millis = 500
+
+/** The properties of a log that group commit needs. */
+export interface FlushableLog {
+  readonly logEndOffset: Offset
+  readonly flushedOffset: Offset
+  readonly config: { readonly flushMessages: number }
+  flush(): Promise<void>
+}
+
+/** Called with true when the awaited offset is durable, and with false if the wait was aborted. */
+export type DurableCallback = (durable: boolean) => void
+
+interface Waiter {
+  readonly offset: Offset
+  readonly done: DurableCallback
+}
+
+/**
+ * Implements `flush.messages` by group commit, and tracks the durable offset: the offset up to which the log satisfies that setting. With
+ * `flush.messages` = N, fewer than N messages below it are unflushed (Kafka flushes within the append of the Nth: UnifiedLog.append); with
+ * N = 1, all are on stable storage. Only records below it count for acks=1 and the high watermark on a leader, and for the fetch offset on
+ * a follower.
+ *
+ * No append blocks on the disk. A flush starts at the end of the event-loop iteration in which it became due, and covers everything
+ * appended until then. Later appends go into the next flush, so a slower disk gets larger batches.
+ *
+ *   idle     --an append leaves N or more messages unflushed--> flushing (repeats while a flush is due)
+ *   flushing --fewer than N messages are unflushed-->           idle
+ *   any      --a flush fails, and the directory with it-->      failed: the offset stops and nothing is retried
+ *
+ * Invariants:
+ * 1. `offset` ≤ the log end offset, and only a truncation lowers it.
+ * 2. While no flush is due or running, `offset` is the log end offset.
+ * 3. If N has always been 1, `offset` ≤ flushedOffset.
+ */
+export class GroupCommit {
+  offset: Offset
+  private log: FlushableLog
+  private readonly clock: Clock
+  private readonly onAdvance: () => void
+  private state: 'idle' | 'flushing' | 'failed' = 'idle'
+  private waiters: Waiter[] = []
+  private isHeld = false
+
+  /** `onAdvance` is called when a flush advances `offset`. After an append, the caller reads `offset` itself. */
+  constructor(log: FlushableLog, clock: Clock, onAdvance: () => void) {
+    this.log = log
+    this.clock = clock
+    this.onAdvance = onAdvance
+    this.offset = log.flushedOffset
+    this.update()
+  }
+
+  /** The whole log is durable. */
+  get isDurable(): boolean {
+    return this.offset === this.log.logEndOffset
+  }
+
+  /** Must be called after every change of the log end offset or the configuration. */
+  update(): void {
+    if (this.state === 'failed') return
+    this.advance()
+    if (this.state === 'flushing' || this.isHeld || !this.isDue) return
+    this.state = 'flushing'
+    this.clock.endOfIteration(() => void this.flush())
+  }
+
+  /** Flushes regardless of `flush.messages`; used for `flush.ms`. Rejects with DiskError. */
+  async flushNow(): Promise<void> {
+    await this.log.flush()
+    this.flushed()
+  }
+
+  /** Calls `done` once `offset` is durable; synchronously if it already is. */
+  await(offset: Offset, done: DurableCallback): void {
+    if (this.offset >= offset) done(true)
+    else if (this.state === 'failed') done(false)
+    else this.waiters.push({ offset, done })
+  }
+
+  /** While held, no flush starts and waiters keep waiting. */
+  hold(isHeld: boolean): void {
+    this.isHeld = isHeld
+    if (!isHeld) this.refresh()
+  }
+
+  /** Switches to a replacement log that has the same records and has flushed at least as far. */
+  switchLog(log: FlushableLog): void {
+    this.log = log
+    this.refresh()
+  }
+
+  /** Like `update`, but also completes the waiters: a flush may have finished elsewhere, or may not be due any longer. */
+  refresh(): void {
+    this.flushed()
+    this.update()
+  }
+
+  /** Fails all waiters. */
+  failWaiters(): void {
+    const { waiters } = this
+    this.waiters = []
+    for (const { done } of waiters) done(false)
+  }
+
+  /** The replica leaves this broker. */
+  stop(): void {
+    this.state = 'failed'
+    this.failWaiters()
+  }
+
+  /** Whether at least `flush.messages` messages are unflushed. */
+  private get isDue(): boolean {
+    return this.log.logEndOffset - this.log.flushedOffset >= this.log.config.flushMessages
+  }
+
+  private advance(): void {
+    const { logEndOffset, flushedOffset } = this.log
+    this.offset = this.isDue ? Math.max(Math.min(this.offset, logEndOffset), flushedOffset) : logEndOffset
+  }
+
+  private async flush(): Promise<void> {
+    while (this.state === 'flushing' && this.isDue && !this.isHeld) {
+      const { log } = this
+      try {
+        await log.flush()
+        this.flushed()
+      } catch (error) {
+        // A disk error needs no report here: the directory reports its own failure, or the log was closed or replaced.
+        if (!(error instanceof DiskError)) throw error
+        if (log !== this.log) continue
+        if (isOutOfSpace(error)) return this.tryLater()
+        this.stop()
+      }
+    }
+    if (this.state !== 'flushing') return
+    this.state = 'idle'
+    // Another caller may have flushed everything that was due.
+    this.flushed()
+  }
+
+  /** The flush ran out of space for a checkpoint file. No records were lost, so it is retried. */
+  private tryLater(): void {
+    if (this.state !== 'flushing') return
+    this.state = 'idle'
+    this.clock.after(outOfSpaceBackoffMs, () => this.refresh())
+  }
+
+  private flushed(): void {
+    if (this.state === 'failed') return
+    const before = this.offset
+    this.advance()
+    if (this.offset > before) this.onAdvance()
+    const reached = this.waiters.filter((it) => it.offset <= this.offset)
+    if (reached.length === 0) return
+    this.waiters = this.waiters.filter((it) => it.offset > this.offset)
+    for (const { done } of reached) done(true)
+  }
+}
