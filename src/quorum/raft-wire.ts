@@ -38,7 +38,7 @@ export interface InboundResponse {
 
 /** The response has a top-level error, such as a wrong cluster id or an invalid request. */
 export class RaftRejectedError extends Error {
-  override readonly name = 'RaftRefusedError'
+  override readonly name = 'RaftRejectedError'
   readonly error: RaftError
   constructor(error: RaftError, api: string) {
     super(`${api} was rejected with ${error}`)
@@ -67,7 +67,7 @@ function errorOf(code: number): RaftError {
   return raftErrors.get(code) ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** Rejects with PeerError, RaftRefusedError, MalformedError. */
+/** Rejects with PeerError, RaftRejectedError, MalformedError. */
 export function sendRaftRequest(peer: Peer, sender: RaftSender, request: RaftRequest, timeoutMs: Millis): Promise<InboundResponse> {
   switch (request.kind) {
     case 'vote':

@@ -180,12 +180,12 @@ test('after OFFSET_OUT_OF_RANGE the follower uses the log start offset in the re
     [0, 30, null],
   ]
   for (const [logStartOffset, logEndOffset, type] of offsets) {
-    const asking = inSession(0)
-    sent(asking)
-    assert.deepEqual(types(asking.onResponse(1, response(77, outOfRange(-1)))), ['askLeaderOffsets 0'])
-    const action = asking.leaderOffsets(2, topicId, 0, 3, { logStartOffset, logEndOffset })
+    const fetcher = inSession(0)
+    sent(fetcher)
+    assert.deepEqual(types(fetcher.onResponse(1, response(77, outOfRange(-1)))), ['askLeaderOffsets 0'])
+    const action = fetcher.leaderOffsets(2, topicId, 0, 3, { logStartOffset, logEndOffset })
     assert.equal(action?.type ?? null, type)
-    assert.equal(asking.wakeAt(), type === null ? 2 + retryBackoffMs : Infinity)
+    assert.equal(fetcher.wakeAt(), type === null ? 2 + retryBackoffMs : Infinity)
   }
 })
 

@@ -237,11 +237,11 @@ export class ReplicaFetcher {
     leaderEpoch: Epoch,
     leader: { readonly logStartOffset: Offset; readonly logEndOffset: Offset } | null,
   ): FetchAction | null {
-    const asked = this.find(topicId, partition)
-    if (asked === undefined || asked.leaderEpoch !== leaderEpoch) return null
-    if (leader !== null && leader.logEndOffset < asked.logEndOffset) return this.truncateTo(asked, leader.logEndOffset)
-    if (leader !== null && leader.logStartOffset > asked.logEndOffset) return this.startAt(asked, leader.logStartOffset)
-    this.delay(now, asked)
+    const found = this.find(topicId, partition)
+    if (found === undefined || found.leaderEpoch !== leaderEpoch) return null
+    if (leader !== null && leader.logEndOffset < found.logEndOffset) return this.truncateTo(found, leader.logEndOffset)
+    if (leader !== null && leader.logStartOffset > found.logEndOffset) return this.startAt(found, leader.logStartOffset)
+    this.delay(now, found)
     return null
   }
 

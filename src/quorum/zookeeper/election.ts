@@ -20,7 +20,7 @@ export interface Elected {
 }
 
 /**
- * Initializes an empty ensemble or chroot if `mayBegin` allows it, and verifies the cluster id. Several nodes may run this concurrently.
+ * Initializes an empty ensemble or chroot if `mayInitialize` allows it, and verifies the cluster id. Several nodes may run this concurrently.
  * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
  */
 export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {

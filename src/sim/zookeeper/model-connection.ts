@@ -48,7 +48,7 @@ export class ModelConnection implements Origin {
   private readonly assembler = new FrameAssembler(frameBytesMax)
   private readonly watches = new ConnectionWatches()
   private identities: readonly Identity[] = []
-  private state: 'new' | 'asking' | 'open' | 'closed' = 'new'
+  private state: 'new' | 'handshake' | 'open' | 'closed' = 'new'
   session = 0n
   private timeoutMs = 0
   private pending: Pending[] = []
@@ -66,7 +66,7 @@ export class ModelConnection implements Origin {
   }
 
   onApplied(transaction: Transaction): void {
-    if (this.state === 'asking' && transaction.kind === 'createSession') return this.open(transaction.session)
+    if (this.state === 'handshake' && transaction.kind === 'createSession') return this.open(transaction.session)
     const waiting = this.pending.find((it) => it.done === null && isOrdered(it.request))
     if (this.state !== 'open' || waiting === undefined) return
     waiting.done = { error: transaction.error, response: transaction.response }
@@ -109,7 +109,7 @@ export class ModelConnection implements Origin {
   private onHandshake(request: ConnectRequest): void {
     if (request.lastZxidSeen > this.server.lastZxid) return this.drop()
     if (this.server.settings.isReadOnly) return this.onReadOnlyHandshake(request)
-    this.state = 'asking'
+    this.state = 'handshake'
     this.timeoutMs = this.server.grant(request.timeoutMs)
     if (request.sessionId === 0n) return this.server.createSession(this, this.timeoutMs)
     this.server.displace(request.sessionId)
@@ -129,7 +129,7 @@ export class ModelConnection implements Origin {
   }
 
   private open(session: bigint): void {
-    if (this.state !== 'asking') return
+    if (this.state !== 'handshake') return
     this.state = 'open'
     this.session = session
     const password = this.server.passwordOf(session)
@@ -138,7 +138,7 @@ export class ModelConnection implements Origin {
   }
 
   private refuse(): void {
-    if (this.state !== 'asking') return
+    if (this.state !== 'handshake') return
     const nothing = { timeoutMs: 0, sessionId: 0n, password: Buffer.alloc(passwordBytes), readOnly: false }
     this.connection.write([writeConnectResponse(nothing)])
     this.connection.end()
