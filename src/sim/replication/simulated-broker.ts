@@ -4,13 +4,13 @@ import type { Prng } from '../../base/prng.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
-import type { SessionPartition } from '../../replication/fetch-session.ts'
 import {
   type FetchContext,
   FetchSessions,
   type PartitionData,
   type PartitionResult,
   type TouchKind,
+  type SessionPartition,
 } from '../../replication/fetch-sessions.ts'
 import { type BrokerView, type PartitionEffect, type PartitionInput, PartitionReplica } from '../../replication/partition-replica.ts'
 import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetcher.ts'

@@ -69,7 +69,7 @@ export const clusterMutants = [
     rule: 'REP-15',
     edits: [
       {
-        file: 'replication/fetch-session.ts',
+        file: 'replication/fetch-sessions.ts',
         find: 'results.filter(({ isLeftOut }) => isLeftOut !== true).map(',
         replace: 'results.map(',
       },
