@@ -91,7 +91,7 @@ describe('a three-node cluster', () => {
     assert.ok(victim !== undefined)
     process.kill(victim.pid, 'SIGKILL')
     await it.says(/node 2 exited unexpectedly \(SIGKILL\); see .*node-2.server\.log/)
-    await it.says(/broker 2 is fenced/)
+    await it.says(/Broker 2 is fenced/)
     it.child.kill('SIGTERM')
     assert.equal((await it.ended).code, 0)
   })

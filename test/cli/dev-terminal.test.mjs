@@ -18,7 +18,7 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
   dev.press('k 1')
   await dev.says(/kill -9 node 1/)
   await dev.says(/node 1 is down\. Restart it with r 1\./)
-  await dev.says(/broker 1 is fenced/)
+  await dev.says(/Broker 1 is fenced/)
   dev.press('s')
   const status = await dev.says(/node 1 {2}127\.0\.0\.1:\d+ {2}down/)
   await dev.says(/active controller: node [23] \(epoch \d+\); brokers in service: 2, 3/)
@@ -28,20 +28,20 @@ test('keys kill, pause, stop and restart nodes, show the status and quit', { ski
 
   dev.press('r1')
   await dev.says(/node 1 is starting/)
-  await dev.says(/broker 1 is in service/)
+  await dev.says(/Broker 1 is unfenced/)
 
   dev.press('p2')
   await dev.says(/node 2 is paused \(SIGSTOP\)/)
-  await dev.says(/broker 2 is fenced/)
+  await dev.says(/Broker 2 is fenced/)
   dev.press('p2')
   await dev.says(/node 2 is resumed/)
-  await dev.says(/broker 2 is in service/)
+  await dev.says(/Broker 2 is unfenced/)
 
   dev.press('t3')
   await dev.says(/node 3 is shutting down/)
   await dev.says(/node 3 is down/)
   dev.press('r3r3')
-  await dev.says(/broker 3 is in service/)
+  await dev.says(/Broker 3 is unfenced/)
   await until('the metadata lists all three brokers', async () => (await ask(port, 'metadata', 12, { topics: [] })).brokers.length === 3)
 
   dev.press('k 1k 2')
