@@ -1,10 +1,13 @@
-// A chart of ratios as SVG, readable on light and dark grounds: a bar for each case, 1 in the middle, on a logarithmic scale, and a mark where the
-// goal is. To the right we are better, whether more is better or less.
+// An SVG bar chart of ratios, for light and dark backgrounds. Each case has one bar that starts at 1 on a logarithmic scale, and a mark at
+// its goal. A bar to the right means that Odradek is better, whether the case wants a high or a low result.
 
-/** @typedef {{ title: string, better: number, goal: number | null }} Line `better`: how many times better we are, below 1 worse; the goal in the same measure */
+/**
+ * @typedef {{ title: string, better: number, goal: number | null }} Line `better`: the factor by which Odradek is better (below 1: worse);
+ * `goal` is on the same scale
+ */
 
-const width = 860
-const labelWidth = 330
+const width = 1030
+const labelWidth = 500
 const figureWidth = 80
 const rowHeight = 26
 const top = 50
@@ -36,14 +39,14 @@ const escapes = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
 /** @param {string} text */
 const escaped = (text) => text.replace(/[&<>"]/g, (sign) => escapes[/** @type {keyof typeof escapes} */ (sign)])
 
-/** Where a ratio stands. @param {number} ratio */
+/** The x coordinate of a ratio. @param {number} ratio */
 function x(ratio) {
   const within = Math.min(decades.most, Math.max(decades.least, ratio))
   const share = Math.log(within / decades.least) / Math.log(decades.most / decades.least)
   return Math.round((labelWidth + share * (width - labelWidth - figureWidth)) * 10) / 10
 }
 
-/** Two digits that count. @param {number} ratio */
+/** Formats a ratio with two significant digits. @param {number} ratio */
 export const timesText = (ratio) => `${ratio >= 10 ? ratio.toFixed(0) : ratio.toPrecision(2)} ×`
 
 /** @param {Line} line @param {number} index */

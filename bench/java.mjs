@@ -1,4 +1,4 @@
-// Kafka's own performance tools, each in a process of its own with the virtual machine's settings of Kafka's scripts, and what they print as numbers.
+// Runs Kafka's performance tools, each in its own JVM with the settings of Kafka's scripts, and parses their output.
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,10 +14,10 @@ const classes = {
 
 /** @typedef {keyof typeof classes} JavaTool */
 
-/** How the tools are called, for the page. */
+/** The JVM command line, which the report also quotes. */
 export const jvm = ['java', `-Xmx${heap}`, `-Xms${heap}`, '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-Djava.awt.headless=true']
 
-/** What a tool prints on its standard output. @param {JavaTool} tool @param {readonly string[]} args @returns {Promise<string>} */
+/** Runs a tool and returns its standard output. @param {JavaTool} tool @param {readonly string[]} args @returns {Promise<string>} */
 export async function runTool(tool, args) {
   const argv = [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', join(jarsFolder(), '*'), classes[tool], ...args]
   const child = spawnBound(argv, { stdio: ['ignore', 'pipe', 'pipe'] })
@@ -25,7 +25,7 @@ export async function runTool(tool, args) {
   child.stdout?.on('data', (chunk) => (texts.out += String(chunk)))
   child.stderr?.on('data', (chunk) => (texts.err = (texts.err + String(chunk)).slice(-5000)))
   const status = await new Promise((resolve) => child.once('close', resolve))
-  if (status !== 0) throw new Error(`${tool} ended with ${String(status)}: ${texts.err || texts.out.slice(-2000)}`)
+  if (status !== 0) throw new Error(`${tool} exited with status ${String(status)}: ${texts.err || texts.out.slice(-2000)}`)
   return texts.out
 }
 
@@ -35,9 +35,10 @@ const firstLetter = 65
 const newline = 10
 
 /**
- * Records of random letters, as ProducerPerformance makes them itself, one on each line. Making them is half of what its one thread does (10 µs for a KiB on a processor of
- * 2 GHz), which keeps it from more than 60 MB/s whatever the brokers can take.
- * @param {number} recordSize @returns {string} the file, which goes with this process
+ * Writes a payload file with one record of random letters per line. When ProducerPerformance generates such records itself, that takes half
+ * of its single thread (10 µs per KiB at 2 GHz) and limits it to 60 MB/s, however fast the brokers are.
+ * @param {number} recordSize
+ * @returns {string} the path of the file, which is deleted when this process exits
  */
 export function payloads(recordSize) {
   const text = randomBytes(payloadCount * (recordSize + 1))
@@ -49,7 +50,7 @@ export function payloads(recordSize) {
 
 /**
  * @param {{ bootstrap: string, topic: string, records: number, warmUp: number, payloadFile: string, throughput: number, properties: readonly string[] }} options
- * `warmUp`: so many of the records do not count; `throughput`: records a second, -1 without bound
+ * `warmUp`: the number of records that are not measured; `throughput`: records per second, or -1 for no limit
  */
 export function producerPerf({ bootstrap, topic, records, warmUp, payloadFile, throughput, properties }) {
   const numbers = ['--num-records', `${records}`, '--warmup-records', `${warmUp}`, '--payload-file', payloadFile]
@@ -71,7 +72,7 @@ export function endToEnd({ bootstrap, topic, records, recordSize }) {
 const summary =
   /^(\d+)( steady state)? records sent, ([\d.]+) records\/sec \(([\d.]+) MB\/sec\), ([\d.]+) ms avg latency, ([\d.]+) ms max latency, (\d+) ms 50th, (\d+) ms 95th, (\d+) ms 99th, (\d+) ms 99\.9th\.$/gm
 
-/** The last summary of ProducerPerformance, which is the one without the warm-up where there was one. @param {string} text */
+/** Parses the last summary of ProducerPerformance, which excludes the warm-up if there was one. @param {string} text */
 export function producerFigures(text) {
   const match = [...text.matchAll(summary)].at(-1)
   if (match === null || match === undefined) throw new Error(`ProducerPerformance printed no summary: ${text.slice(-500)}`)
@@ -79,7 +80,7 @@ export function producerFigures(text) {
   return { records, recordsPerSecond, latency: { p50, p99, p999, max } }
 }
 
-/** ConsumerPerformance: what was fetched in the time of fetching, without the joining of the group. @param {string} text */
+/** Parses the fetch rate of ConsumerPerformance, which excludes the time to join the group. @param {string} text */
 export function consumerFigures(text) {
   const lines = text.split('\n').map((line) => line.split(',').map((cell) => cell.trim()))
   const head = lines.find((cells) => cells[0] === 'start.time')
@@ -93,7 +94,7 @@ export function consumerFigures(text) {
   return { records, recordsPerSecond }
 }
 
-/** EndToEndLatency, in milliseconds; its percentiles are whole ones. @param {string} text */
+/** Parses the output of EndToEndLatency. Its percentiles are whole milliseconds. @param {string} text */
 export function endToEndFigures(text) {
   const average = /^Avg latency: ([\d.]+) ms$/m.exec(text)
   const percentiles = /^Percentiles: 50th = (\d+), 99th = (\d+), 99\.9th = (\d+)$/m.exec(text)

@@ -1,4 +1,4 @@
-// What the benchmark runs on, and whether it can.
+// Describes the benchmark machine, and prepares its memory and page cache for a measurement.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -22,8 +22,8 @@ export function machine() {
   }
 }
 
-/** The last line of what a program prints, or nothing. @param {string} command @param {string[]} args */
-function said(command, args) {
+/** The output of a command, or an empty string if it fails. @param {string} command @param {string[]} args */
+function commandOutput(command, args) {
   const { status, stdout, stderr } = spawnSync(command, args, { cwd: root, encoding: 'utf8' })
   return status === 0 ? (stdout || stderr).trim() : ''
 }
@@ -31,8 +31,8 @@ function said(command, args) {
 /** @returns {Versions} */
 export function versions() {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  const commit = said('git', ['rev-parse', '--short', 'HEAD'])
-  const java = onPath('java') === undefined ? '' : said('java', ['-version'])
+  const commit = commandOutput('git', ['rev-parse', '--short', 'HEAD'])
+  const java = onPath('java') === undefined ? '' : commandOutput('java', ['-version'])
   return {
     odradek: commit === '' ? version : `${version} (${commit})`,
     kafka: kafkaVersion,
@@ -41,19 +41,19 @@ export function versions() {
   }
 }
 
-/** Over the last minute. */
-export const load = () => Math.round((loadavg()[0] ?? 0) * 100) / 100
+/** The one-minute load average. */
+export const loadAverage = () => Math.round((loadavg()[0] ?? 0) * 100) / 100
 
-/** The type of the file system that a folder is on: ext4, xfs, tmpfs … @param {string} folder */
-export const fileSystemOf = (folder) => said('df', ['--output=fstype', folder]).split('\n').at(-1) ?? ''
+/** The file system type of a directory, such as ext4, xfs or tmpfs. @param {string} directory */
+export const fileSystemOf = (directory) => commandOutput('df', ['--output=fstype', directory]).split('\n').at(-1) ?? ''
 
-/** Bytes that are free where a folder is. @param {string} folder */
-export async function room(folder) {
-  const { bavail, bsize } = await statfs(folder)
+/** The free bytes on a directory's file system. @param {string} directory */
+export async function freeBytes(directory) {
+  const { bavail, bsize } = await statfs(directory)
   return bavail * bsize
 }
 
-/** What one case may write, three times, and what is left to others meanwhile. */
+/** The most that one case writes with three replicas, and the memory that is left for other processes. */
 const memoryWritten = 12 * 2 ** 30
 const memoryLeft = 4 * 2 ** 30
 const touchPages = `
@@ -65,27 +65,27 @@ const touchPages = `
   }`
 
 /**
- * Uses as much free memory as a case may write, and gives it back. A virtual machine may have returned to its host what nobody used; whoever writes there next pays several
- * times what the writing costs, and whoever writes after that does not.
+ * Touches as much free memory as a case may write, then releases it. A virtual machine may have returned unused memory to its host. The
+ * first write to such memory costs several times more than later ones, which would penalize the system that runs first.
  */
-export async function claimMemory() {
+export async function prefaultMemory() {
   const processes = cpus().length
   const bytes = Math.min(memoryWritten, freemem() - memoryLeft) / processes
-  const claim = () => spawn(process.execPath, ['-e', touchPages, String(Math.floor(bytes))], { stdio: 'ignore' })
-  await Promise.all(Array.from({ length: processes }, () => once(claim(), 'exit')))
+  const touch = () => spawn(process.execPath, ['-e', touchPages, String(Math.floor(bytes))], { stdio: 'ignore' })
+  await Promise.all(Array.from({ length: processes }, () => once(touch(), 'exit')))
 }
 
-/** A virtual machine was seen to take 16 s to return what `claimMemory` had used. */
-const settleSeconds = 20
+/** One virtual machine took 16 s to return the memory that `prefaultMemory` had touched. */
+const memoryReturnSeconds = 20
 
 /**
- * Waits until the memory that was given back last is returned to the host, where a virtual machine does that. Meanwhile any process stands still for 35 ms now and then
- * when another one writes, which would be taken for a broker's gap.
+ * Waits until a virtual machine has returned recently freed memory to its host. Until then, any process may stall for 35 ms when another
+ * one writes, which would be mistaken for a stall of the broker.
  */
-export const settle = () => sleep(settleSeconds * 1000)
+export const waitForMemoryReturn = () => sleep(memoryReturnSeconds * 1000)
 
-/** Writes files to the disk and takes what of them is in memory out of it. @param {readonly string[]} files @throws where the system cannot */
-export function dropFromMemory(files) {
+/** Flushes files and evicts them from the page cache. @param {readonly string[]} files @throws if the system does not support this */
+export function evictFromPageCache(files) {
   const run = (/** @type {string} */ command, /** @type {string[]} */ args) => {
     const { status, error, stderr } = spawnSync(command, args, { encoding: 'utf8' })
     if (status !== 0) throw new Error(`${command} ${args[0] ?? ''}: ${error?.message ?? stderr}`)

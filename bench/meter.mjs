@@ -1,19 +1,23 @@
-// What the processes of a cluster take, from Linux' /proc: processor time, resident memory, bytes through system calls and to the disk.
+// Reads the resource usage of a cluster's processes from Linux's /proc: CPU time, resident memory, and bytes through system calls and to
+// disk.
 import { readFileSync } from 'node:fs'
 
-/** Of a second; Linux shows 100 to programs on every architecture that Node runs on. */
+/** USER_HZ, which is 100 on every architecture that Node supports. */
 const ticksPerSecond = 100
 
-/** @typedef {{ cpuSeconds: number, rssMiB: number, read: number, written: number, toDisk: number }} Usage bytes read and written by system calls, sockets among them */
+/**
+ * @typedef {{ cpuSeconds: number, rssMiB: number, read: number, written: number, toDisk: number }} Usage `read` and `written` are bytes
+ *   through system calls, including sockets
+ */
 
-/** Fields of /proc/PID/stat after the name, which may have blanks. @param {string} stat */
+/** Parses /proc/PID/stat. Fields are counted from the end of the process name, which may contain spaces. @param {string} stat */
 export function cpuSecondsOf(stat) {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [user = 0, system = 0, childUser = 0, childSystem = 0] = fields.slice(11, 15).map(Number)
   return { own: (user + system) / ticksPerSecond, children: (childUser + childSystem) / ticksPerSecond }
 }
 
-/** @param {string} text of lines `name: number` @param {string} name */
+/** @param {string} text lines of the form `name: number` @param {string} name */
 export function numberIn(text, name) {
   return Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? Number.NaN)
 }
@@ -31,9 +35,12 @@ export function usageOf(pid) {
   }
 }
 
-/** @typedef {{ cpuSeconds: number, rssMiB: number, readBytes: number, writtenBytes: number, diskBytes: number }} Spent by one node between two looks; memory at the second */
+/**
+ * @typedef {{ cpuSeconds: number, rssMiB: number, readBytes: number, writtenBytes: number, diskBytes: number }} UsageDelta one node's usage
+ *   between two samples; `rssMiB` is from the second
+ */
 
-/** @param {Usage} before @param {Usage} after @returns {Spent} */
+/** @param {Usage} before @param {Usage} after @returns {UsageDelta} */
 function spent(before, after) {
   return {
     cpuSeconds: after.cpuSeconds - before.cpuSeconds,
@@ -44,13 +51,13 @@ function spent(before, after) {
   }
 }
 
-/** What some processes take from `begin` to `end`. */
+/** Measures the resource usage of some processes between `begin` and `end`. */
 export class Meter {
   /** @param {readonly number[]} pids */
   constructor(pids) {
     this.pids = pids
     this.before = pids.map(usageOf)
-    /** @type {Spent[]} node by node */
+    /** @type {UsageDelta[]} one entry per node */
     this.spent = []
   }
 
@@ -65,13 +72,13 @@ export class Meter {
     })
   }
 
-  /** @param {keyof Spent} what */
+  /** @param {keyof UsageDelta} what */
   sum(what) {
     return this.spent.reduce((sum, node) => sum + node[what], 0)
   }
 }
 
-/** Seconds that all processors together have worked since the system began; what is stolen by other machines counts too. @param {string} stat of /proc/stat */
+/** The busy seconds of all CPUs since boot, including steal time. @param {string} stat the content of /proc/stat */
 export function busySecondsOf(stat) {
   const [user = 0, nice = 0, system = 0, , , irq = 0, softIrq = 0, steal = 0] = (/^cpu +(.*)$/m.exec(stat)?.[1] ?? '')
     .split(' ')
@@ -80,25 +87,25 @@ export function busySecondsOf(stat) {
 }
 
 /**
- * How much of the machine others use while something of ours runs, in processors: all work, less that of the nodes, of this process and of its
- * children that have ended.
+ * Measures the CPU that unrelated processes use during a case: all CPU time, minus that of the nodes, of this process and of its exited
+ * children.
  */
-export class Strangers {
-  /** @param {() => readonly number[]} pids of the nodes that run */
+export class BackgroundCpu {
+  /** @param {() => readonly number[]} pids of the running nodes */
   constructor(pids) {
     this.pids = pids
-    this.began = this.look()
+    this.began = this.sample()
   }
 
-  look() {
+  sample() {
     const own = cpuSecondsOf(readFileSync('/proc/self/stat', 'utf8'))
     const nodes = this.pids().reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0)
     return { at: performance.now(), busy: busySecondsOf(readFileSync('/proc/stat', 'utf8')), ours: own.own + own.children + nodes }
   }
 
-  /** Processors, 0 or more. */
-  processors() {
-    const { at, busy, ours } = this.look()
+  /** The average number of cores used since construction. */
+  cores() {
+    const { at, busy, ours } = this.sample()
     const seconds = (at - this.began.at) / 1000
     return Math.max(0, (busy - this.began.busy - (ours - this.began.ours)) / seconds)
   }

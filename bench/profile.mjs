@@ -1,10 +1,9 @@
-// Where a broker's time goes: three of our brokers under one kind of load, each with V8's sampling profiler on, and the functions in which the
-// main thread of one of them was seen most.
-//   node bench/profile.mjs --load 16k            batches of 16 KB; also 128k, 900k, and fetch: what is in memory, read again and again
-//   node bench/profile.mjs --load idle --partitions 1000     nothing is done: what partitions cost by being there (6 under load)
-//   node bench/profile.mjs --load start          three nodes start with 1,000 partitions after a clean stop, until all of these have leaders
-//   --seconds 8 --top 25 --keep FOLDER           FOLDER keeps the .cpuprofile files, which Chrome's developer tools open
-// Only the time under load counts, without that in which it was idle; what it waits for elsewhere is not seen.
+// Runs three Odradek brokers under one workload with V8's sampling profiler, and prints the hottest functions of each main thread.
+//   node bench/profile.mjs --load 16k            produce 16 KB batches; also 128k, 900k, and fetch (read cached records repeatedly)
+//   node bench/profile.mjs --load idle --partitions 1000     the cost of idle partitions (produce and fetch use 6 by default)
+//   node bench/profile.mjs --load start          restart with 1,000 partitions after a clean shutdown, until all have leaders
+//   --seconds 8 --top 25 --keep DIR              keep the .cpuprofile files in DIR, for Chrome DevTools
+// Only non-idle samples taken under load count, so time spent waiting is not shown.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -19,65 +18,65 @@ import { properties, Subject } from './subject.mjs'
 const batches = { '16k': 16_000, '128k': 128_000, '900k': 900_000 }
 const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
 const stopMs = 60_000
-/** After a topic was made, until all that comes of it is done. */
+/** The wait after creating a topic, until the resulting work has finished. */
 const settleMs = 5_000
 
 /** @typedef {{ functionName: string, url: string, lineNumber: number }} Frame */
 /** @typedef {{ nodes: { id: number, callFrame: Frame, children?: number[] }[], startTime: number, samples: number[], timeDeltas: number[] }} Profile */
 
 /** @param {Frame} frame */
-function placeOf({ functionName, url, lineNumber }) {
+function locationOf({ functionName, url, lineNumber }) {
   const file = url.startsWith('file:') ? fileURLToPath(url).replace(`${dist}/`, '') : url
   return `${functionName || '(anonymous)'}${file === '' ? '' : ` ${file.replace(/^.*node_modules\//, '')}:${lineNumber + 1}`}`
 }
 
-/** The places of a sample's stack, each once, the innermost first. @param {Profile} profile */
+/** Returns a function that lists the distinct locations on a sample's stack, innermost first. @param {Profile} profile */
 function stacksOf({ nodes }) {
   const parents = new Map(nodes.flatMap(({ id, children = [] }) => children.map((child) => [child, id])))
-  const frames = new Map(nodes.map(({ id, callFrame }) => [id, placeOf(callFrame)]))
+  const frames = new Map(nodes.map(({ id, callFrame }) => [id, locationOf(callFrame)]))
   return (/** @type {number} */ innermost) => {
     /** @type {Set<string>} */
-    const places = new Set()
+    const locations = new Set()
     for (let id = /** @type {number | undefined} */ (innermost); id !== undefined; id = parents.get(id))
-      places.add(frames.get(id) ?? '(unknown)')
-    return [...places]
+      locations.add(frames.get(id) ?? '(unknown)')
+    return [...locations]
   }
 }
 
 /**
- * The time of each function by itself, and with all that it calls, as shares of the time between two moments in which the thread was not idle; the
- * largest first.
- * @param {Profile} profile @param {{ fromMicros: number, untilMicros: number }} span on the system's monotonic clock, which V8 goes by too
+ * The self time and total time of each function, largest first, as shares of the non-idle time within the span.
+ * @param {Profile} profile
+ * @param {{ fromMicros: number, untilMicros: number }} span on the system's monotonic clock, which V8 also uses
  */
 export function timesIn(profile, { fromMicros, untilMicros }) {
   const stackOf = stacksOf(profile)
   /** @type {Map<string, number>} */
   const own = new Map()
   /** @type {Map<string, number>} */
-  const whole = new Map()
+  const total = new Map()
   let busy = 0
   let at = profile.startTime
   for (const [index, id] of profile.samples.entries()) {
     const micros = Math.max(0, profile.timeDeltas[index] ?? 0)
     at += micros
-    const places = stackOf(id)
-    const [place = ''] = places
-    if (at < fromMicros || at >= untilMicros || place === '(idle)') continue
+    const locations = stackOf(id)
+    const [location = ''] = locations
+    if (at < fromMicros || at >= untilMicros || location === '(idle)') continue
     busy += micros
-    own.set(place, (own.get(place) ?? 0) + micros)
-    for (const each of places) whole.set(each, (whole.get(each) ?? 0) + micros)
+    own.set(location, (own.get(location) ?? 0) + micros)
+    for (const each of locations) total.set(each, (total.get(each) ?? 0) + micros)
   }
   const shares = (/** @type {Map<string, number>} */ times) =>
-    [...times].map(([place, micros]) => ({ place, share: micros / busy })).sort((a, b) => b.share - a.share)
-  return { busySeconds: busy / 1e6, own: shares(own), whole: shares(whole) }
+    [...times].map(([location, micros]) => ({ location, share: micros / busy })).sort((a, b) => b.share - a.share)
+  return { busySeconds: busy / 1e6, own: shares(own), total: shares(total) }
 }
 
-/** @param {string} folder where the profiles are written when the nodes end */
-function startProfiled(folder) {
+/** @param {string} directory receives the profiles when the nodes exit */
+function startProfiled(directory) {
   return startCluster({
     kind: 'modules',
     properties,
-    prepare: (node) => (node.flags = ['--cpu-prof', `--cpu-prof-dir=${join(folder, `node-${node.id}`)}`]),
+    prepare: (node) => (node.flags = ['--cpu-prof', `--cpu-prof-dir=${join(directory, `node-${node.id}`)}`]),
   })
 }
 
@@ -93,28 +92,31 @@ async function idle(subject, partitions, seconds) {
 }
 
 /** @param {Subject} subject @param {number} partitions */
-async function startAgain(subject, partitions) {
+async function restart(subject, partitions) {
   const { startSeconds } = await subject.restart(await subject.topic(partitions))
   const untilMicros = nowMicros()
-  process.stdout.write(`leaders after ${startSeconds.toFixed(1)} s\n`)
+  process.stdout.write(`all partitions had leaders after ${startSeconds.toFixed(1)} s\n`)
   return { bytes: 0, span: { fromMicros: untilMicros - startSeconds * 1e6, untilMicros } }
 }
 
 /**
- * Does the work; tells what bytes it moved, and when.
- * @param {Subject} subject @param {string} load @param {number} seconds @param {number} partitions
+ * Runs a produce or fetch workload, and returns the bytes transferred and the time span.
+ * @param {Subject} subject
+ * @param {string} load
+ * @param {number} seconds
+ * @param {number} partitions
  */
 async function work(subject, load, seconds, partitions) {
   const topic = await subject.topic(partitions)
-  const led = await subject.led(topic)
+  const leaders = await subject.leaders(topic)
   const span = { fromMicros: 0, untilMicros: 0 }
-  const moments = { onMeasuring: () => (span.fromMicros ||= nowMicros()), onMeasured: () => (span.untilMicros = nowMicros()) }
+  const callbacks = { onMeasuring: () => (span.fromMicros ||= nowMicros()), onMeasured: () => (span.untilMicros = nowMicros()) }
   const batchBytes = Reflect.get(batches, load) ?? batches['128k']
   /** @type {import('./generator/plan.mjs').ProducePlan} */
   const plan = {
     kind: 'produce',
     topic,
-    led,
+    leaders,
     connections: 3,
     window: 5,
     content: { batchBytes, recordSize: 1024, codec: 'none' },
@@ -124,13 +126,13 @@ async function work(subject, load, seconds, partitions) {
     seconds,
     bytesMax: load === 'fetch' ? 200e6 : 4e9,
   }
-  const produced = await generate(plan, load === 'fetch' ? {} : moments)
+  const produced = await generate(plan, load === 'fetch' ? {} : callbacks)
   if (load !== 'fetch') return { bytes: produced.bytes, span }
   const until = performance.now() + seconds * 1000
   let bytes = 0
   while (performance.now() < until) {
-    const reading = { topic, led, connections: 3, limits, warmUpSeconds: 0, seconds }
-    const read = await generate({ kind: 'fetch', from: 'beginning', ...reading }, moments)
+    const reading = { topic, leaders, connections: 3, limits, warmUpSeconds: 0, seconds }
+    const read = await generate({ kind: 'fetch', from: 'beginning', ...reading }, callbacks)
     bytes += read.bytes
   }
   return { bytes, span }
@@ -139,13 +141,13 @@ async function work(subject, load, seconds, partitions) {
 /** @param {Subject} subject @param {string} load @param {number} seconds @param {number} [partitions] */
 function underLoad(subject, load, seconds, partitions) {
   if (load === 'idle') return idle(subject, partitions ?? 1000, seconds)
-  if (load === 'start') return startAgain(subject, partitions ?? 1000)
+  if (load === 'start') return restart(subject, partitions ?? 1000)
   return work(subject, load, seconds, partitions ?? 6)
 }
 
-/** @param {string} title @param {readonly { place: string, share: number }[]} shares */
+/** @param {string} title @param {readonly { location: string, share: number }[]} shares */
 function show(title, shares) {
-  const lines = shares.map(({ place, share }) => `${(share * 100).toFixed(1).padStart(6)} %  ${place}`)
+  const lines = shares.map(({ location, share }) => `${(share * 100).toFixed(1).padStart(6)} %  ${location}`)
   process.stdout.write(`\n  ${title}\n${lines.join('\n')}\n`)
 }
 
@@ -158,9 +160,9 @@ async function main() {
     partitions: { type: 'string' },
   })
   if (!['fetch', 'idle', 'start'].includes(values.load) && !(values.load in batches))
-    throw new Error(`--load wants ${Object.keys(batches).join(', ')}, fetch, idle or start`)
-  const folder = values.keep === undefined ? temporaryFolder('profile') : resolve(values.keep)
-  const cluster = await startProfiled(folder)
+    throw new Error(`--load must be ${Object.keys(batches).join(', ')}, fetch, idle or start`)
+  const directory = values.keep === undefined ? temporaryFolder('profile') : resolve(values.keep)
+  const cluster = await startProfiled(directory)
   const subject = new Subject('odradek', cluster)
   const partitions = values.partitions === undefined ? undefined : Number(values.partitions)
   const { bytes, span } = await underLoad(subject, values.load, Number(values.seconds), partitions)
@@ -168,17 +170,17 @@ async function main() {
   for (const node of cluster.nodes) node.kill('SIGTERM')
   await Promise.all(cluster.nodes.map((node) => node.waitDown(stopMs)))
   for (const node of cluster.nodes) {
-    const own = join(folder, `node-${node.id}`)
-    // the newest one of thread 0, the main thread: CPU.date.time.pid.thread.number
+    const own = join(directory, `node-${node.id}`)
+    // The newest profile of thread 0, the main thread. File names are CPU.date.time.pid.thread.number
     const file = readdirSync(own)
       .sort()
       .findLast((name) => name.split('.')[4] === '0')
-    if (file === undefined) throw new Error(`node ${node.id} left no profile`)
-    const { busySeconds, own: self, whole } = timesIn(JSON.parse(readFileSync(join(own, file), 'utf8')), span)
-    process.stdout.write(`\nnode ${node.id}, main thread: ${busySeconds.toFixed(1)} s of work\n`)
-    show('by itself', self.slice(0, Number(values.top)))
-    const ours = whole.filter(({ place }) => / [a-z-]+\/[\w/-]+\.js:/.test(place))
-    show('with all that it calls', ours.slice(0, Number(values.top)))
+    if (file === undefined) throw new Error(`node ${node.id} wrote no profile`)
+    const { busySeconds, own: self, total } = timesIn(JSON.parse(readFileSync(join(own, file), 'utf8')), span)
+    process.stdout.write(`\nnode ${node.id}, main thread: busy for ${busySeconds.toFixed(1)} s\n`)
+    show('self time', self.slice(0, Number(values.top)))
+    const ours = total.filter(({ location }) => / [a-z-]+\/[\w/-]+\.js:/.test(location))
+    show('total time, including callees', ours.slice(0, Number(values.top)))
   }
   await cluster.stop()
 }

@@ -1,18 +1,18 @@
-// The page and the chart, from a file of results alone.
+// Renders the report page and the chart from a results file.
 import { cases, meets } from './cases.mjs'
 import { chart, timesText } from './chart.mjs'
 import { jvm } from './java.mjs'
-import { strangersMax, summaryOf } from './results.mjs'
+import { backgroundCpuMax, summaryOf } from './results.mjs'
 import { kafkaHeap, minInsync, replicas } from './subject.mjs'
 
 /** @typedef {import('./results.mjs').Results} Results */
 /** @typedef {import('./results.mjs').Summary} Summary */
 /** @typedef {import('./cases.mjs').Case} Case */
-/** @typedef {{ case: Case, ours: Summary | null, kafkas: Summary | null, bare: Summary | null }} Row */
+/** @typedef {{ case: Case, ours: Summary | null, kafka: Summary | null, baseline: Summary | null }} Row */
 
 const chartName = 'benchmarks.svg'
 
-/** Three digits that count, thousands apart. @param {number} value */
+/** Formats a number with at least three significant digits and thousands separators. @param {number} value */
 export function figureText(value) {
   if (Math.abs(value) >= 100) return Math.round(value).toLocaleString('en-US')
   return String(Number(value.toPrecision(3)))
@@ -25,32 +25,32 @@ function summaryText(summary) {
   return `${figureText(summary.median)}${spread}`
 }
 
-/** @param {Case} given */
-function barText({ bar, unit }) {
-  if (bar === null) return 'none set'
-  const sign = bar.rule === 'at-least' ? '≥' : '≤'
-  return bar.of === 'ratio' ? `${sign} ${bar.value} × Kafka` : `${sign} ${figureText(bar.value)} ${unit}`
+/** @param {Case} benchCase */
+function goalText({ goal, unit }) {
+  if (goal === null) return 'none'
+  const sign = goal.rule === 'at-least' ? '≥' : '≤'
+  return goal.of === 'ratio' ? `${sign} ${goal.value} × Kafka` : `${sign} ${figureText(goal.value)} ${unit}`
 }
 
 /** @param {Row} row */
-function verdict({ case: { bar }, ours, kafkas }) {
-  if (bar === null) return ''
-  if (ours === null || (bar.of === 'ratio' && kafkas === null)) return '?'
-  return meets(bar, ours.median, kafkas?.median ?? Number.NaN) ? 'yes' : '**no**'
+function verdict({ case: { goal }, ours, kafka }) {
+  if (goal === null) return ''
+  if (ours === null || (goal.of === 'ratio' && kafka === null)) return '?'
+  return meets(goal, ours.median, kafka?.median ?? Number.NaN) ? 'yes' : '**no**'
 }
 
 /** @param {Row} row */
-const ratioOf = ({ ours, kafkas }) => (ours === null || kafkas === null || kafkas.median === 0 ? null : ours.median / kafkas.median)
+const ratioOf = ({ ours, kafka }) => (ours === null || kafka === null || kafka.median === 0 ? null : ours.median / kafka.median)
 
-/** How many times better we are. @param {Row} row */
+/** The factor by which Odradek is better than Kafka. @param {Row} row */
 function betterBy(row) {
   const ratio = ratioOf(row)
   if (ratio === null) return null
   return row.case.better === 'more' ? ratio : 1 / ratio
 }
 
-/** The goal in the same measure, for those of them that are ratios. @param {Case} given */
-const goalOf = ({ bar }) => (bar === null || bar.of === 'figure' ? null : bar.rule === 'at-least' ? bar.value : 1 / bar.value)
+/** A ratio goal on the scale of `betterBy`; null for other goals. @param {Case} benchCase */
+const goalFactor = ({ goal }) => (goal === null || goal.of === 'figure' ? null : goal.rule === 'at-least' ? goal.value : 1 / goal.value)
 
 /** @param {Results} results @returns {Row[]} */
 export function rowsOf(results) {
@@ -59,7 +59,7 @@ export function rowsOf(results) {
     .filter(({ name }) => measured.has(name))
     .map((it) => {
       const of = (/** @type {import('./subject.mjs').System} */ system) => summaryOf(results, it.name, system)
-      return { case: it, ours: of('odradek'), kafkas: of('kafka'), bare: of('bare') }
+      return { case: it, ours: of('odradek'), kafka: of('kafka'), baseline: of('bare') }
     })
 }
 
@@ -67,7 +67,7 @@ export function rowsOf(results) {
 function line(row) {
   const { title, unit } = row.case
   const ratio = ratioOf(row)
-  const cells = [title, unit, summaryText(row.ours), summaryText(row.kafkas), ratio === null ? '–' : timesText(ratio), barText(row.case)]
+  const cells = [title, unit, summaryText(row.ours), summaryText(row.kafka), ratio === null ? '–' : timesText(ratio), goalText(row.case)]
   return `| ${[...cells, verdict(row)].join(' | ')} |`
 }
 
@@ -76,80 +76,89 @@ function losses(rows) {
   const missed = rows.filter((row) => verdict(row) === '**no**').map(({ case: { title } }) => title)
   const behind = rows.filter((row) => (betterBy(row) ?? 1) < 1).map(({ case: { title } }) => title)
   return [
-    behind.length === 0 ? 'Kafka is ahead in none of these.' : `Kafka is ahead in: ${behind.join('; ')}.`,
-    missed.length === 0 ? 'No goal is missed.' : `Goals that are missed: ${missed.join('; ')}.`,
+    behind.length === 0 ? 'Kafka is not ahead in any case.' : `Kafka is ahead in: ${behind.join('; ')}.`,
+    missed.length === 0 ? 'All goals are met.' : `Missed goals: ${missed.join('; ')}.`,
   ]
 }
 
-/** Beside each goal that is missed, what the machine allows at all. @param {readonly Row[]} rows */
-function limits(rows) {
+/** Compares each missed goal with the result of the no-op baseline. @param {readonly Row[]} rows */
+function baselineSection(rows) {
   const body = rows.flatMap((row) => {
-    const { bar, title, unit } = row.case
-    if (bar === null || row.bare === null || verdict(row) !== '**no**') return []
-    const goal = bar.value * (bar.of === 'ratio' ? (row.kafkas?.median ?? Number.NaN) : 1)
-    const cells = [title, unit, summaryText(row.ours), figureText(goal), summaryText(row.bare), verdict({ ...row, ours: row.bare })]
+    const { goal, title, unit } = row.case
+    if (goal === null || row.baseline === null || verdict(row) !== '**no**') return []
+    const needed = goal.value * (goal.of === 'ratio' ? (row.kafka?.median ?? Number.NaN) : 1)
+    const cells = [
+      title,
+      unit,
+      summaryText(row.ours),
+      figureText(needed),
+      summaryText(row.baseline),
+      verdict({ ...row, ours: row.baseline }),
+    ]
     return [`| ${cells.join(' | ')} |`]
   })
   if (body.length === 0) return []
   return [
-    '## What the machine allows',
+    '## Missed goals and the no-op baseline',
     '',
-    'The goals that are missed, and the same work in the same run with three Node processes that are no brokers: they write what comes to files and pass it on to each other, look at no',
-    'record, check nothing, elect nobody, and answer fetches from memory. What they miss by far is beyond a broker in Node here.',
-    'Where they come out worse than Odradek, and for a ratio of two costs, their figure is no limit. [What stands between](../concepts/speed.md#goals-that-are-missed-and-what-stands-in-the-way).',
+    'The no-op baseline runs the same workload with three Node processes that only write incoming bytes to files and forward them to each other.',
+    'They validate nothing, hold no elections and serve fetches from memory. If the baseline misses a goal by far, no broker in Node can meet it on this machine.',
+    'The baseline is not a limit where it does worse than Odradek, or for a ratio of two costs.',
     '',
-    '| Missed | Unit | Odradek | The goal comes to | Bare processes | They meet it |',
+    '| Case | Unit | Odradek | Result needed | No-op baseline | Met by the baseline |',
     '|---|---|---|---|---|---|',
     ...body,
     '',
   ]
 }
 
-/** Load alone should depose nobody. @param {Results} results */
+/** Reports elections, which load alone should never cause. @param {Results} results */
 function electionsText({ measured }) {
   const watched = measured.filter(({ elections }) => elections !== undefined)
   if (watched.length === 0) return []
-  const shaken = watched.filter(({ elections }) => elections !== 0).map(({ name, system, round }) => `${name}, ${system}, round ${round}`)
-  const where = shaken.length === 0 ? `none of ${watched.length} measurements` : shaken.join('; ')
-  return [`A controller was elected, or a broker lost what it led, in: ${where}.`, '']
+  const withElections = watched
+    .filter(({ elections }) => elections !== 0)
+    .map(({ name, system, round }) => `${name}, ${system}, round ${round}`)
+  const where = withElections.length === 0 ? `none of ${watched.length} measurements` : withElections.join('; ')
+  return [`A controller was elected or a broker lost leadership in: ${where}.`, '']
 }
 
 /** @param {Results} results */
-function doubts(results) {
-  const disturbed = results.measured.filter(({ strangers }) => strangers > strangersMax)
+function warnings(results) {
+  const disturbed = results.measured.filter(({ strangers }) => strangers > backgroundCpuMax)
   const failed = results.measured.filter(({ value }) => value === null)
   return [
     ...(results.quick
-      ? ['This was a quick run: short, with cold virtual machines. It shows that all works, and no figure of it is to be quoted.']
+      ? ['This was a quick run, with short cases and little warm-up. It only shows that the benchmark works; do not quote its figures.']
       : []),
     ...(disturbed.length === 0
       ? []
       : [
-          `While ${disturbed.length} of ${results.measured.length} measurements ran, something else used more than ${strangersMax * 100} % of a processor: ` +
-            'these figures are worth less.',
+          `During ${disturbed.length} of ${results.measured.length} measurements, other processes used more than ${backgroundCpuMax * 100} % of a core. ` +
+            'Those results are less reliable.',
         ]),
     ...failed.map(({ name, system, round, why }) => `Failed: ${name}, ${system}, round ${round}: ${(why ?? '').split('\n')[0]}`),
   ]
 }
 
-/** A detail of a measurement, where it has it. @param {unknown} details @param {...string} path */
+/** A number from a measurement's details, or null if it is missing. @param {unknown} details @param {...string} path */
 function detail(details, ...path) {
   const value = path.reduce((found, key) => (typeof found === 'object' && found !== null ? Reflect.get(found, key) : undefined), details)
   return typeof value === 'number' ? value : null
 }
 
-/** What lies beside the figures: latency, processor, memory, bytes. @param {Results} results @param {readonly Row[]} rows */
-function beside(results, rows) {
+/** The table of secondary results: latency, CPU, memory and bytes. @param {Results} results @param {readonly Row[]} rows */
+function detailsSection(results, rows) {
   /** @type {[string, (details: unknown) => number | null][]} */
   const columns = [
     ['p50 ms', (it) => detail(it, 'latency', 'p50')],
     ['p99 ms', (it) => detail(it, 'latency', 'p99')],
     ['p99.9 ms', (it) => detail(it, 'latency', 'p999')],
     ['max ms', (it) => detail(it, 'latency', 'max')],
-    ["brokers' CPU, ms/MB", (it) => detail(it, 'brokers', 'cpuMsPerMB')],
-    ['bytes through system calls per byte', (it) => detail(it, 'brokers', 'callBytesPerByte')],
-    ['memory of three, MiB', (it) => detail(it, 'brokers', 'rssMiB') ?? detail(it, 'rssMiB')],
-    ["generator's CPU, cores", (it) => detail(it, 'generatorCpu')],
+    ['broker CPU, ms/MB', (it) => detail(it, 'brokers', 'cpuMsPerMB')],
+    ['system call bytes per payload byte', (it) => detail(it, 'brokers', 'callBytesPerByte')],
+    ['memory of all brokers, MiB', (it) => detail(it, 'brokers', 'rssMiB') ?? detail(it, 'rssMiB')],
+    ['load generator CPU, cores', (it) => detail(it, 'generatorCpu')],
   ]
   const body = rows.flatMap(({ case: { name, title } }) =>
     /** @type {const} */ (['odradek', 'kafka']).flatMap((system) => {
@@ -160,22 +169,32 @@ function beside(results, rows) {
   )
   if (body.length === 0) return []
   const head = ['Case', 'System', ...columns.map(([name]) => name)]
-  return ['## Beside the figures', '', 'Of the last round.', '', `| ${head.join(' | ')} |`, `|${'---|'.repeat(head.length)}`, ...body, '']
+  return [
+    '## Details',
+    '',
+    'These values are from the last round.',
+    '',
+    `| ${head.join(' | ')} |`,
+    `|${'---|'.repeat(head.length)}`,
+    ...body,
+    '',
+  ]
 }
 
-/** @param {import('./floor.mjs').Floor | undefined} floor */
-function floorText(floor) {
+/** @param {import('./calibration.mjs').Calibration | undefined} floor */
+function calibrationText(floor) {
   if (floor === undefined) return []
   const { newPage, knownPage, message } = floor
   return [
-    `- The floor, in processor time: ${figureText(newPage)} ms to write a MB to a file (${figureText(knownPage)} ms where its pages are in memory already), and each MB is written three times;`,
-    `  ${figureText(message)} ms for a message and its answer between two bare Node processes that do nothing else, 30 times a second.`,
+    `- Minimum CPU cost on this machine: ${figureText(newPage)} ms to write 1 MB to a file (${figureText(knownPage)} ms if its pages are cached; each MB is written three times), and`,
+    `  ${figureText(message)} ms for a request and its response between two otherwise idle Node processes, at 30 requests per second.`,
   ]
 }
 
 /**
- * What was the same for most of the cases, and the others by name.
- * @param {readonly import('./results.mjs').Measured[]} measured @param {(it: import('./results.mjs').Measured) => string | undefined} of
+ * Groups the cases by a property. Returns the most common value, and the case titles for each other value.
+ * @param {readonly import('./results.mjs').Measured[]} measured
+ * @param {(it: import('./results.mjs').Measured) => string | undefined} of
  * @returns {{ most: string | undefined, others: { what: string, names: string }[] }}
  */
 function mostAndOthers(measured, of) {
@@ -190,12 +209,12 @@ function mostAndOthers(measured, of) {
   return { most: most?.[0], others: others.map(([what, names]) => ({ what, names: [...names].join('; ') })) }
 }
 
-/** Where the data lay. @param {Results} results */
+/** Names the file systems that held the brokers' data. @param {Results} results */
 function fileSystemText({ measured }) {
   const { most, others } = mostAndOthers(measured, ({ fileSystem }) => fileSystem)
   if (most === undefined) return []
-  const memory = most === 'tmpfs' ? ', which is memory: what a disk would add is left out for both' : ''
-  return [`- The brokers' data on ${most}${memory}${others.map(({ what, names }) => `; on ${what} for: ${names}`).join('')}.`]
+  const memory = most === 'tmpfs' ? ', so the results of both systems exclude disk costs' : ''
+  return [`- The brokers' data was on ${most}${memory}${others.map(({ what, names }) => `; on ${what} for: ${names}`).join('')}.`]
 }
 
 /** @param {Results} results */
@@ -209,7 +228,7 @@ function buildText({ measured, versions }) {
 function roundsText(results) {
   if (results.rounds === 1) return '1 round'
   const hasFewer = rowsOf(results).some(({ ours }) => ours !== null && ours.rounds < results.rounds)
-  return hasFewer ? `Up to ${results.rounds} rounds (one where there are no brackets)` : `${results.rounds} rounds`
+  return hasFewer ? `Up to ${results.rounds} rounds (one for results without a range)` : `${results.rounds} rounds`
 }
 
 /** @param {Results} results */
@@ -218,18 +237,18 @@ function conditions(results) {
   return [
     '## How it was measured',
     '',
-    `- ${machine.processors} × ${machine.processor}, ${machine.memoryGiB} GiB, ${machine.system}; load average ${loadBefore} when it began (${began.slice(0, 10)}).`,
+    `- ${machine.processors} × ${machine.processor}, ${machine.memoryGiB} GiB, ${machine.system}; load average ${loadBefore} at the start (${began.slice(0, 10)}).`,
     `- Odradek ${buildText(results)} on Node ${versions.node}; Apache Kafka ${versions.kafka} on Java ${versions.java}, heap ${kafkaHeap} for each broker.`,
-    `- Three brokers that are controllers too, on one machine with what makes the load; replication factor ${replicas}, min.insync.replicas ${minInsync}, acks=all, all else as it comes.`,
+    `- Three combined broker and controller nodes share one machine with the load generator. Replication factor ${replicas}, min.insync.replicas=${minInsync}, acks=all; bench/README.md lists the other settings.`,
     ...fileSystemText(results),
-    '- Before each case as much free memory as it may write is used once and given back: a virtual machine may have returned it to its host, and whoever writes',
-    '  there next pays several times what the writing costs. Before a broker’s answers to next to nothing are timed, the machine is left alone until it has done returning.',
-    `- ${roundsText(results)}, the systems alternating within each; a cluster is started afresh for each round and warmed up. Medians, with least and most in brackets.`,
-    `- "Java" and "consume" are Kafka's own tools (\`${jvm.slice(1, 3).join(' ')}\`), the first tenth of the records not counted. Its producer is given the records in a file`,
-    '  (`--payload-file`): making them would keep it from more than 60 MB/s. The others use a generator of prepared batches, six partitions,',
-    '  one connection to each broker with five requests in flight where nothing else is said. Its latencies at a given rate count from when a request was due.',
-    ...floorText(floor),
-    '- MB are millions of bytes of values; for fetches, of batches. Run it: `npm run bench`.',
+    '- Before each case, free memory is touched and released, because the first write to memory that a virtual machine has returned to its host costs',
+    '  several times more. Cases that time a trivial request instead wait until the machine has finished returning memory.',
+    `- ${roundsText(results)}, with the systems alternating. Each round starts and warms up a new cluster. Results are medians, with the range in parentheses.`,
+    `- Cases marked "Java" use Kafka's own tools (\`${jvm.slice(1, 3).join(' ')}\`). The producer first sends 10 % more records as a warm-up, and reads its records from a file`,
+    '  (`--payload-file`), because generating them limits it to 60 MB/s. The other cases use a generator of prebuilt batches, by default with six partitions,',
+    '  one connection per broker and five requests in flight. At a fixed rate, its latencies count from the time at which a request was due.',
+    ...calibrationText(floor),
+    "- 1 MB is one million bytes of record values, or of batches for the generator's fetches.",
     '',
   ]
 }
@@ -239,15 +258,15 @@ export function report(results) {
   const rows = rowsOf(results)
   const lines = rows.flatMap((row) => {
     const better = betterBy(row)
-    return better === null ? [] : [{ title: row.case.title, better, goal: goalOf(row.case) }]
+    return better === null ? [] : [{ title: row.case.title, better, goal: goalFactor(row.case) }]
   })
   const page = [
-    '# Beside Apache Kafka, in figures',
+    '# Odradek compared with Apache Kafka',
     '',
-    'Made by `npm run bench`; not to be edited by hand.',
+    'Generated by `npm run bench`. Do not edit.',
     '',
-    ...doubts(results).flatMap((text) => [`> ${text}`, '']),
-    `![How many times better than Apache Kafka, case by case](${chartName})`,
+    ...warnings(results).flatMap((text) => [`> ${text}`, '']),
+    `![The factor by which Odradek is better than Apache Kafka in each case](${chartName})`,
     '',
     '| Case | Unit | Odradek | Kafka | Odradek ÷ Kafka | Goal | Met |',
     '|---|---|---|---|---|---|---|',
@@ -255,9 +274,12 @@ export function report(results) {
     '',
     ...losses(rows).flatMap((text) => [text, '']),
     ...electionsText(results),
-    ...limits(rows),
+    ...baselineSection(rows),
     ...conditions(results),
-    ...beside(results, rows),
+    ...detailsSection(results, rows),
   ]
-  return { page: `${page.join('\n').trimEnd()}\n`, svg: chart(lines, 'Times better than Apache Kafka (the mark is the goal)') }
+  return {
+    page: `${page.join('\n').trimEnd()}\n`,
+    svg: chart(lines, 'Factor by which Odradek is better than Apache Kafka (the mark is the goal)'),
+  }
 }

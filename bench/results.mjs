@@ -1,5 +1,5 @@
-// What was measured, as it is kept: one file of JSON, written anew after every case, so that a run that was broken off goes on where it was. The
-// page is made of nothing else.
+// The results file. It is JSON and is rewritten after every case, so that an interrupted run can resume. It is the only input of the
+// report.
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 
 /** @typedef {import('./subject.mjs').System} System */
@@ -7,14 +7,14 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @typedef {object} Measured one case with one system in one round
  * @property {string} name of the case
  * @property {System} system
- * @property {number} round from 1
- * @property {number | null} value null: it failed
- * @property {string} [why] it failed
- * @property {number} seconds it took, preparations included
- * @property {number} strangers processors that others used meanwhile
- * @property {number} [elections] of controllers and leaders meanwhile (`Subject.epochs`); left out where that is not known
- * @property {string} [fileSystem] on which the brokers had their data
- * @property {string} [build] of Odradek with which it was measured; the newest of the file when left out
+ * @property {number} round starts at 1
+ * @property {number | null} value null if the case failed
+ * @property {string} [why] the reason for the failure
+ * @property {number} seconds the duration, including set-up
+ * @property {number} strangers the cores that unrelated processes used during the case
+ * @property {number} [elections] controller and leader elections during the case (`Subject.epochs`); omitted if unknown
+ * @property {string} [fileSystem] the file system of the brokers' data
+ * @property {string} [build] the Odradek build that was measured; defaults to the newest in the file
  * @property {Record<string, unknown>} details
  */
 /**
@@ -23,27 +23,29 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {string} began ISO 8601
  * @property {boolean} quick
  * @property {number} rounds
- * @property {number} loadBefore the system's load average when it began
+ * @property {number} loadBefore the load average at the start
  * @property {import('./machine.mjs').Machine} machine
  * @property {import('./machine.mjs').Versions} versions
- * @property {import('./floor.mjs').Floor} [floor]
+ * @property {import('./calibration.mjs').Calibration} [floor]
  * @property {Measured[]} measured
  */
 
-/** Others used this much of a processor: the figures beside it are not to be trusted. */
-export const strangersMax = 0.15
+/** A result is unreliable if unrelated processes used more than this share of a core. */
+export const backgroundCpuMax = 0.15
 
 /** @param {string} file @returns {Results} */
 export function readResults(file) {
   const results = JSON.parse(readFileSync(file, 'utf8'))
-  if (results.format !== 1 || !Array.isArray(results.measured)) throw new Error(`${file} is not a file of results`)
+  if (results.format !== 1 || !Array.isArray(results.measured)) throw new Error(`${file} is not a results file`)
   return results
 }
 
 /**
- * Those of a run that was broken off, or new ones. Another build of Odradek may go on with them: what it measures takes the place of what an earlier one has.
- * @param {string} file @param {Omit<Results, 'measured' | 'format'>} fresh
- * @throws when the file is of another machine or of another kind of run: their figures are not to be mixed
+ * Loads the results of an interrupted run, or creates empty ones. Another Odradek build may resume a run; its measurements replace those of
+ * the earlier build.
+ * @param {string} file
+ * @param {Omit<Results, 'measured' | 'format'>} fresh
+ * @throws if the file is from another machine or another kind of run, because such results are not comparable
  */
 export function resume(file, fresh) {
   if (!existsSync(file)) return /** @type {Results} */ ({ format: 1, ...fresh, measured: [] })
@@ -51,7 +53,9 @@ export function resume(file, fresh) {
   const kind = (/** @type {Omit<Results, 'measured' | 'format'>} */ { quick, versions, machine }) =>
     JSON.stringify({ quick, versions: { ...versions, odradek: '' }, machine })
   if (kind(found) !== kind(fresh)) {
-    throw new Error(`${file} is of another run (${JSON.stringify(found.versions)}, quick: ${found.quick}): name another file, or remove it`)
+    throw new Error(
+      `${file} is from a different run (${JSON.stringify(found.versions)}, quick: ${found.quick}). Choose another file or delete this one.`,
+    )
   }
   const measured = found.measured.map((it) => ({ build: found.versions.odradek, ...it }))
   return { ...found, measured, versions: fresh.versions, rounds: Math.max(found.rounds, fresh.rounds) }
@@ -63,13 +67,24 @@ export function writeResults(file, results) {
   renameSync(`${file}.draft`, file)
 }
 
-/** What succeeded with this build is not done again; what failed is. @param {Results} results @param {string} name @param {System} system @param {number} round */
+/**
+ * Whether the current build has a successful measurement. Failed ones are repeated.
+ * @param {Results} results
+ * @param {string} name
+ * @param {System} system
+ * @param {number} round
+ */
 export function isMeasured({ measured, versions }, name, system, round) {
   const isOfThisBuild = (/** @type {Measured} */ { build = versions.odradek }) => build === versions.odradek
   return measured.some((it) => it.name === name && it.system === system && it.round === round && it.value !== null && isOfThisBuild(it))
 }
 
-/** In place of an earlier failure, and of all that an earlier build has of it. @param {Results} results @param {Measured} measured @returns {Results} */
+/**
+ * Adds a measurement. It replaces an earlier failure, and all rounds of the case from earlier builds.
+ * @param {Results} results
+ * @param {Measured} measured
+ * @returns {Results}
+ */
 export function withMeasured(results, measured) {
   const isOther = (/** @type {Measured} */ it) => it.name !== measured.name || it.system !== measured.system
   const others = results.measured.filter((it) => isOther(it) || (it.round !== measured.round && it.build === measured.build))
@@ -86,7 +101,7 @@ export function median(values) {
 
 /** @typedef {{ median: number, min: number, max: number, rounds: number }} Summary */
 
-/** @param {Results} results @param {string} name @param {System} system @returns {Summary | null} null: there is no figure */
+/** @param {Results} results @param {string} name @param {System} system @returns {Summary | null} null if no round succeeded */
 export function summaryOf(results, name, system) {
   const values = results.measured.flatMap((it) => (it.name === name && it.system === system && it.value !== null ? [it.value] : []))
   if (values.length === 0) return null

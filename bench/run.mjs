@@ -1,44 +1,43 @@
-// The benchmark: every case with both systems, alternating, round after round; the figures in a file of JSON, the page and the chart made of it.
+// Runs the benchmark: every case with every system, in alternating rounds. Writes the results file, the report page and the chart.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { optionsOf } from '../scripts/options.mjs'
 import { root, without } from '../test/rig/peers.mjs'
-import { canDo, startBare } from './bare/bare.mjs'
-import { amountOf, chosen } from './cases.mjs'
-import { floorOf } from './floor.mjs'
-import { claimMemory, fileSystemOf, load, machine, room, settle, versions } from './machine.mjs'
-import { Strangers } from './meter.mjs'
+import { baselineSupports, startBaseline } from './baseline/baseline.mjs'
+import { amountOf, selectCases } from './cases.mjs'
+import { calibrate } from './calibration.mjs'
+import { prefaultMemory, fileSystemOf, loadAverage, machine, freeBytes, waitForMemoryReturn, versions } from './machine.mjs'
+import { BackgroundCpu } from './meter.mjs'
 import { report } from './report.mjs'
-import { isMeasured, readResults, resume, strangersMax, withMeasured, writeResults } from './results.mjs'
+import { isMeasured, readResults, resume, backgroundCpuMax, withMeasured, writeResults } from './results.mjs'
 import { Subject } from './subject.mjs'
-import { warmUp, works } from './works.mjs'
+import { warmUp, workloads } from './workloads.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
 /** @typedef {import('./subject.mjs').Measurable} Measurable */
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./results.mjs').Measured} Measured */
-/** @typedef {{ system: System, round: number, cases: readonly Case[] }} Leg what is done with one start of a cluster */
+/** @typedef {{ system: System, round: number, cases: readonly Case[] }} Session the cases that run on one started cluster */
 
-const pageFile = join(root, 'docs', 'reference', 'benchmarks.md')
-const runsFolder = join(root, '.build', 'bench')
+const outputDirectory = join(root, '.build', 'bench')
 const GiB = 2 ** 30
-const roomNeeded = { full: 24 * GiB, quick: 6 * GiB }
-/** Of a leg, beside its cases: start, warm-up, stop. */
+const bytesNeeded = { full: 24 * GiB, quick: 6 * GiB }
+/** The overhead of a session: start-up, warm-up and shutdown. */
 const startSeconds = { odradek: 10, kafka: 35, bare: 6 }
 const warmUpSeconds = { full: 5, quick: 1 }
-/** A quick case takes about so much of the time of a whole one, and at least a few seconds. */
+/** The estimated duration of a case in a quick run. */
 const quickSeconds = 5
-const floorSeconds = { full: 8, quick: 2 }
+const calibrationSeconds = { full: 8, quick: 2 }
 /** @type {readonly System[]} */
 const systems = ['odradek', 'kafka', 'bare']
 
-const say = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
+const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
 
 /** @param {string} option @param {string | number} text @param {number} least */
 function wholeNumber(option, text, least) {
   const value = Number(text)
-  if (!Number.isSafeInteger(value) || value < least) throw new Error(`${option} wants a whole number from ${least}`)
+  if (!Number.isSafeInteger(value) || value < least) throw new Error(`${option} must be an integer of at least ${least}`)
   return value
 }
 
@@ -62,132 +61,150 @@ function options(argv) {
   const rounds = wholeNumber('--rounds', values.rounds ?? (values.quick ? 1 : 3), 1)
   const again = wholeNumber('--again', values.again, 0)
   const named = words(values.systems ?? (values.quick ? 'odradek,kafka' : systems.join()))
-  const asked = systems.filter((system) => named.includes(system))
-  if (asked.length === 0 || asked.length < named.length) throw new Error(`--systems wants one or more of ${systems.join(', ')}`)
-  return { ...values, rounds, again, only: words(values.only), systems: asked }
+  const requested = systems.filter((system) => named.includes(system))
+  if (requested.length === 0 || requested.length < named.length) throw new Error(`--systems must be one or more of ${systems.join(', ')}`)
+  return { ...values, rounds, again, only: words(values.only), systems: requested }
 }
 
-/** What can be run here; the rest is named. @param {readonly Case[]} wanted @param {string} fileSystem */
+/**
+ * Returns the cases that can run on this machine, and prints the skipped ones.
+ * @param {readonly Case[]} wanted
+ * @param {string} fileSystem
+ */
 function runnable(wanted, fileSystem) {
-  const lacking = without('java')
+  const missing = without('java')
   return wanted.filter(({ name, needsDisk, needsJava }) => {
     if (needsDisk && fileSystem === 'tmpfs') {
-      say(`left out: ${name}, which reads from a disk, and ${tmpdir()} is memory (TMPDIR names another folder)`)
+      print(`skipping ${name}: it reads from disk, but ${tmpdir()} is a tmpfs (set TMPDIR to a directory on a disk)`)
       return false
     }
-    if (!needsJava || lacking === false) return true
-    say(`left out: ${name}, which ${lacking}`)
+    if (!needsJava || missing === false) return true
+    print(`skipping ${name}: it ${missing}`)
     return false
   })
 }
 
 /**
- * The first system of a round is the last of the next. Bare processes are started for each case that they can do.
- * @param {readonly Case[]} cases @param {readonly System[]} asked @param {number} rounds @returns {Leg[]}
+ * Reverses the order of the systems in every other round. The no-op baseline gets a separate session for each case that it supports.
+ * @param {readonly Case[]} cases
+ * @param {readonly System[]} requested
+ * @param {number} rounds
+ * @returns {Session[]}
  */
-export function legsOf(cases, asked, rounds) {
-  const alone = cases.filter(canDo).map((it) => [it])
+export function planSessions(cases, requested, rounds) {
+  const baselineCases = cases.filter(baselineSupports).map((it) => [it])
   return Array.from({ length: rounds }, (_, index) => index + 1).flatMap((round) => {
-    const order = round % 2 === 1 ? asked : asked.toReversed()
-    return order.flatMap((system) => (system === 'bare' ? alone : [cases]).map((some) => ({ system, round, cases: some })))
+    const order = round % 2 === 1 ? requested : requested.toReversed()
+    return order.flatMap((system) => (system === 'bare' ? baselineCases : [cases]).map((some) => ({ system, round, cases: some })))
   })
 }
 
 /** @param {Case} given @param {boolean} quick */
 const expectedSeconds = ({ seconds }, quick) => (quick ? quickSeconds : seconds)
 
-/** @param {readonly Leg[]} legs @param {boolean} quick */
-export function expected(legs, quick) {
-  return legs.reduce(
+/** @param {readonly Session[]} sessions @param {boolean} quick */
+export function expected(sessions, quick) {
+  return sessions.reduce(
     (sum, { system, cases }) => sum + startSeconds[system] + cases.reduce((all, it) => all + expectedSeconds(it, quick), 0),
     0,
   )
 }
 
 /** @param {number} seconds */
-const span = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : `${Math.round(seconds / 60)} min`)
+const formatDuration = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : `${Math.round(seconds / 60)} min`)
 
 /** @param {System} system @param {readonly Case[]} cases @returns {Promise<Measurable>} */
 function start(system, [first]) {
   if (system !== 'bare') return Subject.start(system)
-  if (first === undefined) throw new Error('bare processes are started for a case')
-  return startBare(first)
+  if (first === undefined) throw new Error('a session of the no-op baseline needs a case')
+  return startBaseline(first)
 }
 
 class Run {
-  /** @param {ReturnType<typeof options> & { fileSystem: string }} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Leg[]} legs */
-  constructor(given, file, results, legs) {
+  /** @param {ReturnType<typeof options> & { fileSystem: string }} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Session[]} sessions */
+  constructor(given, file, results, sessions) {
     this.given = given
     this.file = file
     this.results = results
-    this.left = expected(legs, given.quick)
+    this.left = expected(sessions, given.quick)
     this.done = 0
-    this.count = legs.reduce((sum, { cases }) => sum + cases.length, 0)
+    this.count = sessions.reduce((sum, { cases }) => sum + cases.length, 0)
     this.failures = 0
-    /** How much slower than expected it goes. */
-    this.pace = { expected: 0, seen: 0 }
+    /** Expected and actual seconds so far, for scaling the estimate of the remaining time. */
+    this.timing = { expected: 0, seen: 0 }
   }
 
   /** @param {string} text */
   progress(text) {
-    const slower = this.pace.expected < 20 ? 1 : this.pace.seen / this.pace.expected
-    say(`[${this.done}/${this.count}, ${span(this.left * slower)} left] ${text}`)
+    const slower = this.timing.expected < 20 ? 1 : this.timing.seen / this.timing.expected
+    print(`[${this.done}/${this.count}, ${formatDuration(this.left * slower)} left] ${text}`)
   }
 
   /** @param {number} expectedSpan @param {number} since ms */
-  passed(expectedSpan, since) {
+  advance(expectedSpan, since) {
     this.left -= expectedSpan
-    this.pace.expected += expectedSpan
-    this.pace.seen += (performance.now() - since) / 1000
+    this.timing.expected += expectedSpan
+    this.timing.seen += (performance.now() - since) / 1000
   }
 
-  /** @param {Leg} leg */
-  async leg({ system, round, cases }) {
-    this.progress(`round ${round} of ${this.given.rounds}: ${system} starts and warms up`)
+  /** @param {Session} session */
+  async session({ system, round, cases }) {
+    this.progress(`round ${round} of ${this.given.rounds}: starting and warming up ${system}`)
     const since = performance.now()
     const subject = await start(system, cases)
-    if (this.given.quick) subject.restMs = 0
+    if (this.given.quick) subject.deletePauseMs = 0
     try {
       await warmUp(subject, this.given.quick ? warmUpSeconds.quick : warmUpSeconds.full)
-      this.passed(startSeconds[system], since)
-      for (const it of cases) await this.one(subject, it, round)
+      this.advance(startSeconds[system], since)
+      for (const it of cases) await this.runCase(subject, it, round)
     } finally {
       await subject.stop()
     }
   }
 
-  /** Where something else was at work too, it is measured again if that was asked for, and the quietest counts. @param {Measurable} subject @param {Case} it @param {number} round */
-  async one(subject, it, round) {
+  /**
+   * Runs one case. With --again, repeats a measurement that other processes disturbed, and keeps the least disturbed one.
+   * @param {Measurable} subject
+   * @param {Case} it
+   * @param {number} round
+   */
+  async runCase(subject, it, round) {
     this.progress(`${subject.system}: ${it.title}`)
     const since = performance.now()
     let measured = await this.measure(subject, it, round)
-    for (let left = this.given.again; left > 0 && measured.strangers > strangersMax; left -= 1) {
-      say(`    something else used ${measured.strangers.toFixed(2)} processors meanwhile: once more`)
+    for (let left = this.given.again; left > 0 && measured.strangers > backgroundCpuMax; left -= 1) {
+      print(`    other processes used ${measured.strangers.toFixed(2)} cores; measuring again`)
       const next = await this.measure(subject, it, round)
       if (next.value !== null && (measured.value === null || next.strangers < measured.strangers)) measured = next
     }
-    this.passed(expectedSeconds(it, this.given.quick), since)
+    this.advance(expectedSeconds(it, this.given.quick), since)
     this.done += 1
     this.results = withMeasured(this.results, measured)
     writeResults(this.file, this.results)
     if (measured.value === null) this.failures += 1
-    if (measured.strangers > strangersMax)
-      say(`    warning: something else used ${measured.strangers.toFixed(2)} processors beside what counts`)
+    if (measured.strangers > backgroundCpuMax)
+      print(`    warning: other processes used ${measured.strangers.toFixed(2)} cores during this measurement`)
   }
 
-  /** A case that fails is told and noted; the others go on. @param {Measurable} subject @param {Case} it @param {number} round @returns {Promise<Measured>} */
+  /**
+   * A failure is printed and recorded, and does not stop the run.
+   * @param {Measurable} subject
+   * @param {Case} it
+   * @param {number} round
+   * @returns {Promise<Measured>}
+   */
   async measure(subject, it, round) {
-    if (!this.given.quick) await (it.tool.startsWith('gaps') ? settle() : claimMemory())
-    // A restart is meant to have elections; of a cluster that does not answer the case itself will tell
+    if (!this.given.quick) await (it.tool.startsWith('gaps') ? waitForMemoryReturn() : prefaultMemory())
+    // Elections are expected during a restart. If the cluster is unresponsive, the case itself reports the failure
     const epochs = async () => (it.tool === 'start-up' ? null : subject.epochs().catch(() => null))
     const before = await epochs()
     const since = performance.now()
-    const strangers = new Strangers(() => subject.pids)
+    const backgroundCpu = new BackgroundCpu(() => subject.pids)
     const job = { subject, settings: it.settings, unit: it.unit, amount: amountOf(it, this.given.quick), scale: this.given.quick ? 0.1 : 1 }
-    /** @type {import('./works.mjs').Outcome | { value: null, why: string, details: {} }} */
-    const outcome = await works[it.tool](job).catch((error) => ({ value: null, why: String(error?.message ?? error), details: {} }))
+    /** @type {import('./workloads.mjs').Outcome | { value: null, why: string, details: {} }} */
+    const outcome = await workloads[it.tool](job).catch((error) => ({ value: null, why: String(error?.message ?? error), details: {} }))
     const seconds = (performance.now() - since) / 1000
-    say(outcome.value === null ? `    FAILED: ${'why' in outcome ? outcome.why : ''}` : `    ${outcome.value.toPrecision(4)} ${it.unit}`)
+    print(outcome.value === null ? `    FAILED: ${'why' in outcome ? outcome.why : ''}` : `    ${outcome.value.toPrecision(4)} ${it.unit}`)
     const { fileSystem } = this.given
     const build = this.results.versions.odradek
     const measured = {
@@ -196,19 +213,19 @@ class Run {
       round,
       build,
       seconds,
-      strangers: strangers.processors(),
+      strangers: backgroundCpu.cores(),
       fileSystem,
       ...outcome,
     }
     const after = await epochs()
     if (before === null || after === null) return measured
-    if (after > before) say('    warning: a controller or a leader was elected meanwhile')
+    if (after > before) print('    warning: a controller or partition leader was elected during this measurement')
     return { ...measured, elections: after - before }
   }
 }
 
-/** Where a page goes when nobody says: that of a quick run must not take the place of real figures. @param {{ quick: boolean }} results */
-export const pageFileOf = ({ quick }) => (quick ? join(runsFolder, 'quick.md') : pageFile)
+/** The default path of the report. A quick run must not overwrite the report of a full run. @param {{ quick: boolean }} results */
+export const pageFileOf = ({ quick }) => join(outputDirectory, quick ? 'quick.md' : 'benchmarks.md')
 
 /** @param {import('./results.mjs').Results} results @param {string} [out] */
 function writePage(results, out = pageFileOf(results)) {
@@ -216,46 +233,46 @@ function writePage(results, out = pageFileOf(results)) {
   mkdirSync(dirname(out), { recursive: true })
   writeFileSync(out, page)
   writeFileSync(join(dirname(out), 'benchmarks.svg'), svg)
-  say(
+  print(
     `\n${page
       .split('\n')
       .filter((line) => line.startsWith('|'))
-      .join('\n')}\n\nThe page: ${out}`,
+      .join('\n')}\n\nReport: ${out}`,
   )
-  if (results.quick) say('Both systems were cold, which costs Kafka far more. For figures to quote, run it without --quick.')
+  if (results.quick) print('The warm-up was short, which penalizes Kafka far more. Run without --quick for meaningful figures.')
 }
 
 /** @param {boolean} quick */
-async function checkRoom(quick) {
-  const needed = quick ? roomNeeded.quick : roomNeeded.full
-  const free = await room(tmpdir())
+async function checkFreeSpace(quick) {
+  const needed = quick ? bytesNeeded.quick : bytesNeeded.full
+  const free = await freeBytes(tmpdir())
   if (free >= needed) return
-  const sizes = `${(free / GiB).toFixed(1)} GiB are free, ${needed / GiB} GiB are needed`
-  throw new Error(`too little room in ${tmpdir()}: ${sizes}. Set TMPDIR to a folder on a larger disk.`)
+  const sizes = `${(free / GiB).toFixed(1)} GiB free, ${needed / GiB} GiB needed`
+  throw new Error(`not enough free space in ${tmpdir()}: ${sizes}. Set TMPDIR to a directory on a larger disk.`)
 }
 
-/** @param {string[]} argv @returns {Promise<number>} exit status: 0, or 1 when a case failed */
+/** @param {string[]} argv @returns {Promise<number>} the exit status: 0, or 1 if a case failed */
 export async function bench(argv) {
   const given = options(argv)
   if (given.report !== undefined) {
     writePage(readResults(given.report), given.out)
     return 0
   }
-  const cases = chosen(given.only, given.quick)
+  const cases = selectCases(given.only, given.quick)
   if (given.list) {
-    for (const { name, title, unit } of cases) say(`${name.padEnd(16)} ${title} (${unit})`)
+    for (const { name, title, unit } of cases) print(`${name.padEnd(16)} ${title} (${unit})`)
     return 0
   }
-  const asked = without('java') === false ? given.systems : given.systems.filter((system) => system !== 'kafka')
-  if (asked.length < given.systems.length) say(`Kafka is left out: this ${String(without('java'))}`)
-  if (asked.length === 0) return 1
-  if (process.platform !== 'linux') throw new Error('the benchmark reads /proc for what the processes take: it needs Linux')
-  await checkRoom(given.quick)
-  const file = given.json ?? join(runsFolder, `${new Date().toISOString().slice(0, 19).replaceAll(':', '')}.json`)
+  const requested = without('java') === false ? given.systems : given.systems.filter((system) => system !== 'kafka')
+  if (requested.length < given.systems.length) print(`skipping Kafka: it ${String(without('java'))}`)
+  if (requested.length === 0) return 1
+  if (process.platform !== 'linux') throw new Error('the benchmark needs Linux, because it reads resource usage from /proc')
+  await checkFreeSpace(given.quick)
+  const file = given.json ?? join(outputDirectory, `${new Date().toISOString().slice(0, 19).replaceAll(':', '')}.json`)
   mkdirSync(dirname(file), { recursive: true })
-  const loadBefore = load()
-  if (loadBefore > 0.5) say(`warning: the load average is ${loadBefore}. Figures want a machine that does nothing else.`)
-  if (!given.quick) await claimMemory()
+  const loadBefore = loadAverage()
+  if (loadBefore > 0.5) print(`warning: the load average is ${loadBefore}. Reliable results need an idle machine.`)
+  if (!given.quick) await prefaultMemory()
   const fresh = {
     began: new Date().toISOString(),
     quick: given.quick,
@@ -263,18 +280,21 @@ export async function bench(argv) {
     loadBefore,
     machine: machine(),
     versions: versions(),
-    floor: await floorOf(given.quick ? floorSeconds.quick : floorSeconds.full),
+    floor: await calibrate(given.quick ? calibrationSeconds.quick : calibrationSeconds.full),
   }
   const results = resume(file, fresh)
   const fileSystem = fileSystemOf(tmpdir())
-  const legs = legsOf(runnable(cases, fileSystem), asked, given.rounds)
-    .map((leg) => ({ ...leg, cases: leg.cases.filter(({ name }) => !isMeasured(results, name, leg.system, leg.round)) }))
-    .filter((leg) => leg.cases.length > 0)
-  say(
-    `${legs.length} starts of a cluster, about ${span(expected(legs, given.quick))}; results in ${file} (the same --json goes on where it was broken off)`,
+  const sessions = planSessions(runnable(cases, fileSystem), requested, given.rounds)
+    .map((session) => ({
+      ...session,
+      cases: session.cases.filter(({ name }) => !isMeasured(results, name, session.system, session.round)),
+    }))
+    .filter((session) => session.cases.length > 0)
+  print(
+    `${sessions.length} cluster starts, about ${formatDuration(expected(sessions, given.quick))}. Results go to ${file}; pass that file to --json to resume an interrupted run.`,
   )
-  const run = new Run({ ...given, fileSystem }, file, results, legs)
-  for (const leg of legs) await run.leg(leg)
+  const run = new Run({ ...given, fileSystem }, file, results, sessions)
+  for (const session of sessions) await run.session(session)
   writePage(run.results, given.out)
   return run.failures === 0 ? 0 : 1
 }

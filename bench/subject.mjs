@@ -1,19 +1,22 @@
-// A cluster that is measured, ours or Kafka's: the same three brokers, the same settings, and what the work needs of it.
+// The system under test: a three-broker Odradek or Kafka cluster with the same settings, and the operations that workloads need.
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster } from '../test/rig/cluster.mjs'
 import { until } from '../test/rig/processes.mjs'
 import { ask } from '../test/rig/wire.mjs'
 
-/** @typedef {'odradek' | 'kafka' | 'bare'} System `bare`: processes that do the least of the same work (`bare/`) */
-/** @typedef {Omit<Subject, 'cluster' | 'count' | 'witness' | 'isServed' | 'controllerCall' | 'epochs'> & { epochs(): Promise<number | null> }} Measurable what the works need */
-/** @typedef {import('./generator/plan.mjs').Led} Led */
+/** @typedef {'odradek' | 'kafka' | 'bare'} System `bare` is the no-op baseline (`baseline/`) */
+/**
+ * @typedef {Omit<Subject, 'cluster' | 'count' | 'epochTopic' | 'isServed' | 'controllerCall' | 'epochs'> & { epochs(): Promise<number | null> }} Measurable
+ *   the interface that workloads use
+ */
+/** @typedef {import('./generator/plan.mjs').PartitionLeader} PartitionLeader */
 
-/** For both the same; a topic that is removed gives its room back at once, and what is to be compacted is found soon. */
+/** The same for both systems. A deleted topic frees its disk space quickly, and the cleaner finds work quickly. */
 export const properties = { 'num.partitions': 6, 'log.segment.delete.delay.ms': 500, 'log.cleaner.backoff.ms': 1000 }
 export const replicas = 3
 export const minInsync = 2
-/** Of one of Kafka's brokers. */
+/** The heap of each Kafka broker. */
 export const kafkaHeap = process.env.KAFKA_SERVER_HEAP ?? '1g'
 const topicTimeoutMs = 60_000
 const alreadyExists = 36
@@ -28,13 +31,13 @@ export class Subject {
     this.cluster = cluster
     this.bootstrap = cluster.bootstrap
     this.count = 0
-    /** After a topic is removed, so that what comes next does not pay for its files. */
-    this.restMs = 1500
-    /** A topic at rest, of which each broker leads a partition. @type {string | undefined} */
-    this.witness = undefined
+    /** The pause after deleting a topic, so that the next case does not pay for deleting its files. */
+    this.deletePauseMs = 1500
+    /** An idle topic in which each broker leads one partition; see `epochs`. @type {string | undefined} */
+    this.epochTopic = undefined
   }
 
-  /** @param {Exclude<System, 'bare'>} system @param {string} [dir] where its data lie */
+  /** @param {Exclude<System, 'bare'>} system @param {string} [dir] the data directory */
   static async start(system, dir) {
     return new Subject(system, await startCluster({ kind: system, properties, ...(dir === undefined ? {} : { dir }) }))
   }
@@ -43,45 +46,56 @@ export class Subject {
     return this.cluster.nodes.filter(({ isUp }) => isUp).map(({ pid }) => pid)
   }
 
-  /** At which the brokers answer. */
+  /** The brokers' client ports. */
   get ports() {
     return this.cluster.nodes.map(({ port }) => port)
   }
 
-  /** In which they have their partitions. */
-  get folders() {
+  /** The brokers' log directories. */
+  get directories() {
     return this.cluster.nodes.map(({ id }) => join(this.cluster.folder, `data-${id}`))
   }
 
-  /** A new topic, all of whose replicas are in sync. @param {number} partitions @param {string} [name] @param {Record<string, string | number>} [settings] */
+  /**
+   * Creates a topic and waits until all replicas are in sync.
+   * @param {number} partitions
+   * @param {string} [name]
+   * @param {Record<string, string | number>} [settings]
+   */
   async topic(partitions, name = `bench-${(this.count += 1)}`, settings = {}) {
     await this.create(partitions, name, settings)
     await this.waitServed(partitions, name)
     return name
   }
 
-  /** Asks for a new topic; it may be there a moment later only. @param {number} partitions @param {string} name @param {Record<string, string | number>} [settings] */
+  /**
+   * Creates a topic without waiting until the brokers serve it.
+   * @param {number} partitions
+   * @param {string} name
+   * @param {Record<string, string | number>} [settings]
+   */
   async create(partitions, name, settings = {}) {
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, value: String(value) }))
     const topics = [{ name, numPartitions: partitions, replicationFactor: replicas, assignments: [], configs }]
-    const answer = await this.controllerCall('createTopics', 7, { topics, timeoutMs: topicTimeoutMs, validateOnly: false })
-    const { errorCode, errorMessage } = answer.topics[0]
-    // the names are ours alone: a broker that had to ask the controller twice hears that the topic is there
-    if (errorCode !== 0 && errorCode !== alreadyExists) throw new Error(`topic ${name}: error ${errorCode} ${errorMessage}`)
+    const response = await this.controllerCall('createTopics', 7, { topics, timeoutMs: topicTimeoutMs, validateOnly: false })
+    const { errorCode, errorMessage } = response.topics[0]
+    // Names are unique, so TOPIC_ALREADY_EXISTS only means that the broker retried its request to the controller
+    if (errorCode !== 0 && errorCode !== alreadyExists)
+      throw new Error(`creating topic ${name} failed with error ${errorCode}: ${errorMessage}`)
   }
 
   /** @param {number} partitions @param {string} name */
   async waitServed(partitions, name) {
-    await until(`${name} is known`, async () => (await this.cluster.partitions(name)).length === partitions)
+    await until(`${name} is in the metadata`, async () => (await this.cluster.partitions(name)).length === partitions)
     await this.cluster.waitInSync(name)
     await until(`${name} is served`, () => this.isServed(name), { timeoutMs: topicTimeoutMs, everyMs: 100 })
   }
 
-  /** Whether the leaders have taken their partitions over: Kafka's metadata is ahead of that. @param {string} topic */
+  /** Whether the leaders serve their partitions. Kafka's metadata lists a leader before it is ready. @param {string} topic */
   async isServed(topic) {
-    const led = await this.led(topic)
-    for (const port of new Set(led.map((it) => it.port))) {
-      const partitions = led.filter((it) => it.port === port).map(({ partition }) => ({ partitionIndex: partition, timestamp: -1 }))
+    const leaders = await this.leaders(topic)
+    for (const port of new Set(leaders.map((it) => it.port))) {
+      const partitions = leaders.filter((it) => it.port === port).map(({ partition }) => ({ partitionIndex: partition, timestamp: -1 }))
       const body = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }] }
       const { topics } = await ask(port, 'listOffsets', 2, body, topicTimeoutMs)
       if (topics[0].partitions.some((/** @type {{ errorCode: number }} */ it) => it.errorCode !== 0)) return false
@@ -92,7 +106,7 @@ export class Subject {
   /** @param {string} name */
   async remove(name) {
     await this.controllerCall('deleteTopics', 5, { topicNames: [name], timeoutMs: topicTimeoutMs })
-    await sleep(this.restMs)
+    await sleep(this.deletePauseMs)
   }
 
   /** @param {string} topic @param {Record<string, string | number>} settings */
@@ -101,35 +115,44 @@ export class Subject {
     const resources = [{ resourceType: topicResource, resourceName: topic, configs }]
     const { responses } = await this.controllerCall('incrementalAlterConfigs', 1, { resources, validateOnly: false })
     const { errorCode, errorMessage } = responses[0]
-    if (errorCode !== 0) throw new Error(`settings of topic ${topic}: error ${errorCode} ${errorMessage}`)
+    if (errorCode !== 0) throw new Error(`configuring topic ${topic} failed with error ${errorCode}: ${errorMessage}`)
   }
 
-  /** Any broker hands on to the controller what is its business; asked once, and with patience. @param {string} api @param {number} version @param {object} body */
+  /**
+   * Sends a request to any broker, which forwards it to the controller. Uses a long timeout and no retry.
+   * @param {string} api
+   * @param {number} version
+   * @param {object} body
+   */
   controllerCall(api, version, body) {
     const [node] = this.cluster.answering
     if (node === undefined) throw new Error('no node is up')
     return ask(node.port, api, version, body, topicTimeoutMs)
   }
 
-  /** @param {string} topic @returns {Promise<Led[]>} */
-  async led(topic) {
+  /** @param {string} topic @returns {Promise<PartitionLeader[]>} */
+  async leaders(topic) {
     const partitions = await this.cluster.partitions(topic)
     return partitions.map(({ partition, leader }) => ({ partition, port: this.cluster.node(leader).port }))
   }
 
-  /** A sum of epochs that rises when a controller is elected, and when a broker is fenced: another one then leads its partition of the witness. */
+  /**
+   * The sum of the quorum epoch and the leader epochs of `epochTopic`. It rises when a controller is elected, and when a broker is fenced
+   * and loses its partition.
+   */
   async epochs() {
-    const witness = (this.witness ??= await this.topic(replicas, 'bench-witness'))
-    return until('the cluster tells its epochs', async () => {
-      const [quorum, partitions] = [await this.cluster.quorum(), await this.cluster.partitions(witness)]
+    const epochTopic = (this.epochTopic ??= await this.topic(replicas, 'bench-epochs'))
+    return until('the cluster reports its epochs', async () => {
+      const [quorum, partitions] = [await this.cluster.quorum(), await this.cluster.partitions(epochTopic)]
       return quorum?.errorCode === 0 && partitions.reduce((sum, { epoch }) => sum + epoch, quorum.leaderEpoch)
     })
   }
 
   /**
-   * Stops all nodes in order and starts them on their data.
+   * Shuts all nodes down cleanly and restarts them with their data.
    * @param {string} topic
-   * @returns {Promise<{ stopSeconds: number, startSeconds: number }>} until every node says that every partition of the topic has a leader
+   * @returns {Promise<{ stopSeconds: number, startSeconds: number }>} start-up ends when every node reports a leader for every partition of
+   *   the topic
    */
   async restart(topic) {
     const stopping = performance.now()

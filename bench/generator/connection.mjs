@@ -1,10 +1,12 @@
-// A connection that takes answers as whole frames out of one buffer that is used again and again. A frame is valid only while it is handed over.
+// A connection that reads response frames from one reused buffer. A frame is valid only during its callback.
 import { createConnection } from 'node:net'
 
 const sizeBytes = 4
 const connectTimeoutMs = 10_000
 
-/** Cuts a stream into frames: whole ones are handed on where they lie, torn ones are gathered in a buffer that grows to the largest and is kept. */
+/**
+ * Splits a stream into frames. Complete frames are delivered in place; partial ones are assembled in a reused buffer that grows as needed.
+ */
 export class FrameReader {
   /** @param {(frame: Buffer) => void} onFrame */
   constructor(onFrame) {
@@ -27,7 +29,7 @@ export class FrameReader {
     }
   }
 
-  /** Takes what the size or the frame still lacks; returns how much that was. @param {Buffer} chunk @param {number} at */
+  /** Copies the missing bytes of the size prefix or of the frame, and returns their number. @param {Buffer} chunk @param {number} at */
   gather(chunk, at) {
     const wanted = this.filled < sizeBytes ? sizeBytes : sizeBytes + sizeAt(this.gathered, 0)
     const taken = Math.min(wanted - this.filled, chunk.length - at)
@@ -45,14 +47,15 @@ export class FrameReader {
 /** @param {Buffer} bytes @param {number} at */
 function sizeAt(bytes, at) {
   const size = bytes.readInt32BE(at)
-  if (size < 4) throw new Error(`a frame of ${size} bytes`)
+  if (size < 4) throw new Error(`invalid frame size ${size}`)
   return size
 }
 
 /**
- * Answers that came at once are handed over between cork and uncork, so that the requests they set free leave in one write.
+ * Responses that arrive together are delivered between cork and uncork, so that the requests they trigger go out in one write.
  * @param {number} port on 127.0.0.1
- * @param {{ receiveBytes: number, onFrame: (frame: Buffer) => void, onEnd: (error: Error) => void }} options `onEnd` when it is over, or failed
+ * @param {{ receiveBytes: number, onFrame: (frame: Buffer) => void, onEnd: (error: Error) => void }} options `onEnd` is called on close or
+ *   error
  * @returns {Promise<import('node:net').Socket>}
  */
 export function open(port, { receiveBytes, onFrame, onEnd }) {
@@ -71,7 +74,10 @@ export function open(port, { receiveBytes, onFrame, onEnd }) {
         },
       },
     })
-    const timer = setTimeout(() => socket.destroy(new Error(`port ${port} did not answer within ${connectTimeoutMs} ms`)), connectTimeoutMs)
+    const timer = setTimeout(
+      () => socket.destroy(new Error(`connecting to port ${port} timed out after ${connectTimeoutMs} ms`)),
+      connectTimeoutMs,
+    )
     socket.setNoDelay(true)
     socket.once('connect', () => {
       clearTimeout(timer)

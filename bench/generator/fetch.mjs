@@ -1,19 +1,19 @@
-// Fetch from a cluster: each connection asks for its partitions in one request at a time, over and over, as a consumer does.
-// Invariants: an offset only grows; what was counted was a whole batch that had come.
-import { fetchedIn, fetchFrame } from './frames.mjs'
+// The fetch load. Like a consumer, each connection fetches its partitions in a loop, with one request in flight.
+// Invariants: offsets only increase, and only complete batches are counted.
+import { parseFetchResponse, fetchFrame } from './frames.mjs'
 
-/** What consumers have got. */
+/** Totals over all fetch connections. */
 export class Fetches {
   constructor() {
     this.requests = 0
     this.records = 0
     this.bytes = 0
-    /** @type {Record<string, number>} error code → answers for a partition */
+    /** @type {Record<string, number>} error code → number of partition responses */
     this.errors = {}
   }
 }
 
-/** @typedef {{ partition: number, offset: number, endOffset: number }} Position `endOffset`: where it stops, or Infinity */
+/** @typedef {{ partition: number, offset: number, endOffset: number }} Position `endOffset`: the offset at which to stop, or Infinity */
 
 export class FetchConnection {
   /**
@@ -38,7 +38,7 @@ export class FetchConnection {
     return this.positions.every(({ offset, endOffset }) => offset >= endOffset)
   }
 
-  ask() {
+  sendFetch() {
     if (this.stopped || this.isDone) return
     for (const [index, { offset }] of this.positions.entries()) {
       this.request.frame.writeBigInt64BE(BigInt(offset), this.request.offsetAtByte(index))
@@ -47,11 +47,11 @@ export class FetchConnection {
     this.socket?.write(this.request.frame)
   }
 
-  /** @param {Buffer} answer */
-  onFrame(answer) {
+  /** @param {Buffer} response */
+  onFrame(response) {
     this.waiting = false
     this.fetches.requests += 1
-    for (const { partition, errorCode, records, bytes, nextOffset } of fetchedIn(answer)) {
+    for (const { partition, errorCode, records, bytes, nextOffset } of parseFetchResponse(response)) {
       if (errorCode !== 0) this.fetches.errors[errorCode] = (this.fetches.errors[errorCode] ?? 0) + 1
       const position = this.positions[this.indexOf.get(partition) ?? -1]
       if (position === undefined || nextOffset <= position.offset) continue
@@ -59,7 +59,7 @@ export class FetchConnection {
       this.fetches.records += records
       this.fetches.bytes += bytes
     }
-    this.ask()
+    this.sendFetch()
   }
 
   stop() {

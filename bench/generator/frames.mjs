@@ -1,6 +1,6 @@
-// What the generator sends and reads, as cheaply as it can: requests are made once and sent again and again, of answers only the few fields that
-// count are looked at. Produce v3 and Fetch v4 are the oldest versions that Kafka 4 serves; in both, everything stands at a place that is known
-// beforehand. Frames are given without their size, as they are read.
+// Builds requests and parses responses with minimal CPU: requests are encoded once and resent, and only a few response fields are read.
+// Produce v3 and Fetch v4 are the oldest versions that Kafka 4 serves, and their fields have predictable positions. Response frames exclude
+// the size prefix.
 import { apis, batchHeader, buildBatch, writeRequest } from '../../test/rig/build.mjs'
 
 const clientId = 'odradek-bench'
@@ -10,7 +10,7 @@ const produceTimeoutMs = 60_000
 const letters = 26
 const int32Max = 2 ** 31 - 1
 
-/** Letters by chance, as Kafka's ProducerPerformance has them, but the same ones each time. @param {number} bytes @param {number} seed */
+/** Pseudo-random letters like those of Kafka's ProducerPerformance, but reproducible. @param {number} bytes @param {number} seed */
 export function letterBytes(bytes, seed) {
   const value = Buffer.allocUnsafe(bytes)
   let state = seed >>> 0
@@ -21,17 +21,28 @@ export function letterBytes(bytes, seed) {
   return value
 }
 
-/** A record's bytes beside its value, at most: lengths, deltas, attributes. */
+/** The upper bound of a record's size apart from its value: lengths, deltas and attributes. */
 const recordOverheadBytes = 12
 
-/** How many records of a size make a batch of about so many bytes, before compression. @param {number} batchBytes @param {number} recordSize */
+/**
+ * The number of records that fit in a batch of the given size, before compression.
+ * @param {number} batchBytes
+ * @param {number} recordSize
+ */
 export function recordsPerBatch(batchBytes, recordSize) {
   return Math.max(1, Math.floor((batchBytes - batchHeader.batchHeaderBytes) / (recordSize + recordOverheadBytes)))
 }
 
-/** @typedef {{ batchBytes: number, recordSize: number, codec: string, keys?: number }} Content `keys`: records have so many different ones, and none when it is left out */
+/**
+ * @typedef {{ batchBytes: number, recordSize: number, codec: string, keys?: number }} Content `keys`: the number of distinct keys; records
+ *   have no key if omitted
+ */
 
-/** @param {Content} content @param {object} [producer] producerId, producerEpoch and baseSequence of an idempotent one @returns {Buffer} */
+/**
+ * @param {Content} content
+ * @param {object} [producer] producerId, producerEpoch and baseSequence of an idempotent producer
+ * @returns {Buffer}
+ */
 export function preparedBatch({ batchBytes, recordSize, codec, keys }, producer = {}) {
   const count = recordsPerBatch(batchBytes, recordSize)
   const keyOf = (/** @type {number} */ index) => (keys === undefined ? {} : { key: Buffer.from(String(index % keys)) })
@@ -39,7 +50,7 @@ export function preparedBatch({ batchBytes, recordSize, codec, keys }, producer 
   return buildBatch({ timestamp: Date.now(), codec, ...producer }, records)
 }
 
-/** A whole Produce request of one batch, acks=all, its size before it. @param {string} topic @param {number} partition @param {Buffer} batch */
+/** A size-prefixed Produce request with one batch and acks=all. @param {string} topic @param {number} partition @param {Buffer} batch */
 export function produceFrame(topic, partition, batch) {
   const body = {
     transactionalId: null,
@@ -50,18 +61,18 @@ export function produceFrame(topic, partition, batch) {
   return Buffer.concat(writeRequest(apis.produce, produceVersion, 1, clientId, body))
 }
 
-/** The least that a broker can be asked. */
+/** The cheapest request that a broker serves. */
 export const pingFrame = () => Buffer.concat(writeRequest(apis.apiVersions, 0, 1, clientId, {}))
 
-/** Its answer has the error code after the correlation id. */
+/** In the response, the error code follows the correlation id. */
 export const pingErrorAtByte = 4
 
-/** Correlation id, number of topics, name, number of partitions, index; then the error code. @param {string} topic */
+/** The error code follows the correlation id, topic count, topic name, partition count and partition index. @param {string} topic */
 export const produceErrorAtByte = (topic) => 4 + 4 + 2 + Buffer.byteLength(topic) + 4 + 4
 
 /**
- * The requests to one partition. Without a producer id one frame is sent over and over. With one, each request in flight has a frame of its own,
- * whose sequence and checksum are written anew before it is sent again.
+ * The Produce requests for one partition. Without a producer id, one frame is sent repeatedly. With one, each in-flight request has its own
+ * frame, whose sequence and checksum are rewritten before it is reused.
  */
 export class PreparedPartition {
   /** @param {string} topic @param {number} partition @param {Content} content @param {{ producerId: number, producerEpoch: number }} [producer] */
@@ -81,26 +92,29 @@ export class PreparedPartition {
     const at = frame.length - this.batch.length
     frame.writeInt32BE(this.sequence, at + batchHeader.baseSequenceAtByte)
     batchHeader.stampCrc(frame, at, this.batch.length)
-    this.sequence = followingSequence(this.sequence, this.recordCount)
+    this.sequence = nextSequence(this.sequence, this.recordCount)
     return frame
   }
 
-  /** The request was answered: its frame may be used again. @param {Buffer} frame */
+  /** Releases a frame for reuse once its response has arrived. @param {Buffer} frame */
   done(frame) {
     if (this.producer !== undefined) this.idle.push(frame)
   }
 }
 
-/** Sequences begin again at 0 (DefaultRecordBatch.incrementSequence). @param {number} sequence @param {number} by */
-export function followingSequence(sequence, by) {
+/** Sequences wrap around to 0 (DefaultRecordBatch.incrementSequence). @param {number} sequence @param {number} by */
+export function nextSequence(sequence, by) {
   return sequence > int32Max - by ? by - (int32Max - sequence) - 1 : sequence + by
 }
 
 const fetchPartitionBytes = 16
 
 /**
- * A Fetch request of a consumer without a session; `offsetAtByte` says where a partition's offset stands, to be changed in place.
- * @param {string} topic @param {readonly number[]} partitions @param {{ maxWaitMs: number, maxBytes: number, partitionMaxBytes: number }} limits
+ * A consumer's Fetch request without a session. `offsetAtByte` returns the position of a partition's fetch offset, for updating it in
+ * place.
+ * @param {string} topic
+ * @param {readonly number[]} partitions
+ * @param {{ maxWaitMs: number, maxBytes: number, partitionMaxBytes: number }} limits
  */
 export function fetchFrame(topic, partitions, { maxWaitMs, maxBytes, partitionMaxBytes }) {
   const body = {
@@ -116,10 +130,17 @@ export function fetchFrame(topic, partitions, { maxWaitMs, maxBytes, partitionMa
   return { frame, offsetAtByte: (/** @type {number} */ index) => first + index * fetchPartitionBytes + 4 }
 }
 
-/** @typedef {{ partition: number, errorCode: number, records: number, bytes: number, nextOffset: number }} Fetched `nextOffset` -1: nothing came */
+/**
+ * @typedef {{ partition: number, errorCode: number, records: number, bytes: number, nextOffset: number }} Fetched `nextOffset` is -1
+ *   without records
+ */
 
-/** What a Fetch answer of one topic has, partition by partition; a torn batch at the end does not count. @param {Buffer} frame @returns {Fetched[]} */
-export function fetchedIn(frame) {
+/**
+ * Summarizes each partition of a single-topic Fetch response. Ignores a partial batch at the end.
+ * @param {Buffer} frame
+ * @returns {Fetched[]}
+ */
+export function parseFetchResponse(frame) {
   let at = 4 + 4
   if (frame.readInt32BE(at) === 0) return []
   at += 4
@@ -135,14 +156,14 @@ export function fetchedIn(frame) {
     at += 4 + Math.max(0, frame.readInt32BE(at)) * fetchPartitionBytes
     const size = Math.max(0, frame.readInt32BE(at))
     at += 4
-    found.push({ partition, errorCode, ...batchesIn(frame, at, at + size) })
+    found.push({ partition, errorCode, ...countBatches(frame, at, at + size) })
     at += size
   }
   return found
 }
 
 /** @param {Buffer} bytes @param {number} from @param {number} end */
-function batchesIn(bytes, from, end) {
+function countBatches(bytes, from, end) {
   let records = 0
   let nextOffset = -1
   let at = from

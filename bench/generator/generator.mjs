@@ -1,4 +1,4 @@
-// Runs plans in processes of their own, so that what makes the load does not wait for what measures it, and tells how much of a processor it took.
+// Runs each load plan in a separate process, so that measuring does not delay the load, and reports the CPU time of that process.
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { spawnBound } from '../../test/rig/processes.mjs'
@@ -10,15 +10,15 @@ const worker = fileURLToPath(new URL('worker.mjs', import.meta.url))
 
 /**
  * @typedef {object} Load
- * @property {number} seconds measured
+ * @property {number} seconds the length of the measurement window
  * @property {number} requests
  * @property {number} records
- * @property {number} bytes of values that were acknowledged, or of batches that were fetched
+ * @property {number} bytes acknowledged value bytes, or fetched batch bytes
  * @property {Record<string, number>} errors by code
  * @property {Latency} latency of produce requests; zeros for a fetch
- * @property {Latency} lateness of the generator itself, in an open loop
- * @property {boolean} complete all that it was to fetch has come; true for a produce
- * @property {number} cpuSeconds of the generator while it measured
+ * @property {Latency} lateness the generator's own send delay, in an open loop
+ * @property {boolean} complete whether a fetch reached the end offsets; always true for a produce
+ * @property {number} cpuSeconds the generator's CPU time in the measurement window
  */
 
 /** @param {any} json */
@@ -26,16 +26,16 @@ const summaryOf = (json) => (json === undefined ? new Histogram() : Histogram.fr
 
 /**
  * @param {import('./plan.mjs').Plan} plan
- * @param {{ onPrepared?: (begin: () => void) => void, onMeasuring?: () => void, onMeasured?: () => void }} [moments] when a producer has made its batches and waits
- *   to be told to begin; when the measured time begins and ends
+ * @param {{ onPrepared?: (begin: () => void) => void, onMeasuring?: () => void, onMeasured?: () => void }} [callbacks] called when a
+ *   producer has built its batches and waits for `begin`, and when the measurement window opens and closes
  * @returns {Promise<Load>}
  */
 export async function generate(plan, { onPrepared = (begin) => begin(), onMeasuring = () => {}, onMeasured = () => {} } = {}) {
   const child = spawnBound([process.execPath, worker], { stdio: ['pipe', 'pipe', 'inherit'] })
-  const gone = new Promise((resolve) => child.once('close', resolve))
+  const exited = new Promise((resolve) => child.once('close', resolve))
   /** @type {any} */
   let last = {}
-  if (child.stdin === null || child.stdout === null) throw new Error('no pipes')
+  if (child.stdin === null || child.stdout === null) throw new Error('the load generator has no stdio pipes')
   child.stdin.on('error', () => {})
   child.stdin.write(`${JSON.stringify(plan)}\n`)
   createInterface({ input: child.stdout }).on('line', (line) => {
@@ -44,8 +44,8 @@ export async function generate(plan, { onPrepared = (begin) => begin(), onMeasur
     if (last.event === 'measuring') onMeasuring()
     if (last.event === 'measured') onMeasured()
   })
-  await gone
-  if (last.event !== 'result') throw new Error(`the load generator failed: ${last.why ?? 'it ended without a word'}`)
+  await exited
+  if (last.event !== 'result') throw new Error(`the load generator failed: ${last.why ?? 'it exited without a result'}`)
   const { seconds, requests, records, bytes, errors, complete = true, cpuSeconds } = last
   return {
     seconds,

@@ -1,7 +1,7 @@
-// A histogram of latencies in whole microseconds. Values below 256 have a slot each; above, every doubling is cut into 128 slots, so that what is
-// read out is at most 1/128 (0.8 %) above what was recorded, from 1 µs to 2^40 µs (12 days). Larger values count as the largest.
-// Invariants: `count` is the sum of all slots; `max` and `min` are exact; the quantile at 1 is `max`; quantiles never fall as their rank grows.
-// A merge of two histograms is what recording both series into one would have made.
+// A histogram of latencies in whole microseconds. Each value below 256 has its own slot. Above that, each power of two is divided into 128
+// slots, so a reported value is at most 1/128 (0.8 %) too high, from 1 µs to 2^40 µs (12 days). Larger values are clamped.
+// Invariants: `count` is the sum of all slots; `max` and `min` are exact; the quantile at 1 is `max`; quantiles are monotonic. Merging two
+// histograms equals recording both series in one.
 
 const halfBits = 7
 const half = 2 ** halfBits
@@ -9,7 +9,7 @@ const exactBelow = 2 * half
 const largest = 2 ** 40 - 1
 const slots = slotOf(largest) + 1
 
-/** @param {number} value a whole number from 0 to `largest` */
+/** @param {number} value an integer from 0 to `largest` */
 function slotOf(value) {
   if (value < exactBelow) return value
   const shift = Math.floor(Math.log2(value)) - halfBits
@@ -31,7 +31,7 @@ export class Histogram {
     this.max = 0
   }
 
-  /** @param {number} microseconds rounded; what is below 0 counts as 0 */
+  /** @param {number} microseconds is rounded; negative values count as 0 */
   record(microseconds) {
     const value = Math.min(largest, Math.max(0, Math.round(microseconds)))
     const slot = slotOf(value)
@@ -41,7 +41,7 @@ export class Histogram {
     this.count += 1
   }
 
-  /** Adds all that another has recorded. @param {Histogram} other */
+  /** Adds the values of another histogram. @param {Histogram} other */
   merge(other) {
     if (other.count === 0) return
     for (const [slot, count] of other.counts.entries()) this.counts[slot] = (this.counts[slot] ?? 0) + count
@@ -50,7 +50,7 @@ export class Histogram {
     this.count += other.count
   }
 
-  /** The value in microseconds that a share of all recorded ones does not pass; 0 when nothing was recorded. @param {number} share 0 to 1 */
+  /** The given quantile in microseconds, or 0 if the histogram is empty. @param {number} share 0 to 1 */
   quantile(share) {
     const rank = Math.max(1, Math.ceil(share * this.count))
     let seen = 0
@@ -67,7 +67,7 @@ export class Histogram {
     return { count: this.count, p50: ms(0.5), p99: ms(0.99), p999: ms(0.999), max: this.max / 1000 }
   }
 
-  /** For another process: only the slots that count something. */
+  /** A sparse form, for sending to another process. */
   toJSON() {
     const counts = [...this.counts.entries()].filter(([, count]) => count > 0)
     return { counts, min: this.min, max: this.max }

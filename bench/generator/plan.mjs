@@ -1,25 +1,26 @@
-// Who does what: the connections of a run, by the leaders of the partitions. Each connection goes to one broker and has some of the partitions that
-// this broker leads; every partition belongs to a connection. With more connections than partitions several share one.
+// Load plans, and the assignment of partitions to connections. Each connection goes to one broker and gets some of the partitions that this
+// broker leads. Every partition has a connection. If there are more connections than partitions, several connections share a partition.
 
-/** @typedef {{ partition: number, port: number }} Led a partition and the port of its leader */
+/** @typedef {{ partition: number, port: number }} PartitionLeader a partition and the port of its leader */
 
 /**
- * @param {readonly Led[]} led @param {number} connections at least one for each broker that leads something
+ * @param {readonly PartitionLeader[]} leaders
+ * @param {number} connections every leader gets at least one
  * @returns {{ port: number, partitions: number[] }[]}
  */
-export function shareOut(led, connections) {
+export function assignConnections(leaders, connections) {
   /** @type {Map<number, number[]>} */
   const byPort = new Map()
-  for (const { partition, port } of led) byPort.set(port, [...(byPort.get(port) ?? []), partition])
+  for (const { partition, port } of leaders) byPort.set(port, [...(byPort.get(port) ?? []), partition])
   const brokers = [...byPort].sort(([a], [b]) => a - b)
   return brokers.flatMap(([port, partitions], index) => {
-    const mine = Math.max(1, Math.floor((connections + brokers.length - 1 - index) / brokers.length))
-    return Array.from({ length: mine }, (_, number) => ({
+    const connectionCount = Math.max(1, Math.floor((connections + brokers.length - 1 - index) / brokers.length))
+    return Array.from({ length: connectionCount }, (_, number) => ({
       port,
       partitions:
-        mine >= partitions.length
+        connectionCount >= partitions.length
           ? partitions.slice(number % partitions.length, (number % partitions.length) + 1)
-          : partitions.filter((_partition, at) => at % mine === number),
+          : partitions.filter((_partition, at) => at % connectionCount === number),
     }))
   })
 }
@@ -30,34 +31,34 @@ export function shareOut(led, connections) {
  * @typedef {object} ProducePlan
  * @property {'produce'} kind
  * @property {string} topic
- * @property {readonly Led[]} led
+ * @property {readonly PartitionLeader[]} leaders
  * @property {number} connections
- * @property {number} window requests in flight on each of them
+ * @property {number} window in-flight requests per connection
  * @property {Content} content
- * @property {boolean} idempotent each connection as a producer of its own
- * @property {number} ratePerSecond requests of all connections together; 0: as many as are answered
- * @property {number} warmUpSeconds before it measures
+ * @property {boolean} idempotent each connection gets its own producer id
+ * @property {number} ratePerSecond requests over all connections; 0 means a closed loop
+ * @property {number} warmUpSeconds precedes the measurement
  * @property {number} seconds
- * @property {number} bytesMax it ends when so many bytes of values are acknowledged
+ * @property {number} bytesMax the run ends once this many value bytes are acknowledged
  */
 
 /**
  * @typedef {object} FetchPlan
  * @property {'fetch'} kind
  * @property {string} topic
- * @property {readonly Led[]} led
+ * @property {readonly PartitionLeader[]} leaders
  * @property {number} connections
- * @property {'beginning' | 'tail'} from beginning: what is there when it begins, once; tail: what comes
+ * @property {'beginning' | 'tail'} from beginning: read the existing records once; tail: read new records
  * @property {{ maxWaitMs: number, maxBytes: number, partitionMaxBytes: number }} limits
- * @property {number} warmUpSeconds the tail's: before it measures
- * @property {number} seconds the most that it takes
+ * @property {number} warmUpSeconds precedes the measurement of a tail fetch
+ * @property {number} seconds the time limit
  */
 
 /**
  * @typedef {object} PingPlan
- * @property {'ping'} kind what every broker answers at once is asked at a fixed pace: how long does it take while something else goes on?
+ * @property {'ping'} kind sends a trivial request at a fixed rate, to measure its latency during other work
  * @property {readonly number[]} ports of the brokers
- * @property {number} everyMs for each of them
+ * @property {number} everyMs the interval per broker
  * @property {number} seconds
  */
 

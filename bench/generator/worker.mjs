@@ -1,6 +1,9 @@
-// The generator's process: a plan in one line on stdin, lines of JSON on stdout: { event: 'prepared' } when a producer's batches are made (it goes on when stdin
-// ends), { event: 'measuring' } when the measured time begins, { event: 'measured' } when it ends, { event: 'result', … } when the last answers are in, or
-// { event: 'failed', why }.
+// The load generator's process. It reads a plan as one line from stdin, and writes JSON lines to stdout with these values of `event`:
+//   prepared    a producer has built its batches, and continues when stdin closes
+//   measuring   the measurement window has opened
+//   measured    the measurement window has closed
+//   result      the last responses have arrived
+//   failed      `why` has the reason
 import { performance } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -8,33 +11,33 @@ import { connect } from '../../test/rig/wire.mjs'
 import { open } from './connection.mjs'
 import { FetchConnection, Fetches } from './fetch.mjs'
 import { pingErrorAtByte, pingFrame, PreparedPartition } from './frames.mjs'
-import { shareOut } from './plan.mjs'
-import { ProduceConnection, Tally } from './produce.mjs'
+import { assignConnections } from './plan.mjs'
+import { ProduceConnection, ProduceStats } from './produce.mjs'
 
 const tickMs = 1
 const drainMs = 30_000
-const answerBytes = 16 * 1024
+const responseBytes = 16 * 1024
 const recordsBytes = 512 * 1024
-/** Below what a broker takes on one connection before it answers. */
+/** Below a broker's limit of in-flight requests per connection. */
 const pingsWaitingMax = 20
 const now = () => performance.now()
 
 /** @param {object} line */
-const tell = (line) => process.stdout.write(`${JSON.stringify(line)}\n`)
+const emit = (line) => process.stdout.write(`${JSON.stringify(line)}\n`)
 
 /** @param {unknown} error */
 function fail(error) {
-  tell({ event: 'failed', why: error instanceof Error ? error.message : String(error) })
+  emit({ event: 'failed', why: error instanceof Error ? error.message : String(error) })
   process.exit(1)
 }
 
-let over = false
+let isFinished = false
 const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 
 /** @param {number} port @param {{ socket: unknown, onFrame(frame: Buffer): void }} connection @param {number} receiveBytes */
-async function wire(port, connection, receiveBytes) {
+async function attachSocket(port, connection, receiveBytes) {
   const onEnd = (/** @type {Error} */ error) => {
-    if (!over) fail(error)
+    if (!isFinished) fail(error)
   }
   const onFrame = (/** @type {Buffer} */ frame) => connection.onFrame(frame)
   connection.socket = await open(port, { receiveBytes, onFrame, onEnd })
@@ -43,44 +46,52 @@ async function wire(port, connection, receiveBytes) {
 /** @param {number} port */
 async function newProducer(port) {
   const client = await connect(port)
-  const answer = await client.call('initProducerId', 0, { transactionalId: null, transactionTimeoutMs: 0 })
+  const response = await client.call('initProducerId', 0, { transactionalId: null, transactionTimeoutMs: 0 })
   client.close()
-  if (answer.errorCode !== 0) throw new Error(`InitProducerId: error ${answer.errorCode}`)
-  return { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+  if (response.errorCode !== 0) throw new Error(`InitProducerId failed with error ${response.errorCode}`)
+  return { producerId: response.producerId, producerEpoch: response.producerEpoch }
 }
 
-/** @param {import('./plan.mjs').ProducePlan} plan @param {Tally} tally */
-async function producers(plan, tally) {
-  const shares = shareOut(plan.led, plan.connections)
+/** @param {import('./plan.mjs').ProducePlan} plan @param {ProduceStats} stats */
+async function producers(plan, stats) {
+  const shares = assignConnections(plan.leaders, plan.connections)
   /** @type {Map<number, PreparedPartition>} */
   const prepared = new Map()
-  /** Without a producer id all connections send the same bytes. @param {number} partition */
+  /** Without a producer id, all connections send the same bytes. @param {number} partition */
   const shared = (partition) => {
     const found = prepared.get(partition) ?? new PreparedPartition(plan.topic, partition, plan.content)
     prepared.set(partition, found)
     return found
   }
   const everyMs = plan.ratePerSecond === 0 ? 0 : (1000 * shares.length) / plan.ratePerSecond
-  const made = []
+  const assigned = []
   for (const { port, partitions } of shares) {
     const producer = plan.idempotent ? await newProducer(port) : undefined
-    const mine = partitions.map((it) =>
+    const preparedPartitions = partitions.map((it) =>
       producer === undefined ? shared(it) : new PreparedPartition(plan.topic, it, plan.content, producer),
     )
-    made.push({ port, mine })
+    assigned.push({ port, preparedPartitions })
   }
-  tell({ event: 'prepared' })
+  emit({ event: 'prepared' })
   await input.next()
   const begin = now() + 100
-  const connections = made.map(({ port, mine }, index) => {
-    const pace = { firstDueAt: begin + (everyMs * index) / made.length, everyMs }
-    return { port, loop: new ProduceConnection({ topic: plan.topic, partitions: mine, window: plan.window, pace, tally, now }) }
+  const connections = assigned.map(({ port, preparedPartitions }, index) => {
+    const schedule = { firstDueAt: begin + (everyMs * index) / assigned.length, everyMs }
+    return {
+      port,
+      loop: new ProduceConnection({ topic: plan.topic, partitions: preparedPartitions, window: plan.window, schedule, stats, now }),
+    }
   })
-  for (const { port, loop } of connections) await wire(port, loop, answerBytes)
+  for (const { port, loop } of connections) await attachSocket(port, loop, responseBytes)
   return connections.map(({ loop }) => loop)
 }
 
-/** Waits while it pumps what is due. @param {readonly ProduceConnection[]} loops @param {number} untilMs @param {() => boolean} [isDone] */
+/**
+ * Sends due requests until the deadline, or until `isDone`.
+ * @param {readonly ProduceConnection[]} loops
+ * @param {number} untilMs
+ * @param {() => boolean} [isDone]
+ */
 async function run(loops, untilMs, isDone = () => false) {
   while (now() < untilMs && !isDone()) {
     for (const loop of loops) loop.pump()
@@ -90,22 +101,22 @@ async function run(loops, untilMs, isDone = () => false) {
 
 /** @param {import('./plan.mjs').ProducePlan} plan */
 async function produce(plan) {
-  const tally = new Tally(plan.ratePerSecond > 0)
-  const loops = await producers(plan, tally)
+  const stats = new ProduceStats(plan.ratePerSecond > 0)
+  const loops = await producers(plan, stats)
   await run(loops, now() + plan.warmUpSeconds * 1000)
   const cpu = process.cpuUsage()
-  tally.fromMs = now()
-  tally.untilMs = tally.fromMs + plan.seconds * 1000
-  tell({ event: 'measuring' })
-  await run(loops, tally.untilMs, () => tally.records * plan.content.recordSize >= plan.bytesMax)
-  tally.untilMs = Math.min(tally.untilMs, now())
-  const seconds = (tally.untilMs - tally.fromMs) / 1000
+  stats.fromMs = now()
+  stats.untilMs = stats.fromMs + plan.seconds * 1000
+  emit({ event: 'measuring' })
+  await run(loops, stats.untilMs, () => stats.records * plan.content.recordSize >= plan.bytesMax)
+  stats.untilMs = Math.min(stats.untilMs, now())
+  const seconds = (stats.untilMs - stats.fromMs) / 1000
   const { user, system } = process.cpuUsage(cpu)
-  tell({ event: 'measured' })
+  emit({ event: 'measured' })
   if (plan.ratePerSecond === 0) for (const loop of loops) loop.stop()
   await run(loops, now() + drainMs, () => loops.every((loop) => loop.isDone))
   for (const loop of loops) loop.giveUp()
-  const { requests, records, errors, latency, lateness } = tally
+  const { requests, records, errors, latency, lateness } = stats
   const bytes = records * plan.content.recordSize
   return {
     seconds,
@@ -121,38 +132,51 @@ async function produce(plan) {
 
 /** @param {import('./plan.mjs').PingPlan} plan */
 async function ping({ ports, everyMs, seconds }) {
-  const tally = new Tally(true)
+  const stats = new ProduceStats(true)
   const frame = pingFrame()
   const partitions = [{ next: () => frame, done: () => {}, recordCount: 1 }]
   const loops = []
   for (const [index, port] of ports.entries()) {
-    const pace = { firstDueAt: now() + 100 + (everyMs * index) / ports.length, everyMs }
-    const loop = new ProduceConnection({ topic: '', errorAtByte: pingErrorAtByte, partitions, window: pingsWaitingMax, pace, tally, now })
-    await wire(port, loop, answerBytes)
+    const schedule = { firstDueAt: now() + 100 + (everyMs * index) / ports.length, everyMs }
+    const loop = new ProduceConnection({
+      topic: '',
+      errorAtByte: pingErrorAtByte,
+      partitions,
+      window: pingsWaitingMax,
+      schedule,
+      stats,
+      now,
+    })
+    await attachSocket(port, loop, responseBytes)
     loops.push(loop)
   }
-  tally.fromMs = now()
-  tally.untilMs = tally.fromMs + seconds * 1000
-  tell({ event: 'measuring' })
-  await run(loops, tally.untilMs)
-  tell({ event: 'measured' })
+  stats.fromMs = now()
+  stats.untilMs = stats.fromMs + seconds * 1000
+  emit({ event: 'measuring' })
+  await run(loops, stats.untilMs)
+  emit({ event: 'measured' })
   await run(loops, now() + drainMs, () => loops.every((loop) => loop.isDone))
   for (const loop of loops) loop.giveUp()
-  const { requests, records, errors, latency, lateness } = tally
+  const { requests, records, errors, latency, lateness } = stats
   return { seconds, requests, records, bytes: 0, errors, latency: latency.toJSON(), lateness: lateness.toJSON(), cpuSeconds: 0 }
 }
 
-/** Where a partition begins (-2) or ends (-1). @param {string} topic @param {import('./plan.mjs').Led[]} led @param {-1 | -2} timestamp */
-async function offsets(topic, led, timestamp) {
+/**
+ * The earliest (-2) or latest (-1) offset of each partition.
+ * @param {string} topic
+ * @param {import('./plan.mjs').PartitionLeader[]} leaders
+ * @param {-1 | -2} timestamp
+ */
+async function offsets(topic, leaders, timestamp) {
   /** @type {Map<number, number>} */
   const found = new Map()
-  for (const port of new Set(led.map((it) => it.port))) {
+  for (const port of new Set(leaders.map((it) => it.port))) {
     const client = await connect(port)
-    const partitions = led.filter((it) => it.port === port).map(({ partition }) => ({ partitionIndex: partition, timestamp }))
-    const answer = await client.call('listOffsets', 2, { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }] })
+    const partitions = leaders.filter((it) => it.port === port).map(({ partition }) => ({ partitionIndex: partition, timestamp }))
+    const response = await client.call('listOffsets', 2, { replicaId: -1, isolationLevel: 0, topics: [{ name: topic, partitions }] })
     client.close()
-    for (const { partitionIndex, errorCode, offset } of answer.topics[0].partitions) {
-      if (errorCode !== 0) throw new Error(`ListOffsets of ${topic}-${partitionIndex}: error ${errorCode}`)
+    for (const { partitionIndex, errorCode, offset } of response.topics[0].partitions) {
+      if (errorCode !== 0) throw new Error(`ListOffsets for ${topic}-${partitionIndex} failed with error ${errorCode}`)
       found.set(partitionIndex, offset)
     }
   }
@@ -161,17 +185,17 @@ async function offsets(topic, led, timestamp) {
 
 /** @param {import('./plan.mjs').FetchPlan} plan @param {Fetches} fetches */
 async function consumers(plan, fetches) {
-  const ends = await offsets(plan.topic, [...plan.led], -1)
-  const begins = plan.from === 'tail' ? ends : await offsets(plan.topic, [...plan.led], -2)
+  const ends = await offsets(plan.topic, [...plan.leaders], -1)
+  const begins = plan.from === 'tail' ? ends : await offsets(plan.topic, [...plan.leaders], -2)
   const loops = []
-  for (const { port, partitions } of shareOut(plan.led, plan.connections)) {
+  for (const { port, partitions } of assignConnections(plan.leaders, plan.connections)) {
     const positions = partitions.map((partition) => ({
       partition,
       offset: begins.get(partition) ?? 0,
       endOffset: plan.from === 'tail' ? Number.POSITIVE_INFINITY : (ends.get(partition) ?? 0),
     }))
     const loop = new FetchConnection({ topic: plan.topic, positions, limits: plan.limits, fetches })
-    await wire(port, loop, recordsBytes)
+    await attachSocket(port, loop, recordsBytes)
     loops.push(loop)
   }
   return loops
@@ -181,16 +205,16 @@ async function consumers(plan, fetches) {
 async function fetch(plan) {
   const fetches = new Fetches()
   const loops = await consumers(plan, fetches)
-  for (const loop of loops) loop.ask()
+  for (const loop of loops) loop.sendFetch()
   await sleep(plan.warmUpSeconds * 1000)
   const cpu = process.cpuUsage()
   const from = { ms: now(), requests: fetches.requests, records: fetches.records, bytes: fetches.bytes }
-  tell({ event: 'measuring' })
+  emit({ event: 'measuring' })
   const untilMs = from.ms + plan.seconds * 1000
   while (now() < untilMs && !loops.every((loop) => loop.isDone)) await sleep(tickMs)
   const seconds = (now() - from.ms) / 1000
   const { user, system } = process.cpuUsage(cpu)
-  tell({ event: 'measured' })
+  emit({ event: 'measured' })
   const { requests, records, bytes, errors } = fetches
   for (const loop of loops) loop.stop()
   return {
@@ -208,8 +232,8 @@ try {
   /** @type {import('./plan.mjs').Plan} */
   const plan = JSON.parse((await input.next()).value)
   const result = await (plan.kind === 'produce' ? produce(plan) : plan.kind === 'fetch' ? fetch(plan) : ping(plan))
-  over = true
-  tell({ event: 'result', ...result })
+  isFinished = true
+  emit({ event: 'result', ...result })
   process.stdout.write('', () => process.exit(0))
 } catch (error) {
   fail(error)

@@ -33,7 +33,7 @@ async function produce(name, { port, partition }, text) {
 
 test('a follower that stalls during a large fetch response gets intact records, despite later large requests', async () => {
   const topic = await newTopic(1)
-  const [leader] = await subject.led(topic)
+  const [leader] = await subject.leaders(topic)
   const follower = subject.cluster.nodes.find(({ port }) => port !== leader.port)
   const wire = await connect(leader.port)
   const [{ epoch }] = await subject.cluster.partitions(topic)
@@ -55,7 +55,7 @@ test('concurrent large requests to all brokers leave the same records on every r
       written.push({ partition: at.partition, text, offset: await produce(topic, at, text) })
     return written
   }
-  const producers = (await subject.led(topic)).flatMap((at) => ['a', 'b'].map((name) => write(at, `${name}${at.partition}`)))
+  const producers = (await subject.leaders(topic)).flatMap((at) => ['a', 'b'].map((name) => write(at, `${name}${at.partition}`)))
   const written = (await Promise.all(producers)).flat()
   await subject.cluster.waitInSync(topic)
   for (const { id } of subject.cluster.nodes) {

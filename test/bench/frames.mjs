@@ -1,4 +1,4 @@
-// The other side of the generator's frames, by the project's own schemas.
+// The broker's side of the load generator's frames, built on the project's protocol schemas.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
@@ -13,7 +13,7 @@ export function readRequest(api, frame) {
   return { header, body: codec(api.request, header.requestApiVersion).read(body) }
 }
 
-/** A response without its size. @param {any} api @param {number} version @param {object} body @returns {Buffer} */
+/** A response without its size prefix. @param {any} api @param {number} version @param {object} body @returns {Buffer} */
 export function response(api, version, body) {
   return Buffer.concat(writeResponse(api, version, 1, body)).subarray(4)
 }

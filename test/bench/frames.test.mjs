@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FrameReader } from '../../bench/generator/connection.mjs'
 import {
-  fetchedIn,
+  parseFetchResponse,
   fetchFrame,
-  followingSequence,
+  nextSequence,
   preparedBatch,
   PreparedPartition,
   produceErrorAtByte,
@@ -18,7 +18,7 @@ const content = { batchBytes: 4000, recordSize: 100, codec: 'none' }
 /** @param {Buffer} frame a request with its size */
 const produced = (frame) => readRequest(apis.produce, frame)
 
-test('a prepared batch has as many records of the size as fit, and no more bytes than asked for', () => {
+test('a prepared batch holds as many records as fit in the requested size', () => {
   for (const [batchBytes, recordSize] of [
     [16_000, 1024],
     [900_000, 100],
@@ -51,7 +51,7 @@ test('without a producer id the same frame is sent again', () => {
   assert.equal(body.topicData[0].partitionData[0].index, 3)
 })
 
-test('an idempotent producer sends each batch with its own sequence and a checksum that holds, in as many frames as are in flight', () => {
+test('an idempotent producer gives each batch its own sequence and a valid checksum, and reuses released frames', () => {
   const partition = new PreparedPartition('t', 0, content, { producerId: 17, producerEpoch: 2 })
   const frames = [partition.next(), partition.next()]
   partition.done(frames[0])
@@ -69,18 +69,18 @@ test('an idempotent producer sends each batch with its own sequence and a checks
   assert.ok(headers.every(({ producerId, producerEpoch }) => producerId === 17 && producerEpoch === 2))
 })
 
-test('sequences begin again at 0 after the largest', () => {
-  assert.equal(followingSequence(2 ** 31 - 1, 1), 0)
-  assert.equal(followingSequence(2 ** 31 - 2, 1), 2 ** 31 - 1)
-  assert.equal(followingSequence(2 ** 31 - 5, 10), 5)
+test('sequences wrap around to 0', () => {
+  assert.equal(nextSequence(2 ** 31 - 1, 1), 0)
+  assert.equal(nextSequence(2 ** 31 - 2, 1), 2 ** 31 - 1)
+  assert.equal(nextSequence(2 ** 31 - 5, 10), 5)
 })
 
-test('the error code of a produce answer is where it is looked for', () => {
-  const answer = response(apis.produce, 3, {
+test('produceErrorAtByte locates the error code in a Produce response', () => {
+  const frame = response(apis.produce, 3, {
     responses: [{ name: 'a topic', partitionResponses: [{ index: 5, errorCode: 19, baseOffset: 7, logAppendTimeMs: -1 }] }],
     throttleTimeMs: 0,
   })
-  assert.equal(answer.readInt16BE(produceErrorAtByte('a topic')), 19)
+  assert.equal(frame.readInt16BE(produceErrorAtByte('a topic')), 19)
 })
 
 test("a fetch request's offsets are changed in place", () => {
@@ -97,7 +97,7 @@ test("a fetch request's offsets are changed in place", () => {
   )
 })
 
-test('what was fetched is counted batch by batch, without a torn one at the end', () => {
+test('complete fetched batches are counted, and a partial one at the end is ignored', () => {
   const batch = preparedBatch(content)
   const second = Buffer.from(batch)
   batchHeader.stampBatch(second, 0, 1000, 1)
@@ -106,18 +106,18 @@ test('what was fetched is counted batch by batch, without a torn one at the end'
     const common = { partitionIndex, errorCode, highWatermark: 5, lastStableOffset: 5, abortedTransactions: null, records: bytes }
     return common
   }
-  const answer = response(apis.fetch, 4, {
+  const frame = response(apis.fetch, 4, {
     throttleTimeMs: 0,
     responses: [{ topic: 't', partitions: [of(0, records), of(1, Buffer.alloc(0), 6)] }],
   })
   const count = recordsPerBatch(content.batchBytes, content.recordSize)
-  assert.deepEqual(fetchedIn(answer), [
+  assert.deepEqual(parseFetchResponse(frame), [
     { partition: 0, errorCode: 0, records: 2 * count, bytes: 2 * batch.length, nextOffset: 1000 + count },
     { partition: 1, errorCode: 6, records: 0, bytes: 0, nextOffset: -1 },
   ])
 })
 
-test('frames are found however the stream is cut', () => {
+test('frames are reassembled for any chunk size', () => {
   const bodies = [4, 5, 300, 4, 5000].map((size, index) => Buffer.alloc(size, index + 1))
   const stream = Buffer.concat(
     bodies.flatMap((body) => {
@@ -131,10 +131,10 @@ test('frames are found however the stream is cut', () => {
     const seen = []
     const reader = new FrameReader((frame) => seen.push(Buffer.from(frame)))
     for (let at = 0; at < stream.length; at += step) reader.take(stream.subarray(at, at + step))
-    assert.deepEqual(seen, bodies, `cut at every ${step}`)
+    assert.deepEqual(seen, bodies, `chunks of ${step} bytes`)
   }
 })
 
-test('a size that no answer has is an error', () => {
-  assert.throws(() => new FrameReader(() => {}).take(Buffer.from([0, 0, 0, 1, 9])), /a frame of 1 bytes/)
+test('a frame size below the minimum is an error', () => {
+  assert.throws(() => new FrameReader(() => {}).take(Buffer.from([0, 0, 0, 1, 9])), /invalid frame size 1/)
 })

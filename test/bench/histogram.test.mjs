@@ -9,14 +9,14 @@ function of(values) {
   return histogram
 }
 
-/** A series that is the same each time, over six orders of magnitude. @param {number} count */
+/** A deterministic series that spans six orders of magnitude. @param {number} count */
 const series = (count) => Array.from({ length: count }, (_, index) => Math.floor(10 ** (((index * 7919) % 1009) / 168)))
 
-test('an empty histogram has zeros', () => {
+test('an empty histogram reports zeros', () => {
   assert.deepEqual(new Histogram().summary(), { count: 0, p50: 0, p99: 0, p999: 0, max: 0 })
 })
 
-test('values below 256 µs are read out exactly', () => {
+test('values below 256 µs are exact', () => {
   const histogram = of(Array.from({ length: 200 }, (_, index) => index + 1))
   assert.equal(histogram.quantile(0.5), 100)
   assert.equal(histogram.quantile(0.99), 198)
@@ -34,7 +34,7 @@ test('a quantile is never below the exact one and at most 1/128 above it', () =>
   }
 })
 
-test('each power of two and its neighbours keep the bound', () => {
+test('the error bound holds at each power of two and its neighbours', () => {
   for (let power = 0; power < 40; power += 1) {
     for (const value of [2 ** power - 1, 2 ** power, 2 ** power + 1]) {
       const read = of([value, 2 ** 40 - 1]).quantile(0.5)
@@ -43,7 +43,7 @@ test('each power of two and its neighbours keep the bound', () => {
   }
 })
 
-test('a merge is what recording both series into one would have made', () => {
+test('merging two histograms equals recording both series in one', () => {
   const values = series(3000)
   const merged = of(values.slice(0, 1000))
   merged.merge(of(values.slice(1000)))
@@ -51,7 +51,7 @@ test('a merge is what recording both series into one would have made', () => {
   assert.deepEqual(merged, of(values))
 })
 
-test('what is too small or too large counts at the ends', () => {
+test('values out of range are clamped', () => {
   const histogram = of([-5, 2 ** 50])
   assert.equal(histogram.min, 0)
   assert.equal(histogram.max, 2 ** 40 - 1)

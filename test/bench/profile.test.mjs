@@ -16,17 +16,17 @@ const profile = {
   timeDeltas: [100, 300, 500, 100, 100],
 }
 
-test('only what ran between the two moments counts, and idleness is no work', () => {
+test('only non-idle samples within the span count', () => {
   const { busySeconds, own } = timesIn(profile, { fromMicros: 1200, untilMicros: 2050 })
   assert.equal(busySeconds, 400 / 1e6)
   assert.deepEqual(own, [
-    { place: 'append', share: 0.75 },
-    { place: 'serve', share: 0.25 },
+    { location: 'append', share: 0.75 },
+    { location: 'serve', share: 0.25 },
   ])
 })
 
-test('a function that calls itself by way of another has its time once', () => {
-  const { whole } = timesIn(profile, { fromMicros: 0, untilMicros: 3000 })
-  assert.equal(whole.find(({ place }) => place === 'serve')?.share, 1)
-  assert.equal(whole.find(({ place }) => place === 'append')?.share, 400 / 600)
+test('an indirectly recursive function is counted once per sample', () => {
+  const { total } = timesIn(profile, { fromMicros: 0, untilMicros: 3000 })
+  assert.equal(total.find(({ location }) => location === 'serve')?.share, 1)
+  assert.equal(total.find(({ location }) => location === 'append')?.share, 400 / 600)
 })

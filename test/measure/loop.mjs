@@ -5,11 +5,11 @@
 // latter is stricter. It counts a stall once for every request that it delays, not just once, and includes time in which the client waits
 // for a CPU.
 import { tmpdir } from 'node:os'
-import { chosen } from '../../bench/cases.mjs'
-import { fileSystemOf, settle } from '../../bench/machine.mjs'
-import { Strangers } from '../../bench/meter.mjs'
+import { selectCases } from '../../bench/cases.mjs'
+import { fileSystemOf, waitForMemoryReturn } from '../../bench/machine.mjs'
+import { BackgroundCpu } from '../../bench/meter.mjs'
 import { properties, Subject } from '../../bench/subject.mjs'
-import { warmUp, works } from '../../bench/works.mjs'
+import { warmUp, workloads } from '../../bench/workloads.mjs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { sampleThreads, loadIntoThreads } from './threads.mjs'
@@ -17,7 +17,7 @@ import { sampleThreads, loadIntoThreads } from './threads.mjs'
 const warmUpSeconds = 5
 const values = optionsOf({ rounds: { type: 'string', default: '3' }, only: { type: 'string', default: '' } })
 const hasDisk = fileSystemOf(tmpdir()) !== 'tmpfs'
-const cases = chosen(['gaps'], false).filter(({ name, needsDisk }) => name.includes(values.only) && (hasDisk || !needsDisk))
+const cases = selectCases(['gaps'], false).filter(({ name, needsDisk }) => name.includes(values.only) && (hasDisk || !needsDisk))
 
 /** @param {Subject} subject @param {import('../../bench/cases.mjs').Case} given */
 async function measure(subject, { tool, settings, unit, amount }) {
@@ -32,10 +32,10 @@ async function measure(subject, { tool, settings, unit, amount }) {
     }
   }
   const before = await subject.epochs()
-  await settle()
-  const otherProcesses = new Strangers(() => subject.pids)
-  const { value } = await works[tool]({ subject, settings, unit, amount: amount.full, scale: 1, watch })
-  const others = otherProcesses.processors().toFixed(2)
+  await waitForMemoryReturn()
+  const otherProcesses = new BackgroundCpu(() => subject.pids)
+  const { value } = await workloads[tool]({ subject, settings, unit, amount: amount.full, scale: 1, watch })
+  const others = otherProcesses.cores().toFixed(2)
   return `${summary}; request latency p99 ${value.toFixed(1)} ms; ${(await subject.epochs()) - before} elections; other processes used ${others} CPUs`
 }
 

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { generate } from '../../bench/generator/generator.mjs'
 import { Subject } from '../../bench/subject.mjs'
 import { median } from '../../bench/results.mjs'
-import { checked } from '../../bench/work.mjs'
+import { requireNoErrors } from '../../bench/workload-helpers.mjs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { sampleHeap, enableHeapSampling } from './heap.mjs'
@@ -82,8 +82,8 @@ const cluster = await startCluster({
 try {
   const subject = new Subject('odradek', cluster)
   const topic = await subject.topic(6, 'steady', topicSettings)
-  const led = await subject.led(topic)
-  const common = { topic, led, connections: 3, warmUpSeconds: 0, seconds }
+  const leaders = await subject.leaders(topic)
+  const common = { topic, leaders, connections: 3, warmUpSeconds: 0, seconds }
   const load = Promise.all([
     generate({
       ...common,
@@ -120,9 +120,9 @@ try {
   const [produced, fetched] = await load
   const slopes = summarized(seen, (series) => slopeOf(series.map((MiB, span) => [(span * spanMinutes) / 60, MiB])))
   process.stdout.write(`growth in MiB per hour: ${listed(slopes)}\n`)
-  const { p50, p99, max } = checked(produced).latency
+  const { p50, p99, max } = requireNoErrors(produced).latency
   process.stdout.write(
-    `${Math.round(produced.bytes / 1e6)} MB written, ${Math.round(checked(fetched).bytes / 1e6)} MB read; produce latency p50 ${p50}, p99 ${p99}, max ${max} ms\n`,
+    `${Math.round(produced.bytes / 1e6)} MB written, ${Math.round(requireNoErrors(fetched).bytes / 1e6)} MB read; produce latency p50 ${p50}, p99 ${p99}, max ${max} ms\n`,
   )
 } finally {
   await cluster.stop()

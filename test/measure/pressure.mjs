@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fetchFrame } from '../../bench/generator/frames.mjs'
 import { generate } from '../../bench/generator/generator.mjs'
 import { Subject } from '../../bench/subject.mjs'
-import { fill, limits, million, producePlan, withTopic } from '../../bench/work.mjs'
+import { fill, limits, million, producePlan, withTopic } from '../../bench/workload-helpers.mjs'
 import { optionsOf } from '../../scripts/options.mjs'
 
 const connections = 500
@@ -39,9 +39,9 @@ async function write(topic, batchBytes) {
 /** @param {string} topic @param {number} readBytes bytes that each connection reads at a time */
 async function read(topic, readBytes) {
   await fill(topic, { subject, settings: { batchBytes: 900_000, recordSize: 1024 } }, 300 * million)
-  const led = await subject.led(topic)
+  const leaders = await subject.leaders(topic)
   const sockets = Array.from({ length: connections }, (_, index) => {
-    const { port, partition } = led[index % led.length]
+    const { port, partition } = leaders[index % leaders.length]
     const { frame } = fetchFrame(topic, [partition], limits)
     const socket = createConnection({ host: '127.0.0.1', port }).on('error', () => {})
     socket.write(Buffer.concat(Array.from({ length: window }, () => frame)))

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Subject } from '../../bench/subject.mjs'
-import { fill, million } from '../../bench/work.mjs'
+import { fill, million } from '../../bench/workload-helpers.mjs'
 import { injectInto, needsStrace } from '../chaos/machine.mjs'
 
 const skip = needsStrace()

@@ -1,4 +1,4 @@
-// What the works have in common: a topic of their own, a plan for the generator, what is there before they begin.
+// Helpers shared by the workloads: temporary topics, load plans and prefilled data.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { generate } from './generator/generator.mjs'
@@ -13,13 +13,14 @@ import { generate } from './generator/generator.mjs'
  * @property {Record<string, any>} settings
  * @property {string} unit
  * @property {number} amount records, or seconds
- * @property {number} scale of what is prepared
- * @property {() => Promise<() => Promise<void>>} [watch] where gaps are timed: is called when that begins, and what it gives, when it is over
+ * @property {number} scale a factor for the amount of prefilled data
+ * @property {() => Promise<() => Promise<void>>} [watch] called when a stall measurement starts; the returned function is called when it
+ *   ends
  */
 
 export const million = 1e6
 const warmUpSeconds = 2
-/** At most so many bytes of values in one raw case, three times that on disk. */
+/** The limit of value bytes in one raw case. Replication triples it on disk. */
 const bytesMax = 4e9
 export const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
 /** @template T @param {Subject} subject @param {number} partitions @param {(topic: string) => Promise<T>} work @returns {Promise<T>} */
@@ -33,10 +34,10 @@ export async function withTopic(subject, partitions, work) {
 }
 
 /** @param {Load} load */
-export function checked(load) {
+export function requireNoErrors(load) {
   const codes = Object.entries(load.errors)
   if (codes.length > 0)
-    throw new Error(`answers with errors (code: times): ${codes.map(([code, times]) => `${code}: ${times}`).join(', ')}`)
+    throw new Error(`the brokers returned errors (code: count): ${codes.map(([code, times]) => `${code}: ${times}`).join(', ')}`)
   return load
 }
 
@@ -46,7 +47,7 @@ export async function producePlan(subject, topic, settings, seconds) {
   return {
     kind: 'produce',
     topic,
-    led: await subject.led(topic),
+    leaders: await subject.leaders(topic),
     connections,
     window,
     content: { batchBytes, recordSize, codec, ...(keys === undefined ? {} : { keys }) },
@@ -58,21 +59,26 @@ export async function producePlan(subject, topic, settings, seconds) {
   }
 }
 
-/** Fills a topic with so many megabytes of values, in batches of the settings. @param {string} topic @param {Job} job @param {number} bytes */
+/**
+ * Fills a topic with the given number of value bytes, using the job's batch settings.
+ * @param {string} topic
+ * @param {Job} job
+ * @param {number} bytes
+ */
 export async function fill(topic, { subject, settings }, bytes) {
   const plan = await producePlan(subject, topic, { batchBytes: 128_000, ...settings, connections: 3, ratePerSecond: 0 }, 120)
-  const made = checked(await generate({ ...plan, warmUpSeconds: 0, bytesMax: bytes }))
-  if (made.bytes < bytes) throw new Error(`only ${Math.round(made.bytes / million)} MB were written in ${plan.seconds} s`)
+  const load = requireNoErrors(await generate({ ...plan, warmUpSeconds: 0, bytesMax: bytes }))
+  if (load.bytes < bytes) throw new Error(`only ${Math.round(load.bytes / million)} MB were written in ${plan.seconds} s`)
 }
 
-/** The segments of a topic, on all nodes. @param {Pick<Subject, 'folders'>} subject @param {string} topic */
+/** The segments of a topic, on all nodes. @param {Pick<Subject, 'directories'>} subject @param {string} topic */
 export function segments(subject, topic) {
-  return subject.folders.flatMap((folder) => {
-    const partitions = readdirSync(folder).filter((name) => name.startsWith(`${topic}-`))
+  return subject.directories.flatMap((directory) => {
+    const partitions = readdirSync(directory).filter((name) => name.startsWith(`${topic}-`))
     return partitions.flatMap((name) =>
-      readdirSync(join(folder, name))
+      readdirSync(join(directory, name))
         .filter((file) => file.endsWith('.log'))
-        .map((file) => join(folder, name, file)),
+        .map((file) => join(directory, name, file)),
     )
   })
 }

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict'
 import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { preparedBatch } from '../../bench/generator/frames.mjs'
-import { Copies } from '../../bench/bare/copies.mjs'
-import { StandIn } from '../../bench/bare/stand-in.mjs'
+import { Replicator } from '../../bench/baseline/replicator.mjs'
+import { OffloadProxy } from '../../bench/baseline/offload-proxy.mjs'
 import { recordsOf } from '../rig/build.mjs'
 import { freePorts, until } from '../rig/processes.mjs'
 import { connect } from '../rig/wire.mjs'
 
 const topicId = '5JdJTgiiSaKXuLrcUmLP4A'
-const brokerSays = Buffer.from([0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0])
+const brokerResponse = Buffer.from([0, 0, 0, 10, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0])
 
-/** Counts what it is given. */
+/** Counts the bytes written. */
 class Files {
   written = 0
 
@@ -21,18 +21,18 @@ class Files {
   }
 }
 
-/** With two others that take its copies. @param {import('node:test').TestContext} t @param {boolean} replays */
-async function standInOf(t, replays) {
+/** Starts a proxy with two replicating peers. @param {import('node:test').TestContext} t @param {boolean} replays */
+async function startProxy(t, replays) {
   const files = [new Files(), new Files(), new Files()]
-  const [copies, ...others] = files.map((it) => new Copies(it))
-  assert.ok(copies !== undefined)
-  const copiesPort = await copies.listen()
-  await Promise.all(others.map((it) => it.takeFrom(copiesPort)))
-  await until('both ask for copies', () => copies.others.length === others.length)
+  const [replicator, ...peers] = files.map((it) => new Replicator(it))
+  assert.ok(replicator !== undefined)
+  const replicationPort = await replicator.listen()
+  await Promise.all(peers.map((it) => it.replicateFrom(replicationPort)))
+  await until('both peers are connected', () => replicator.peers.length === peers.length)
   const [brokerPort = 0, port = 0] = await freePorts(2)
-  const broker = createServer((socket) => socket.on('data', () => socket.write(brokerSays)))
+  const broker = createServer((socket) => socket.on('data', () => socket.write(brokerResponse)))
   await new Promise((resolve) => broker.listen(brokerPort, '127.0.0.1', () => resolve(undefined)))
-  const server = await new StandIn(brokerPort, copies, replays).listen(port)
+  const server = await new OffloadProxy(brokerPort, replicator, replays).listen(port)
   const wire = await connect(port)
   t.after(() => {
     wire.close()
@@ -42,11 +42,11 @@ async function standInOf(t, replays) {
   return { wire, files }
 }
 
-test('a stand-in acknowledges what is produced, gives that of the last topic to whoever fetches from any offset, and leaves all else to the broker', async (t) => {
-  const { wire } = await standInOf(t, true)
+test("the proxy acknowledges Produce, serves the latest topic's batch at any offset, and forwards other requests to the broker", async (t) => {
+  const { wire } = await startProxy(t, true)
   const earlier = preparedBatch({ batchBytes: 5000, recordSize: 100, codec: 'none' })
-  const ofAnother = [{ name: 'another', partitionData: [{ index: 0, records: earlier }] }]
-  await wire.call('produce', 9, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData: ofAnother })
+  const otherTopicData = [{ name: 'another', partitionData: [{ index: 0, records: earlier }] }]
+  await wire.call('produce', 9, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData: otherTopicData })
   const batch = preparedBatch({ batchBytes: 5000, recordSize: 1000, codec: 'none' })
   const topicData = [{ topicId, partitionData: [{ index: 3, records: batch }] }]
   const produced = await wire.call('produce', 13, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData })
@@ -64,18 +64,18 @@ test('a stand-in acknowledges what is produced, gives that of the last topic to 
   assert.equal((await wire.call('apiVersions', 0, {})).errorCode, 0)
 })
 
-test('a stand-in acknowledges when the two others have what was produced', async (t) => {
-  const { wire, files } = await standInOf(t, true)
+test('the proxy acknowledges only after both peers have the produced bytes', async (t) => {
+  const { wire, files } = await startProxy(t, true)
   const batch = preparedBatch({ batchBytes: 700_000, recordSize: 1000, codec: 'none' })
   const topicData = [{ topicId, partitionData: [{ index: 3, records: batch }] }]
   await wire.call('produce', 13, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData })
-  const [own = 0, ...others] = files.map(({ written }) => written)
+  const [own = 0, ...peers] = files.map(({ written }) => written)
   assert.ok(own > batch.length)
-  assert.deepEqual(others, [own, own])
+  assert.deepEqual(peers, [own, own])
 })
 
-test('a stand-in that does not replay gives each batch once, and then nothing', async (t) => {
-  const { wire } = await standInOf(t, false)
+test('without replay, the proxy returns each batch exactly once', async (t) => {
+  const { wire } = await startProxy(t, false)
   /** @param {number} fetchOffset */
   const offsetsFrom = async (fetchOffset) => {
     const topics = [{ topicId, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 100_000 }] }]

@@ -1,28 +1,28 @@
-// The work behind each tool that a case may name. A work gets a running cluster and gives one figure, and what else it saw. Every work makes topics of
-// its own and removes them, so that no case reads what another has left; the topic of 1,000 partitions is kept for those that come after.
+// The workloads that a case can name as its `tool`. A workload takes a running cluster and returns one result, with details. Each creates
+// and deletes its own topics, so that no case reads the data of another. Only the topic with 1,000 partitions is kept for later cases.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { gapsOfColdReads, gapsOfCompaction, gapsOfCreation, gapsOfRequests } from './gaps.mjs'
+import { stallsFromColdReads, stallsFromCompaction, stallsFromTopicCreation, stallsFromLargeRequests } from './stalls.mjs'
 import { generate } from './generator/generator.mjs'
 import { consumerFigures, consumerPerf, endToEnd, endToEndFigures, payloads, producerFigures, producerPerf, runTool } from './java.mjs'
-import { claimMemory, dropFromMemory } from './machine.mjs'
+import { prefaultMemory, evictFromPageCache } from './machine.mjs'
 import { Meter } from './meter.mjs'
-import { checked, fill, limits, million, producePlan, segments, withTopic } from './work.mjs'
+import { requireNoErrors, fill, limits, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
 
-/** @typedef {import('./work.mjs').Subject} Subject */
-/** @typedef {import('./work.mjs').Load} Load */
-/** @typedef {import('./work.mjs').Outcome} Outcome */
-/** @typedef {import('./work.mjs').Job} Job */
+/** @typedef {import('./workload-helpers.mjs').Subject} Subject */
+/** @typedef {import('./workload-helpers.mjs').Load} Load */
+/** @typedef {import('./workload-helpers.mjs').Outcome} Outcome */
+/** @typedef {import('./workload-helpers.mjs').Job} Job */
 
-const partitionsOfJava = 6
-const many = 'bench-many'
+const javaPartitions = 6
+const manyPartitionsTopic = 'bench-many'
 
-/** The topic of many partitions, which stays. @param {Subject} subject @param {number} partitions */
+/** Creates the shared topic with many partitions, unless it exists. @param {Subject} subject @param {number} partitions */
 async function manyPartitions(subject, partitions) {
-  if (!(await subject.hasLeaders(many).catch(() => false))) await subject.topic(partitions, many)
-  return many
+  if (!(await subject.hasLeaders(manyPartitionsTopic).catch(() => false))) await subject.topic(partitions, manyPartitionsTopic)
+  return manyPartitionsTopic
 }
 
-/** What the brokers took, per produced or fetched MB where that means something. @param {Meter} meter @param {number} bytes */
+/** The brokers' resource usage, per produced or fetched MB where that applies. @param {Meter} meter @param {number} bytes */
 function cost(meter, bytes) {
   const perMB = (/** @type {number} */ value) => Number((value / (bytes / million)).toFixed(3))
   return {
@@ -36,7 +36,7 @@ function cost(meter, bytes) {
 /** @param {Subject} subject @param {import('./generator/plan.mjs').Plan} plan */
 async function metered(subject, plan) {
   const meter = new Meter(subject.pids)
-  const load = checked(await generate(plan, { onMeasuring: () => meter.begin(), onMeasured: () => meter.end() }))
+  const load = requireNoErrors(await generate(plan, { onMeasuring: () => meter.begin(), onMeasured: () => meter.end() }))
   return { load, meter }
 }
 
@@ -50,18 +50,18 @@ async function load(topic, { subject, settings, amount }) {
   return metered(subject, await producePlan(subject, topic, settings, amount))
 }
 
-/** A rate in the case's own unit. @param {string} unit @param {number} recordsPerSecond @param {number} recordSize */
+/** Converts a rate to the case's unit. @param {string} unit @param {number} recordsPerSecond @param {number} recordSize */
 const rate = (unit, recordsPerSecond, recordSize) => (unit === 'MB/s' ? (recordsPerSecond * recordSize) / million : recordsPerSecond)
 
 const producerSettings = ['batch.size', 'linger.ms', 'compression.type']
 
-/** A tenth of the records more, before what counts. @type {(job: Job) => Promise<Outcome>} */
+/** First sends 10 % more records as a warm-up. @type {(job: Job) => Promise<Outcome>} */
 function javaProduce({ subject, settings, unit, amount }) {
   const { recordSize, throughput = -1 } = settings
   const properties = producerSettings.filter((name) => name in settings).map((name) => `${name}=${settings[name]}`)
   const warmUp = Math.floor(amount / 10)
   const payloadFile = payloads(recordSize)
-  return withTopic(subject, partitionsOfJava, async (topic) => {
+  return withTopic(subject, javaPartitions, async (topic) => {
     const meter = new Meter(subject.pids)
     const records = amount + warmUp
     const args = producerPerf({ bootstrap: subject.bootstrap, topic, records, warmUp, payloadFile, throughput, properties })
@@ -75,13 +75,13 @@ function javaProduce({ subject, settings, unit, amount }) {
 /** @type {(job: Job) => Promise<Outcome>} */
 function javaConsume(job) {
   const { subject, settings, unit, amount } = job
-  return withTopic(subject, partitionsOfJava, async (topic) => {
+  return withTopic(subject, javaPartitions, async (topic) => {
     await fill(topic, job, amount * settings.recordSize)
     const meter = new Meter(subject.pids)
     const args = consumerPerf({ bootstrap: subject.bootstrap, topic, records: amount })
     const figures = consumerFigures(await runTool('consumer-perf', args))
     meter.end()
-    if (figures.records < amount) throw new Error(`only ${figures.records} of ${amount} records came`)
+    if (figures.records < amount) throw new Error(`consumed only ${figures.records} of ${amount} records`)
     const brokers = cost(meter, figures.records * settings.recordSize)
     return { value: rate(unit, figures.recordsPerSecond, settings.recordSize), details: { ...figures, brokers } }
   })
@@ -136,11 +136,11 @@ function rawFetch(job) {
   const { subject, settings, amount } = job
   return withTopic(subject, settings.partitions, async (topic) => {
     await fill(topic, job, settings.megabytes * million * job.scale)
-    const led = await subject.led(topic)
+    const leaders = await subject.leaders(topic)
     const { load: seen, meter } = await metered(subject, {
       kind: 'fetch',
       topic,
-      led,
+      leaders,
       connections: 3,
       from: 'beginning',
       limits,
@@ -151,7 +151,7 @@ function rawFetch(job) {
   })
 }
 
-/** As much as comes, and at once: what was fetched in the time in which it was produced. @type {(job: Job) => Promise<Outcome>} */
+/** The throughput of a consumer that follows the log end while a producer writes at full speed. @type {(job: Job) => Promise<Outcome>} */
 function rawTail(job) {
   const { subject, settings, amount } = job
   return withTopic(subject, settings.partitions, async (topic) => {
@@ -159,7 +159,7 @@ function rawTail(job) {
     const fetch = generate({
       kind: 'fetch',
       topic,
-      led: plan.led,
+      leaders: plan.leaders,
       connections: 3,
       from: 'tail',
       limits,
@@ -167,7 +167,7 @@ function rawTail(job) {
       seconds: amount,
     })
     const [produced, fetched] = await Promise.all([metered(subject, plan), fetch])
-    const value = checked(fetched).bytes / million / fetched.seconds
+    const value = requireNoErrors(fetched).bytes / million / fetched.seconds
     const { load: seen, meter } = produced
     return { value, details: { ...details(seen, meter), produced: seen.bytes / million / seen.seconds } }
   })
@@ -179,33 +179,33 @@ function rawCold(job) {
   return withTopic(subject, settings.partitions, (old) =>
     withTopic(subject, settings.partitions, async (fresh) => {
       await fill(old, job, settings.megabytes * million * job.scale)
-      dropFromMemory(segments(subject, old))
+      evictFromPageCache(segments(subject, old))
       const plan = await producePlan(subject, fresh, { ...settings, batchBytes: 10_600 }, amount)
-      const led = await subject.led(old)
+      const leaders = await subject.leaders(old)
       /** @type {Promise<Load> | undefined} */
       let reading
       const meter = new Meter(subject.pids)
       const read = () =>
-        generate({ kind: 'fetch', topic: old, led, connections: 3, from: 'beginning', limits, warmUpSeconds: 0, seconds: amount })
-      const produced = checked(
+        generate({ kind: 'fetch', topic: old, leaders, connections: 3, from: 'beginning', limits, warmUpSeconds: 0, seconds: amount })
+      const produced = requireNoErrors(
         await generate(plan, {
           onMeasuring: () => {
             meter.begin()
             reading = read()
-            reading.catch(() => {}) // its failure is looked at below
+            reading.catch(() => {}) // awaited below
           },
           onMeasured: () => meter.end(),
         }),
       )
       const cold = await reading
-      if (cold === undefined) throw new Error('nothing was read')
-      const readMB = checked(cold).bytes / million / cold.seconds
+      if (cold === undefined) throw new Error('the read from disk never started')
+      const readMB = requireNoErrors(cold).bytes / million / cold.seconds
       return { value: produced.latency.p99, details: { ...details(produced, meter), readMBPerSecond: readMB, readAll: cold.complete } }
     }),
   )
 }
 
-/** The brokers' processor time for a record. @param {string} topic @param {Job} job */
+/** The brokers' CPU time per record. @param {string} topic @param {Job} job */
 async function costPerRecord(topic, job) {
   const { load: seen, meter } = await load(topic, job)
   return { microseconds: (meter.sum('cpuSeconds') * million) / seen.records, details: details(seen, meter) }
@@ -216,28 +216,33 @@ function rawConnections(job) {
   const { subject, settings } = job
   return withTopic(subject, settings.partitions, async (topic) => {
     const few = await costPerRecord(topic, { ...job, settings: { ...settings, connections: 3, window: 5 } })
-    const crowd = await costPerRecord(topic, { ...job, settings: { ...settings, connections: settings.to, window: 1 } })
-    return { value: crowd.microseconds / few.microseconds, details: { few, crowd } }
+    const large = await costPerRecord(topic, { ...job, settings: { ...settings, connections: settings.to, window: 1 } })
+    return { value: large.microseconds / few.microseconds, details: { few, crowd: large } }
   })
 }
 
-/** What the first batch of a partition costs (its files, the start of its epoch) is no cost of a record. @param {string} topic @param {number} partitions @param {Job} job */
+/**
+ * Writes to every partition, so that the cost of the first batch (creating files, starting the epoch) is not measured.
+ * @param {string} topic
+ * @param {number} partitions
+ * @param {Job} job
+ */
 const touch = (topic, partitions, job) => fill(topic, job, 2 * partitions * job.settings.batchBytes)
 
 /**
- * As many connections and requests in flight with one partition as with all. What runs with one partition has run for a while; with many, the first half minute is that of the
- * systems' compilers, and does not count.
+ * Both measurements use the same connections and in-flight requests. The code for one partition is already warm. With many partitions, both
+ * systems spend about half a minute in JIT compilation, so a first run is discarded.
  * @type {(job: Job) => Promise<Outcome>}
  */
 async function rawPartitions(job) {
   const { subject, settings } = job
   const one = await withTopic(subject, 1, (topic) => costPerRecord(topic, job))
-  const crowd = await manyPartitions(subject, settings.to)
-  await touch(crowd, settings.to, job)
-  await costPerRecord(crowd, { ...job, amount: 3 * job.amount })
-  // As it was for the one partition, which came first: what was claimed then is used up, or the host's again
-  if (job.scale === 1) await claimMemory()
-  const all = await costPerRecord(crowd, job)
+  const large = await manyPartitions(subject, settings.to)
+  await touch(large, settings.to, job)
+  await costPerRecord(large, { ...job, amount: 3 * job.amount })
+  // Match the conditions of the single partition: the memory prefaulted for it has since been used or returned to the host
+  if (job.scale === 1) await prefaultMemory()
+  const all = await costPerRecord(large, job)
   return { value: all.microseconds / one.microseconds, details: { one, all } }
 }
 
@@ -258,7 +263,7 @@ async function startUp({ subject, settings }) {
   return { value: startSeconds, details: { stopSeconds } }
 }
 
-export const works = {
+export const workloads = {
   'producer-perf': javaProduce,
   'consumer-perf': javaConsume,
   'end-to-end': javaEndToEnd,
@@ -271,21 +276,21 @@ export const works = {
   'raw-cold': rawCold,
   'raw-connections': rawConnections,
   'raw-partitions': rawPartitions,
-  'gaps-requests': gapsOfRequests,
-  'gaps-cold': gapsOfColdReads,
-  'gaps-creation': gapsOfCreation,
-  'gaps-compaction': gapsOfCompaction,
+  'gaps-requests': stallsFromLargeRequests,
+  'gaps-cold': stallsFromColdReads,
+  'gaps-creation': stallsFromTopicCreation,
+  'gaps-compaction': stallsFromCompaction,
   idle,
   'start-up': startUp,
 }
 
-/** Before the first case: a cold virtual machine is nobody's figure. @param {Subject} subject @param {number} seconds */
+/** Warms up the JIT compiler before the first case. @param {Subject} subject @param {number} seconds */
 export async function warmUp(subject, seconds) {
-  await withTopic(subject, partitionsOfJava, async (topic) => {
+  await withTopic(subject, javaPartitions, async (topic) => {
     const settings = { batchBytes: 16_000, recordSize: 1024 }
-    checked(await generate({ ...(await producePlan(subject, topic, settings, seconds)), warmUpSeconds: 0 }))
-    if (subject.system === 'bare') return // what is written to those is not to be read
-    const led = await subject.led(topic)
-    await generate({ kind: 'fetch', topic, led, connections: 3, from: 'beginning', limits, warmUpSeconds: 0, seconds })
+    requireNoErrors(await generate({ ...(await producePlan(subject, topic, settings, seconds)), warmUpSeconds: 0 }))
+    if (subject.system === 'bare') return // the no-op baseline cannot serve what was written
+    const leaders = await subject.leaders(topic)
+    await generate({ kind: 'fetch', topic, leaders, connections: 3, from: 'beginning', limits, warmUpSeconds: 0, seconds })
   })
 }

@@ -1,5 +1,5 @@
-// What the machine takes for next to nothing, so that a figure can be told from its floor: every produced MB is written three times, and brokers that do
-// nothing else still tell each other that they live.
+// Measures the machine's minimum CPU cost of file writes and of idle traffic, as a reference for the results. Every produced MB is written
+// three times, and idle brokers still exchange heartbeats.
 import { fork } from 'node:child_process'
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { nextWord } from './bare/trio.mjs'
+import { nextMessage } from './baseline/process-group.mjs'
 
 /**
- * Milliseconds of processor time. `newPage`: for a MB into a part of a file that is not in memory yet, `knownPage`: the same where it is. `message`: for a message and
- * its answer between two bare processes of Node, both ends together, 30 times a second.
- * @typedef {{ newPage: number, knownPage: number, message: number }} Floor
+ * CPU time in ms. `newPage`: writing 1 MB to file pages that are not yet in the page cache. `knownPage`: the same for cached pages.
+ * `message`: one request and response between two otherwise idle Node processes, both ends together, at 30 requests per second.
+ * @typedef {{ newPage: number, knownPage: number, message: number }} Calibration
  */
 
 const pieceBytes = 128 * 1024
@@ -26,18 +26,18 @@ const cpuMs = () => {
 }
 
 /** @param {number} file */
-function writtenOnce(file) {
+function writeCostPerMB(file) {
   const piece = Buffer.alloc(pieceBytes, 'odradek')
   const before = cpuMs()
   for (let i = 0; i < pieces; i += 1) writeSync(file, piece, 0, pieceBytes, i * pieceBytes)
   return (cpuMs() - before) / ((pieces * pieceBytes) / 1e6)
 }
 
-function writing() {
+function measureWrites() {
   const path = join(tmpdir(), `odradek-floor-${process.pid}`)
   const file = openSync(path, 'w')
   try {
-    return { newPage: writtenOnce(file), knownPage: writtenOnce(file) }
+    return { newPage: writeCostPerMB(file), knownPage: writeCostPerMB(file) }
   } finally {
     closeSync(file)
     rmSync(path)
@@ -45,38 +45,38 @@ function writing() {
 }
 
 /** @param {number} seconds @returns {Promise<number>} */
-async function messages(seconds) {
-  const other = fork(fileURLToPath(import.meta.url), ['answer'])
+async function measureMessages(seconds) {
+  const child = fork(fileURLToPath(import.meta.url), ['echo'])
   try {
-    const port = await nextWord(other)
+    const port = await nextMessage(child)
     const socket = connect({ port: Number(port), host: '127.0.0.1', noDelay: true })
-    let answers = 0
-    socket.on('data', () => (answers += 1))
+    let responses = 0
+    socket.on('data', () => (responses += 1))
     const timer = setInterval(() => socket.write(Buffer.alloc(100)), pauseMs)
     await sleep(settleMs)
-    const [ours, theirs, from] = [cpuMs(), await cpuOf(other), answers]
+    const [ours, theirs, from] = [cpuMs(), await cpuOf(child), responses]
     await sleep(seconds * 1000)
-    const spent = cpuMs() - ours + ((await cpuOf(other)) - theirs)
+    const spent = cpuMs() - ours + ((await cpuOf(child)) - theirs)
     clearInterval(timer)
     socket.destroy()
-    return spent / (answers - from)
+    return spent / (responses - from)
   } finally {
-    other.kill()
+    child.kill()
   }
 }
 
 /** @param {import('node:child_process').ChildProcess} child @returns {Promise<number>} */
 function cpuOf(child) {
   child.send('cpu')
-  return nextWord(child)
+  return nextMessage(child)
 }
 
-/** @param {number} seconds @returns {Promise<Floor>} */
-export async function floorOf(seconds) {
-  return { ...writing(), message: await messages(seconds) }
+/** @param {number} seconds @returns {Promise<Calibration>} */
+export async function calibrate(seconds) {
+  return { ...measureWrites(), message: await measureMessages(seconds) }
 }
 
-function answer() {
+function runEchoServer() {
   const server = createServer({ noDelay: true }, (socket) => {
     socket.on('data', (bytes) => socket.write(bytes))
     socket.on('error', () => socket.destroy())
@@ -85,4 +85,4 @@ function answer() {
   process.on('message', () => process.send?.(cpuMs()))
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url) && process.argv[2] === 'answer') answer()
+if (process.argv[1] === fileURLToPath(import.meta.url) && process.argv[2] === 'echo') runEchoServer()

@@ -1,0 +1,100 @@
+// The no-op baseline: the benchmark's workloads run against three Node processes that only write and forward bytes. A broker with three
+// replicas must do at least this work, so the baseline shows the limit of the machine.
+import { removeFolder, temporaryFolder } from '../../test/rig/processes.mjs'
+import { replicas } from '../subject.mjs'
+import { OffloadedCluster } from './offloaded-cluster.mjs'
+import { ProcessGroup } from './process-group.mjs'
+
+/** @typedef {import('../cases.mjs').Case} Case */
+
+/** These workloads read or compact stored records, which the baseline cannot do. @type {ReadonlySet<import('../cases.mjs').Tool>} */
+const unsupportedTools = new Set(['raw-fetch', 'raw-tail', 'raw-cold', 'gaps-cold', 'gaps-compaction'])
+
+/** @param {Case} given */
+export const baselineSupports = ({ tool }) => !unsupportedTools.has(tool)
+
+/** @param {Case} given @returns {Promise<import('../subject.mjs').Measurable>} */
+export async function startBaseline({ tool, needsJava, settings }) {
+  if (needsJava) return OffloadedCluster.startWithProxies(tool === 'consumer-perf')
+  const { batchBytes } = settings
+  const processSettings = Array.from({ length: replicas }, () => ({
+    directory: temporaryFolder('baseline'),
+    ...(typeof batchBytes === 'number' ? { batchBytes } : {}),
+  }))
+  const group = await ProcessGroup.start(processSettings)
+  await group.command((others, at) => ({ idle: others, isController: at === 0 }))
+  return new Baseline(group, processSettings)
+}
+
+/**
+ * The baseline behind the interface of a cluster. It holds one topic at a time, ignores the topic's name, and has no topic configuration.
+ */
+class Baseline {
+  /** @param {ProcessGroup} group @param {readonly import('./process.mjs').Settings[]} settings */
+  constructor(group, settings) {
+    this.system = /** @type {const} */ ('bare')
+    this.group = group
+    this.settings = settings
+    this.directories = settings.map(({ directory }) => directory)
+    /** Empty, because Kafka clients cannot connect to the baseline. */
+    this.bootstrap = ''
+    this.deletePauseMs = 0
+  }
+
+  get pids() {
+    return this.group.pids
+  }
+
+  get ports() {
+    return this.group.ports.map(({ ping }) => ping)
+  }
+
+  /** @param {number} partitions */
+  async topic(partitions) {
+    await this.create(partitions)
+    return 'bare'
+  }
+
+  /** @param {number} partitions */
+  create(partitions) {
+    return this.group.command(() => ({ partitions }))
+  }
+
+  /** Partitions are available as soon as they are created. */
+  async waitServed() {}
+
+  remove() {
+    return this.create(0)
+  }
+
+  configure() {
+    return Promise.reject(new Error('the no-op baseline has no topic configuration'))
+  }
+
+  async leaders() {
+    const { partitions, ports } = this.group
+    return Array.from({ length: partitions }, (_, partition) => ({ partition, port: ports[partition % replicas]?.produce ?? 0 }))
+  }
+
+  async hasLeaders() {
+    return this.group.partitions > 0
+  }
+
+  /** The baseline has no elections. */
+  async epochs() {
+    return null
+  }
+
+  async restart() {
+    const stopping = performance.now()
+    await this.group.stop()
+    const starting = performance.now()
+    this.group = await ProcessGroup.start(this.settings)
+    return { stopSeconds: (starting - stopping) / 1000, startSeconds: (performance.now() - starting) / 1000 }
+  }
+
+  async stop() {
+    await this.group.stop()
+    this.directories.forEach(removeFolder)
+  }
+}
