@@ -1,4 +1,4 @@
-// What the witnesses take from the project's build, beside what the rig takes.
+// The modules that the verifiers load from the build, in addition to those of test/rig.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'

@@ -1,61 +1,60 @@
-// Faults of the ZooKeeper ensemble through which the nodes agree, and of their ways to it. Only where they do (`npm run chaos -- --quorum zookeeper`).
+// Faults of the ZooKeeper ensemble and of the nodes' links to it. They need `npm run chaos -- --quorum zookeeper`.
 import { agreesThrough } from '../rig/cluster.mjs'
 
-/** @typedef {import('./faults.mjs').Kind} Kind */
-/** @typedef {import('./faults.mjs').World} World */
+/** @typedef {import('./faults.mjs').FaultType} FaultType */
+/** @typedef {import('./faults.mjs').Testbed} Testbed */
 
 const needs = () => (agreesThrough === 'zookeeper' ? undefined : 'needs --quorum zookeeper')
 
-/** @param {World} world */
+/** @param {Testbed} testbed */
 function ensembleOf({ cluster }) {
-  if (cluster.ensemble === undefined) throw new Error('the nodes agree through no ensemble')
+  if (cluster.ensemble === undefined) throw new Error('the cluster does not use ZooKeeper')
   return cluster.ensemble
 }
 
-/** The places of the servers that are hit. @param {World} world @param {string} which `leader`, `follower` or `all` */
-async function serversOf(world, which) {
-  const ensemble = ensembleOf(world)
+/** The indexes of the targeted servers. @param {Testbed} testbed @param {string} which `leader`, `follower` or `all` */
+async function serversOf(testbed, which) {
+  const ensemble = ensembleOf(testbed)
   const all = ensemble.members.map((_, at) => at)
   const leader = await ensemble.leader()
   if (which === 'all') return all
   return which === 'leader' ? [leader] : all.filter((at) => at !== leader).slice(0, 1)
 }
 
-/** By name. */
 export const ensembleFaults = {
-  /** SIGKILL of servers; started again at the end. */
-  killServers: /** @type {Kind} */ ({
+  /** Kills ZooKeeper servers with SIGKILL, and restarts them when the fault ends. */
+  killServers: /** @type {FaultType} */ ({
     needs,
-    async inject(world, _nodes, { which = 'leader' }) {
-      const ensemble = ensembleOf(world)
-      const hit = await serversOf(world, which)
-      world.tell(`servers of the ensemble that die: ${hit.map((at) => at + 1).join(', ')}`)
-      await Promise.all(hit.map((at) => ensemble.kill(at)))
+    async inject(testbed, _nodes, { which = 'leader' }) {
+      const ensemble = ensembleOf(testbed)
+      const targets = await serversOf(testbed, which)
+      testbed.log(`killing ZooKeeper servers ${targets.map((at) => at + 1).join(', ')}`)
+      await Promise.all(targets.map((at) => ensemble.kill(at)))
       return async () => {
-        for (const at of hit) ensemble.launch(at)
+        for (const at of targets) ensemble.launch(at)
         await ensemble.serve()
       }
     },
   }),
-  /** SIGSTOP of servers, and SIGCONT at the end. */
-  pauseServers: /** @type {Kind} */ ({
+  /** Pauses ZooKeeper servers with SIGSTOP, and sends SIGCONT when the fault ends. */
+  pauseServers: /** @type {FaultType} */ ({
     needs,
-    async inject(world, _nodes, { which = 'leader' }) {
-      const ensemble = ensembleOf(world)
-      const hit = await serversOf(world, which)
-      for (const at of hit) ensemble.pause(at)
+    async inject(testbed, _nodes, { which = 'leader' }) {
+      const ensemble = ensembleOf(testbed)
+      const targets = await serversOf(testbed, which)
+      for (const at of targets) ensemble.pause(at)
       return async () => {
-        for (const at of hit) ensemble.resume(at)
+        for (const at of targets) ensemble.resume(at)
       }
     },
   }),
-  /** Nothing passes between nodes and the ensemble, or nothing in one direction. */
-  cutFromEnsemble: /** @type {Kind} */ ({
+  /** Blocks traffic between nodes and the ensemble, in one or both directions. */
+  partitionFromEnsemble: /** @type {FaultType} */ ({
     needs,
-    inject(world, nodes, { way = 'both' }) {
-      const { roads } = world.cluster
-      if (roads === undefined) throw new Error('the ways to the ensemble are not through proxies')
-      return roads.cut(
+    inject(testbed, nodes, { way = 'both' }) {
+      const { ensembleProxies } = testbed.cluster
+      if (ensembleProxies === undefined) throw new Error('the links to ZooKeeper have no proxies')
+      return ensembleProxies.blocked(
         nodes.map(({ id }) => id),
         way,
       )

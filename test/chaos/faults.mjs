@@ -1,8 +1,9 @@
-// Every fault as a value `{ name, target, params }`: what it needs of the machine, how it is brought about, how it ends.
+// The catalogue of faults. A fault is a value `{ name, target, params }`; its entry here defines its prerequisites and how to inject and
+// heal it.
 //
-// Targets are roles (layout.mjs sees to it that each is one node's): `leader`, `controller`, `follower`, `both` (leader and active controller in
-// one process), `coordinator`, `all`, or several of them. `inject` gives the function that ends the fault. Faults of the network name flows; those
-// of a process its pid. Nothing here waits for the cluster to be well again: that is the round's.
+// A target is one or more roles, which layout.mjs assigns to nodes: `leader`, `controller`, `follower`, `both` (leader and active
+// controller in one process), `coordinator` or `all`. `inject` returns the function that heals the fault. The round, not the fault, waits
+// for the cluster to recover.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ensembleFaults } from './ensemble-faults.mjs'
 import {
@@ -24,26 +25,27 @@ import { networkFaults, repeatedly } from './network-faults.mjs'
 /** @typedef {Awaited<ReturnType<typeof import('../rig/cluster.mjs').startCluster>>} Cluster */
 /** @typedef {Cluster['nodes'][number]} Node */
 /**
- * Where faults happen. `disks` and `clocks` are there for clusters that were started with them.
- * @typedef {{ cluster: Cluster, network: import('./links.mjs').Links | import('./kernel-network.mjs').KernelNetwork, seed: number, disks?: import('./machine.mjs').SmallDisks, clocks?: import('./machine.mjs').Clocks, tell: (text: string) => void }} World
+ * The environment in which faults are injected. `disks` and `clocks` are set only if the cluster was started with them.
+ * @typedef {{ cluster: Cluster, network: import('./links.mjs').Links | import('./kernel-network.mjs').KernelNetwork, seed: number, disks?: import('./machine.mjs').SmallDisks, clocks?: import('./machine.mjs').Clocks, log: (text: string) => void }} Testbed
  */
-/** @typedef {import('./places.mjs').Heal} Heal */
+/** @typedef {import('./network-model.mjs').Heal} Heal */
 /** @typedef {{ name: keyof typeof faults, target: string | readonly string[], params?: Record<string, any> }} Fault */
 /**
- * `needs`: what the machine lacks for it. `world`: what the cluster must have been started with. `network`: the only one that can do it.
- * @typedef {{ needs?: () => string | undefined, world?: 'disks' | 'clocks', network?: 'proxies' | 'kernel', inject: (world: World, nodes: readonly Node[], params: Record<string, any>) => Promise<Heal> | Heal }} Kind
+ * `needs` returns the missing prerequisite, if any. `testbed` is the feature that the cluster must be started with. `network` is set if
+ * only one kind of network supports the fault.
+ * @typedef {{ needs?: () => string | undefined, testbed?: 'disks' | 'clocks', network?: 'proxies' | 'kernel', inject: (testbed: Testbed, nodes: readonly Node[], params: Record<string, any>) => Promise<Heal> | Heal }} FaultType
  */
 
 const downTimeoutMs = 30_000
 
 /** @param {Node} node */
-async function startAgain(node) {
+async function restart(node) {
   await node.waitDown(downTimeoutMs)
   await node.restart()
 }
 
-/** @param {World} world @param {readonly Node[]} nodes @param {(node: Node) => Promise<Heal> | Heal} inject */
-async function each(world, nodes, inject) {
+/** @param {Testbed} testbed @param {readonly Node[]} nodes @param {(node: Node) => Promise<Heal> | Heal} inject */
+async function each(testbed, nodes, inject) {
   const heals = await Promise.all(nodes.map(async (node) => inject(node)))
   return async () => {
     for (const heal of heals) await heal()
@@ -51,163 +53,162 @@ async function each(world, nodes, inject) {
 }
 
 const strace = (/** @type {(params: Record<string, any>) => { calls: string, what: string }} */ how) =>
-  /** @type {Kind} */ ({
+  /** @type {FaultType} */ ({
     needs: needsStrace,
-    inject(world, nodes, params) {
+    inject(testbed, nodes, params) {
       const { calls, what } = how(params)
-      return each(world, nodes, async (node) => {
+      return each(testbed, nodes, async (node) => {
         const { pid } = node
         const end = await injectInto(pid, calls, what)
         return async () => {
           await end()
-          // a node whose disk failed may have ended; one that lives on has taken its logs out of service until it is started again
+          // After a disk failure, a node has either exited or keeps its log directory offline until it restarts
           if (params.restart === true && node.isUp) node.kill('SIGTERM')
-          if (!node.isUp || params.restart === true) await startAgain(node)
+          if (!node.isUp || params.restart === true) await restart(node)
         }
       })
     },
   })
 
-/** By name. */
 export const faults = {
   ...ensembleFaults,
-  /** SIGKILL; started again at the end. */
+  /** Sends SIGKILL, and restarts the nodes when the fault ends. */
   kill: {
-    inject(world, nodes) {
-      for (const node of nodes) world.cluster.signal(node, 'SIGKILL')
+    inject(testbed, nodes) {
+      for (const node of nodes) testbed.cluster.signal(node, 'SIGKILL')
       return async () => {
-        await Promise.all(nodes.map((node) => startAgain(node)))
+        await Promise.all(nodes.map((node) => restart(node)))
       }
     },
   },
-  /** SIGKILL and a new start at once, so many times. */
+  /** Kills and immediately restarts the nodes, several times. */
   flap: {
-    async inject(world, nodes, { times = 3, everyMs = 700 }) {
+    async inject(testbed, nodes, { times = 3, everyMs = 700 }) {
       for (let time = 0; time < times; time += 1) {
-        for (const node of nodes) world.cluster.signal(node, 'SIGKILL')
-        await Promise.all(nodes.map((node) => startAgain(node)))
+        for (const node of nodes) testbed.cluster.signal(node, 'SIGKILL')
+        await Promise.all(nodes.map((node) => restart(node)))
         await sleep(everyMs)
       }
       return async () => {}
     },
   },
-  /** SIGTERM; started again at the end. */
+  /** Sends SIGTERM, and restarts the nodes when the fault ends. */
   stop: {
-    async inject(world, nodes) {
+    async inject(testbed, nodes) {
       for (const node of nodes) {
-        world.cluster.signal(node, 'SIGTERM')
+        testbed.cluster.signal(node, 'SIGTERM')
         await node.waitDown(downTimeoutMs)
       }
       return async () => {
-        for (const node of nodes) await startAgain(node)
+        for (const node of nodes) await restart(node)
       }
     },
   },
-  /** One after the other: SIGTERM, started again, waited for until it is in sync. */
+  /** A rolling restart: each node is shut down, restarted and back in sync before the next. */
   roll: {
-    async inject(world, nodes, { topics = [] }) {
+    async inject(testbed, nodes, { topics = [] }) {
       for (const node of nodes) {
-        world.cluster.signal(node, 'SIGTERM')
-        await startAgain(node)
-        await world.cluster.waitInSync(...topics)
-        world.tell(`node ${node.id} is back and in sync`)
+        testbed.cluster.signal(node, 'SIGTERM')
+        await restart(node)
+        await testbed.cluster.waitInSync(...topics)
+        testbed.log(`node ${node.id} has restarted and is in sync`)
       }
       return async () => {}
     },
   },
-  /** SIGSTOP, and SIGCONT at the end. */
+  /** Sends SIGSTOP, and SIGCONT when the fault ends. */
   pause: {
-    inject(world, nodes) {
-      for (const node of nodes) world.cluster.signal(node, 'SIGSTOP')
+    inject(testbed, nodes) {
+      for (const node of nodes) testbed.cluster.signal(node, 'SIGSTOP')
       return async () => {
-        for (const node of nodes) world.cluster.signal(node, 'SIGCONT')
+        for (const node of nodes) testbed.cluster.signal(node, 'SIGCONT')
       }
     },
   },
-  /** Short pauses, again and again. */
+  /** Repeated short pauses. */
   stutter: {
-    inject(world, nodes, { pauseMs = 500, everyMs = 5000 }) {
+    inject(testbed, nodes, { pauseMs = 500, everyMs = 5000 }) {
       /** @type {NodeJS.Timeout | undefined} */
-      let going
+      let resumeTimer
       const end = repeatedly(everyMs, () => {
         for (const node of nodes) node.kill('SIGSTOP')
-        going = setTimeout(() => nodes.forEach((node) => node.kill('SIGCONT')), pauseMs)
+        resumeTimer = setTimeout(() => nodes.forEach((node) => node.kill('SIGCONT')), pauseMs)
       })
       return async () => {
         end()
-        clearTimeout(going)
+        clearTimeout(resumeTimer)
         for (const node of nodes) node.kill('SIGCONT')
       }
     },
   },
-  /** The freezer of a control group. */
+  /** Pauses the nodes with the cgroup freezer. */
   freeze: {
     needs: needsFreezer,
-    inject(world, nodes) {
-      for (const node of nodes) world.cluster.paused.add(node)
+    inject(testbed, nodes) {
+      for (const node of nodes) testbed.cluster.paused.add(node)
       const heals = nodes.map(({ pid }) => freeze(pid))
       return async () => {
         for (const heal of heals) await heal()
-        for (const node of nodes) world.cluster.paused.delete(node)
+        for (const node of nodes) testbed.cluster.paused.delete(node)
       }
     },
   },
   ...networkFaults,
-  /** Every write to a disk, and every sync, takes so long more. */
+  /** Delays every disk write and fsync by `ms`. */
   slowDisk: strace(({ ms = 300, calls = diskWrites }) => ({ calls, what: `delay_enter=${ms * 1000}` })),
-  /** Syncs fail (or what `calls` names); the node is started again at the end. */
+  /** Fails fsync, or the system calls in `calls`. A node is restarted afterwards if it has exited or `restart` is set. */
   failingDisk: strace(({ error = 'EIO', calls = 'fdatasync,fsync' }) => ({ calls, what: `error=${error}` })),
-  /** No room on the disk but what `leftBytes` says; there is room again at the end. No node may end of it. */
+  /** Fills the disk until `leftBytes` remain, and frees the space when the fault ends. No node may exit because of it. */
   fullDisk: {
     needs: needsMounts,
-    world: 'disks',
-    async inject(world, nodes, { leftBytes = 0 }) {
-      for (const { id } of nodes) world.disks?.fill(id, leftBytes)
+    testbed: 'disks',
+    async inject(testbed, nodes, { leftBytes = 0 }) {
+      for (const { id } of nodes) testbed.disks?.fill(id, leftBytes)
       return async () => {
-        for (const { id } of nodes) world.disks?.empty(id)
+        for (const { id } of nodes) testbed.disks?.empty(id)
       }
     },
   },
-  /** The wall clock jumps, by each of the steps in turn; true again at the end. */
+  /** Shifts the wall clock by each offset in `seconds` in turn, and restores it when the fault ends. */
   clockJump: {
     needs: needsFakeTime,
-    world: 'clocks',
-    inject(world, nodes, { seconds = [3600, -3600], everyMs = 1500 }) {
+    testbed: 'clocks',
+    inject(testbed, nodes, { seconds = [3600, -3600], everyMs = 1500 }) {
       let step = 0
       const end = repeatedly(everyMs, () => {
-        for (const { id } of nodes) world.clocks?.set(id, seconds[step % seconds.length])
-        world.tell(`clocks stand at ${seconds[step % seconds.length]} s beside the true time`)
+        for (const { id } of nodes) testbed.clocks?.set(id, seconds[step % seconds.length])
+        testbed.log(`clocks are offset by ${seconds[step % seconds.length]} s`)
         step += 1
       })
       return async () => {
         end()
-        for (const { id } of nodes) world.clocks?.set(id, 0)
+        for (const { id } of nodes) testbed.clocks?.set(id, 0)
       }
     },
   },
-  /** A share of one processor, and no more. */
+  /** Limits the nodes to a share of one CPU. */
   starve: {
     needs: needsCpuGroup,
-    inject: (world, nodes, { share = 0.05 }) => each(world, nodes, ({ pid }) => starve(pid, share)),
+    inject: (testbed, nodes, { share = 0.05 }) => each(testbed, nodes, ({ pid }) => starve(pid, share)),
   },
-  /** No more files or connections can be opened. */
+  /** Exhausts the file descriptors. */
   noFiles: {
     needs: needsPrlimit,
-    inject: (world, nodes, { spare = 2 }) =>
-      each(world, nodes, (node) => {
-        const setBack = limitOpenFiles(node.pid, openFilesOf(node.pid) + spare)
+    inject: (testbed, nodes, { spare = 2 }) =>
+      each(testbed, nodes, (node) => {
+        const restoreLimit = limitOpenFiles(node.pid, openFilesOf(node.pid) + spare)
         return async () => {
-          if (node.isUp) setBack()
-          else await startAgain(node)
+          if (node.isUp) restoreLimit()
+          else await restart(node)
         }
       }),
   },
 }
 
-/** Why a fault cannot be brought about here; undefined when it can. @param {Fault} fault @returns {string | undefined} */
-export const lackingFor = (fault) => /** @type {Kind} */ (faults[fault.name]).needs?.()
+/** The missing prerequisite of a fault, or undefined if this machine supports it. @param {Fault} fault @returns {string | undefined} */
+export const missingForFault = (fault) => /** @type {FaultType} */ (faults[fault.name]).needs?.()
 
-/** @param {World} world @param {Fault} fault @param {readonly Node[]} nodes @returns {Promise<Heal>} */
-export async function inject(world, fault, nodes) {
-  return /** @type {Kind} */ (faults[fault.name]).inject(world, nodes, fault.params ?? {})
+/** @param {Testbed} testbed @param {Fault} fault @param {readonly Node[]} nodes @returns {Promise<Heal>} */
+export async function inject(testbed, fault, nodes) {
+  return /** @type {FaultType} */ (faults[fault.name]).inject(testbed, nodes, fault.params ?? {})
 }

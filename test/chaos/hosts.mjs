@@ -1,16 +1,17 @@
-// Hosts of their own on one machine: a network namespace for each, joined by bridges in another one.
+// Virtual hosts on one machine. Each is a network namespace, and two bridges in a further namespace connect them.
 //
-//   lan    10.77.0.n  where nodes and clients (.100) talk, and where things go wrong
-//   side   10.77.1.n  where the rig asks nodes, past all faults
+//   lan    10.77.0.n  carries the traffic of nodes and clients (.100); faults are injected here
+//   side   10.77.1.n  carries the test rig's requests, and has no faults
 //
-// Nothing touches the machine's own interfaces, addresses or rules. The namespaces have no names: each lives for as long as a process or a socket is in it,
-// and every process in them ends with the one that opened them, however that ends. So there is never anything to sweep; `lsns -t net` shows what there is.
+// The machine's own interfaces, addresses and rules are untouched. The namespaces are anonymous, so each exists only while a process or
+// socket uses it. Every process in them exits with the process that created them, even after SIGKILL, so no cleanup is needed. `lsns -t
+// net` lists them.
 import { spawn, spawnSync } from 'node:child_process'
 import { readlinkSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { onPath } from '../rig/peers.mjs'
 import { spawnBound, until } from '../rig/processes.mjs'
-import { outside } from './places.mjs'
+import { clientsHost } from './network-model.mjs'
 
 const clientsNumber = 100
 const dialer = fileURLToPath(new URL('dialer.mjs', import.meta.url))
@@ -24,34 +25,39 @@ const tools = {
   setpriv: 'util-linux',
 }
 
-/** In a namespace that ends with it: containers may have a root that may not, and kernels may lack a part. */
-const attempt = `ip link add lan type bridge && ip link add cable type veth && nft '
+/** A probe that runs in a temporary namespace. Root in a container may lack the capability, and a kernel may lack a module. */
+const probeScript = `ip link add lan type bridge && ip link add cable type veth && nft '
   add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c numgen random mod 2 < 1 drop'`
 
-/** @type {string | undefined | null} null: not yet known */
-let lackingHosts = null
+/** @type {string | undefined | null} null until checked */
+let missingForHosts = null
 
-/** Why there can be no such hosts here; undefined when there can. */
+/** The missing prerequisite for virtual hosts, or undefined if this machine supports them. */
 export function needsHosts() {
-  if (lackingHosts === null) lackingHosts = whyNoHosts()
-  return lackingHosts
+  if (missingForHosts === null) missingForHosts = checkHostSupport()
+  return missingForHosts
 }
 
-function whyNoHosts() {
+function checkHostSupport() {
   if (process.platform !== 'linux') return 'needs Linux (network namespaces)'
   const missing = Object.entries(tools).filter(([name]) => onPath(name) === undefined)
   if (missing.length > 0) {
     const packages = [...new Set(missing.map(([, name]) => name))].join(' ')
     return `needs ${missing.map(([name]) => name).join(', ')} (Debian: apt-get install ${packages})`
   }
-  if (process.getuid?.() !== 0) return 'needs root, for network namespaces: run it by sudo'
-  const { status, stderr } = spawnSync('unshare', ['--net', 'sh', '-c', attempt], { encoding: 'utf8' })
+  if (process.getuid?.() !== 0) return 'needs root for network namespaces; run it with sudo'
+  const { status, stderr } = spawnSync('unshare', ['--net', 'sh', '-c', probeScript], { encoding: 'utf8' })
   return status === 0
     ? undefined
-    : `needs the right to make network namespaces, and a kernel with bridge, veth and nftables (${stderr.trim()})`
+    : `needs permission to create network namespaces, and a kernel with bridge, veth and nftables (${stderr.trim()})`
 }
 
-/** Runs a command to its end without standing still meanwhile. @param {readonly string[]} argv @param {string} [input] @returns {Promise<string>} what it printed */
+/**
+ * Runs a command without blocking the event loop.
+ * @param {readonly string[]} argv
+ * @param {string} [input]
+ * @returns {Promise<string>} its standard output
+ */
 function run([command = '', ...args], input = '') {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] })
@@ -68,18 +74,18 @@ function run([command = '', ...args], input = '') {
 
 const networkOf = (/** @type {number | 'self'} */ pid) => readlinkSync(`/proc/${pid}/ns/net`)
 
-/** One host. Rules of its packet filter are a list, and replaced as a whole. */
+/** One virtual host. Its packet filter rules are always replaced as a whole. */
 export class Host {
   /** @param {number} id @param {import('node:child_process').ChildProcess} holder */
   constructor(id, holder) {
     this.id = id
     this.holder = holder
     this.pid = holder.pid ?? 0
-    this.address = `10.77.0.${id === outside ? clientsNumber : id}`
-    this.sideAddress = `10.77.1.${id === outside ? clientsNumber : id}`
-    /** A command that runs another one on this host, and becomes it. */
+    this.address = `10.77.0.${id === clientsHost ? clientsNumber : id}`
+    this.sideAddress = `10.77.1.${id === clientsHost ? clientsNumber : id}`
+    /** The command prefix that executes a program on this host. */
     this.enter = ['nsenter', `--net=/proc/${this.pid}/ns/net`]
-    /** Each fault's own. @type {Set<{ in: readonly string[], out: readonly string[] }>} */
+    /** One entry per active fault. @type {Set<{ in: readonly string[], out: readonly string[] }>} */
     this.rules = new Set()
     /** @type {Promise<unknown>} */
     this.filtered = Promise.resolve()
@@ -91,8 +97,10 @@ export class Host {
   }
 
   /**
-   * Adds rules for what comes in (and, rarely, for what goes out: who sends it is told when it is refused there).
-   * @param {readonly string[]} incoming @param {readonly string[]} [outgoing] @returns {Promise<() => Promise<void>>} takes them away
+   * Adds packet filter rules. Outgoing rules are rarely used, because the sender gets an error when they drop a packet.
+   * @param {readonly string[]} incoming
+   * @param {readonly string[]} [outgoing]
+   * @returns {Promise<() => Promise<void>>} removes the rules
    */
   async filter(incoming, outgoing = []) {
     const rules = { in: incoming, out: outgoing }
@@ -104,7 +112,7 @@ export class Host {
     }
   }
 
-  /** One after the other: the last one has all that there is. */
+  /** Updates are serialized, so the last one installs the current rules. */
   applyRules() {
     const next = async () => {
       const chain = (/** @type {'in' | 'out'} */ way, /** @type {string} */ hook) =>
@@ -117,39 +125,41 @@ export class Host {
   }
 }
 
-/** Some hosts, numbered from 0 (the clients'), and the bridges between them. */
+/** The virtual hosts and their bridges. Host 0 is for clients. */
 export class Lan {
-  /** @param {readonly Host[]} hosts @param {Host} middle where the bridges are @param {import('node:child_process').ChildProcess} dials */
-  constructor(hosts, middle, dials) {
+  /** @param {readonly Host[]} hosts @param {Host} bridgeHost holds the bridges @param {import('node:child_process').ChildProcess} dialerProcess */
+  constructor(hosts, bridgeHost, dialerProcess) {
     this.hosts = hosts
-    this.middle = middle
-    this.dials = dials
+    this.bridgeHost = bridgeHost
+    this.dialerProcess = dialerProcess
     this.number = 0
-    /** @type {Map<number, (answer: { error?: string }, socket?: import('node:net').Socket) => void>} */
+    /** @type {Map<number, (response: { error?: string }, socket?: import('node:net').Socket) => void>} */
     this.dialling = new Map()
-    dials.on('message', (/** @type {any} */ answer, /** @type {any} */ socket) => {
-      const resolve = this.dialling.get(answer.id)
-      this.dialling.delete(answer.id)
+    dialerProcess.on('message', (/** @type {any} */ response, /** @type {any} */ socket) => {
+      const resolve = this.dialling.get(response.id)
+      this.dialling.delete(response.id)
       if (resolve === undefined) socket?.destroy()
-      else resolve(answer, socket)
+      else resolve(response, socket)
     })
-    // An interrupt ends all of a terminal's processes at once: who waits for an answer hears that there will be none
-    dials.once('exit', () => {
-      for (const resolve of this.dialling.values()) resolve({ error: 'the hosts are gone' })
+    // Ctrl-C ends all processes of the terminal at once, so pending connection attempts must fail instead of hanging
+    dialerProcess.once('exit', () => {
+      for (const resolve of this.dialling.values()) resolve({ error: 'the virtual hosts have stopped' })
     })
   }
 
   /** @param {number} nodes */
   static async open(nodes) {
     const holders = Array.from({ length: nodes + 1 }, () => spawnBound(['unshare', '--net', 'sleep', 'infinity'], { stdio: 'ignore' }))
-    const dials = spawnBound(['unshare', '--net', process.execPath, dialer], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-    const ready = new Promise((resolve) => dials.once('message', resolve))
-    const [middle, ...rest] = [holders[0], dials, ...holders.slice(1)].map((it, at) => new Host(at - 1, /** @type {any} */ (it)))
-    if (middle === undefined) throw new Error('no holder')
-    const lan = new Lan(rest, middle, dials)
+    const dialerProcess = spawnBound(['unshare', '--net', process.execPath, dialer], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+    const ready = new Promise((resolve) => dialerProcess.once('message', resolve))
+    const [bridgeHost, ...rest] = [holders[0], dialerProcess, ...holders.slice(1)].map(
+      (it, at) => new Host(at - 1, /** @type {any} */ (it)),
+    )
+    if (bridgeHost === undefined) throw new Error('no process holds the namespace of the bridges')
+    const lan = new Lan(rest, bridgeHost, dialerProcess)
     try {
       const here = networkOf('self')
-      await until('every host has its network', () => [middle, ...rest].every(({ pid }) => networkOf(pid) !== here), {
+      await until('every host has its own network namespace', () => [bridgeHost, ...rest].every(({ pid }) => networkOf(pid) !== here), {
         timeoutMs: 10_000,
         everyMs: 2,
       })
@@ -163,7 +173,7 @@ export class Lan {
   }
 
   async connect() {
-    const { middle, hosts } = this
+    const { bridgeHost, hosts } = this
     const bridges = ['lan', 'side'].flatMap((name) => [`link add ${name} type bridge`, `link set ${name} up`])
     const cables = hosts.flatMap(({ id, pid }) =>
       ['lan', 'side'].flatMap((name) => [
@@ -171,7 +181,7 @@ export class Lan {
         `link set ${name}-${id} master ${name} up`,
       ]),
     )
-    await middle.run(['ip', '-batch', '-'], [...bridges, ...cables, ''].join('\n'))
+    await bridgeHost.run(['ip', '-batch', '-'], [...bridges, ...cables, ''].join('\n'))
     await Promise.all(
       hosts.map((host) => {
         const addresses = [`addr add ${host.address}/24 dev lan`, `addr add ${host.sideAddress}/24 dev side`]
@@ -187,27 +197,33 @@ export class Lan {
     return found
   }
 
-  /** A connection from the clients' host. @param {string} host @param {number} port @param {number} timeoutMs @returns {Promise<import('node:net').Socket>} */
+  /**
+   * Opens a connection from the clients' host.
+   * @param {string} host
+   * @param {number} port
+   * @param {number} timeoutMs
+   * @returns {Promise<import('node:net').Socket>}
+   */
   dial(host, port, timeoutMs) {
     this.number += 1
     const id = this.number
     return new Promise((resolve, reject) => {
       this.dialling.set(id, ({ error }, socket) => {
-        if (error !== undefined || socket === undefined) reject(new Error(error ?? `connecting to ${host}:${port}: it was gone at once`))
+        if (error !== undefined || socket === undefined) reject(new Error(error ?? `the connection to ${host}:${port} closed immediately`))
         else resolve(socket)
       })
-      const gone = () => this.dialling.get(id)?.({ error: 'the hosts are gone' })
-      if (this.dials.connected) this.dials.send({ id, host, port, timeoutMs }, (error) => error !== null && gone())
-      else gone()
+      const fail = () => this.dialling.get(id)?.({ error: 'the virtual hosts have stopped' })
+      if (this.dialerProcess.connected) this.dialerProcess.send({ id, host, port, timeoutMs }, (error) => error !== null && fail())
+      else fail()
     })
   }
 
-  /** Takes a host's cable out, or puts it in again. @param {number} id @param {'down' | 'up'} state */
+  /** Sets a host's link down or up, like unplugging its cable. @param {number} id @param {'down' | 'up'} state */
   async plug(id, state) {
-    await this.middle.run(['ip', 'link', 'set', `lan-${id}`, state])
+    await this.bridgeHost.run(['ip', 'link', 'set', `lan-${id}`, state])
   }
 
   stop() {
-    for (const { holder } of [this.middle, ...this.hosts]) holder.kill('SIGKILL')
+    for (const { holder } of [this.bridgeHost, ...this.hosts]) holder.kill('SIGKILL')
   }
 }

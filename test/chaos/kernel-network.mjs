@@ -1,20 +1,20 @@
-// A cluster of which every node is on a host of its own (hosts.mjs). What goes wrong there goes wrong in a kernel: packets are lost at whoever should have
-// had them, connections wait for ever longer until they try again, and nobody is told of a host that has vanished.
+// A cluster with each node on its own virtual host (hosts.mjs). Faults happen in the kernel: packets are dropped at the receiver, TCP backs
+// off exponentially, and peers are not notified when a host vanishes.
 import { startCluster } from '../rig/cluster.mjs'
 import { freePorts } from '../rig/processes.mjs'
 import { elsewhere } from '../rig/wire.mjs'
 import { Lan } from './hosts.mjs'
-import { outside, planes } from './places.mjs'
+import { clientsHost, planes } from './network-model.mjs'
 
-/** @typedef {import('./places.mjs').Plane} Plane */
-/** @typedef {import('./places.mjs').Flow} Flow */
-/** @typedef {import('./places.mjs').Heal} Heal */
-/** @typedef {Record<Plane, number>} Ports of a node, by who dials there */
+/** @typedef {import('./network-model.mjs').Plane} Plane */
+/** @typedef {import('./network-model.mjs').Flow} Flow */
+/** @typedef {import('./network-model.mjs').Heal} Heal */
+/** @typedef {Record<Plane, number>} Ports a node's listener port for each plane */
 
-/** As ss shows one: IPv4 through an IPv6 socket is in brackets. */
+/** An endpoint in the output of ss, which prints the IPv4 address of an IPv6 socket in brackets. */
 const endpoint = /([\d.]+)\]?:(\d+)/g
-const opens = 'tcp flags & (fin | syn | rst | ack) == syn'
-/** What waits before a slow line at most, and what it lets pass at once. */
+const synPackets = 'tcp flags & (fin | syn | rst | ack) == syn'
+/** The maximum queueing delay and the burst size of a rate-limited link. */
 const queueMs = 400
 const burstBytes = 8192
 
@@ -28,27 +28,32 @@ export class KernelNetwork {
     this.dialled = []
   }
 
-  /** From now on the rig finds a port at an address of a host. @param {string} address @param {number} port */
-  lead(address, port) {
+  /** Routes the rig's connections for a port to the address of a virtual host. @param {string} address @param {number} port */
+  addRoute(address, port) {
     elsewhere.set(port, (timeoutMs) => this.lan.dial(address, port, timeoutMs))
     this.dialled.push(port)
   }
 
   /** @param {readonly Flow[]} flows */
-  cut(flows) {
+  block(flows) {
     return this.filter(flows, 'drop')
   }
 
-  /** Each packet by chance. @param {readonly number[]} ids @param {{ share: number, planes?: readonly Plane[] }} how */
+  /** Drops packets at random. @param {readonly number[]} ids @param {{ share: number, planes?: readonly Plane[] }} how */
   lose(ids, { share, planes: on }) {
     return this.filter(this.flowsOf(ids, on), `numgen random mod 1000 < ${Math.round(share * 1000)} drop`)
   }
 
-  /** All that a host says, and all that it hears. @param {readonly number[]} ids @param {{ bytesPerSecond: number }} how @returns {Promise<Heal>} */
+  /**
+   * Limits the bandwidth of hosts in both directions.
+   * @param {readonly number[]} ids
+   * @param {{ bytesPerSecond: number }} how
+   * @returns {Promise<Heal>}
+   */
   async slow(ids, { bytesPerSecond }) {
     const ends = ids.flatMap((id) => [
       { host: this.lan.host(id), device: 'lan' },
-      { host: this.lan.middle, device: `lan-${id}` },
+      { host: this.lan.bridgeHost, device: `lan-${id}` },
     ])
     const rate = ['rate', `${bytesPerSecond * 8}bit`, 'burst', String(burstBytes), 'latency', `${queueMs}ms`]
     for (const { host, device } of ends) await host.run(['tc', 'qdisc', 'add', 'dev', device, 'root', 'tbf', ...rate])
@@ -57,21 +62,26 @@ export class KernelNetwork {
     }
   }
 
-  /** Both ends of all connections of some nodes are told that they are over. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
+  /** Resets all connections of the nodes at both ends. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
   async reset(ids, on = planes) {
     await Promise.all(ids.map((id) => this.lan.host(id).run(['ss', '-K', '-tnH', this.expression(id, on)])))
   }
 
-  /** What is connected now carries nothing any more; new connections live. @param {readonly number[]} ids @param {readonly Plane[]} [on] @returns {Promise<Heal>} */
+  /**
+   * Drops the packets of existing connections; new connections work.
+   * @param {readonly number[]} ids
+   * @param {readonly Plane[]} [on]
+   * @returns {Promise<Heal>}
+   */
   async freeze(ids, on = planes) {
-    /** Rules by the host where they drop. @type {Map<number, string[]>} */
+    /** The rules to install, by host. @type {Map<number, string[]>} */
     const rules = new Map()
     for (const id of ids) {
-      const there = await this.lan.host(id).run(['ss', '-tnH', this.expression(id, on)])
-      for (const line of there.split('\n').filter((it) => it !== '')) {
+      const sockets = await this.lan.host(id).run(['ss', '-tnH', this.expression(id, on)])
+      for (const line of sockets.split('\n').filter((it) => it !== '')) {
         const [local, peer] = [...line.matchAll(endpoint)].map(([, address, port]) => ({ address, port }))
         const other = this.lan.hosts.find(({ address }) => address === peer?.address)
-        if (local === undefined || peer === undefined || other === undefined) throw new Error(`a connection with nobody: ${line}`)
+        if (local === undefined || peer === undefined || other === undefined) throw new Error(`a connection has an unknown peer: ${line}`)
         const from = (/** @type {typeof local} */ a, /** @type {typeof local} */ b) =>
           `ip saddr ${a.address} tcp sport ${a.port} tcp dport ${b.port} drop`
         rules.set(id, [...(rules.get(id) ?? []), from(peer, local)])
@@ -81,8 +91,13 @@ export class KernelNetwork {
     return this.filterAt(rules)
   }
 
-  /** Some nodes have no connections any more, as after a loss of power, and nobody is told before he says something. @param {readonly number[]} ids @param {readonly Plane[]} [on] @returns {Promise<Heal>} */
-  async forget(ids, on = planes) {
+  /**
+   * Discards the nodes' connections without an RST, as a power loss does. A peer notices only when it sends.
+   * @param {readonly number[]} ids
+   * @param {readonly Plane[]} [on]
+   * @returns {Promise<Heal>}
+   */
+  async halfOpen(ids, on = planes) {
     for (const id of ids) {
       const end = await this.lan.host(id).filter([], ['tcp flags & rst == rst drop'])
       await this.reset([id], on)
@@ -91,12 +106,12 @@ export class KernelNetwork {
     return async () => {}
   }
 
-  /** What opens a connection is lost. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
-  closeToNew(ids, on) {
-    return this.filter(this.flowsOf(ids, on), `${opens} drop`)
+  /** Drops SYN packets. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
+  blockNew(ids, on) {
+    return this.filter(this.flowsOf(ids, on), `${synPackets} drop`)
   }
 
-  /** The cables of some hosts are out. @param {readonly number[]} ids @returns {Promise<Heal>} */
+  /** Takes the hosts' links down. @param {readonly number[]} ids @returns {Promise<Heal>} */
   async unplug(ids) {
     for (const id of ids) await this.lan.plug(id, 'down')
     return async () => {
@@ -104,7 +119,12 @@ export class KernelNetwork {
     }
   }
 
-  /** Each way between some nodes and everybody else, once. @param {readonly number[]} ids @param {readonly Plane[]} [on] @returns {Flow[]} */
+  /**
+   * Every flow to or from the nodes, without duplicates.
+   * @param {readonly number[]} ids
+   * @param {readonly Plane[]} [on]
+   * @returns {Flow[]}
+   */
   flowsOf(ids, on = planes) {
     const all = this.lan.hosts.map(({ id }) => id)
     return all.flatMap((from) =>
@@ -122,31 +142,34 @@ export class KernelNetwork {
 
   /** @param {ReadonlyMap<number, readonly string[]>} rules @returns {Promise<Heal>} */
   async filterAt(rules) {
-    const ends = await Promise.all([...rules].map(([id, those]) => this.lan.host(id).filter(those)))
+    const ends = await Promise.all([...rules].map(([id, hostRules]) => this.lan.host(id).filter(hostRules)))
     return async () => {
       await Promise.all(ends.map((end) => end()))
     }
   }
 
-  /** Packets of a flow, where they arrive: those to a port of the one, and those from a port of the other. @param {Flow} flow */
+  /**
+   * The nftables matches for a flow at its receiver: packets to a listener of the receiver, and packets from a listener of the sender.
+   * @param {Flow} flow
+   */
   matches({ from, to, planes: on = planes }) {
     const source = `ip saddr ${this.lan.host(from).address}`
     if (planes.every((plane) => on.includes(plane))) return [source]
     const listed = (/** @type {number} */ id) => on.flatMap((plane) => this.ports.get(id)?.[plane] ?? []).join(', ')
     return [
-      ...(to === outside ? [] : [`${source} tcp dport { ${listed(to)} }`]),
-      ...(from === outside ? [] : [`${source} tcp sport { ${listed(from)} }`]),
+      ...(to === clientsHost ? [] : [`${source} tcp dport { ${listed(to)} }`]),
+      ...(from === clientsHost ? [] : [`${source} tcp sport { ${listed(from)} }`]),
     ]
   }
 
-  /** A node's connections on some planes, as ss wants to hear it. @param {number} id @param {readonly Plane[]} on */
+  /** The ss filter for a node's connections on the given planes. @param {number} id @param {readonly Plane[]} on */
   expression(id, on) {
     const own = on.map((plane) => `sport = :${this.ports.get(id)?.[plane]}`)
     const others = [...this.ports].flatMap(([other, ports]) => (other === id ? [] : on.map((plane) => `dport = :${ports[plane]}`)))
     return `( ${[...own, ...others].join(' or ')} )`
   }
 
-  /** Nothing is left of faults that have ended, and those that have not end with the hosts. */
+  /** Does nothing: healed faults leave no state, and active ones end with the hosts. */
   clear() {}
 
   stop() {
@@ -156,10 +179,10 @@ export class KernelNetwork {
 }
 
 /**
- * Starts a cluster with a host for each node. What it gives is what `startLinked` gives.
- * @param {{ nodes?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, folder: string) => string }} [options]
+ * Starts a cluster with a virtual host for each node. Returns the same shape as `startProxiedCluster`.
+ * @param {{ nodes?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, directory: string) => string }} [options]
  */
-export async function startHosted({ nodes: count = 3, properties = {}, prepare, directories } = {}) {
+export async function startHostedCluster({ nodes: count = 3, properties = {}, prepare, directories } = {}) {
   const lan = await Lan.open(count)
   /** @type {Map<number, Ports>} */
   const ports = new Map()
@@ -167,7 +190,7 @@ export async function startHosted({ nodes: count = 3, properties = {}, prepare, 
     nodes: count,
     properties,
     start: false,
-    perNode: async (addresses, folder) => {
+    perNode: async (addresses, directory) => {
       const spare = await freePorts(addresses.length * 2)
       for (const { id, controllerPort } of addresses)
         ports.set(id, { broker: spare.pop() ?? 0, client: spare.pop() ?? 0, controller: controllerPort })
@@ -182,15 +205,15 @@ export async function startHosted({ nodes: count = 3, properties = {}, prepare, 
           'listener.security.protocol.map': ['PLAINTEXT', 'CLIENT', 'BROKER', 'CONTROLLER'].map((name) => `${name}:PLAINTEXT`).join(),
           'inter.broker.listener.name': 'BROKER',
           'controller.quorum.voters': voters,
-          ...(directories === undefined ? {} : { 'log.dirs': directories(id, folder) }),
+          ...(directories === undefined ? {} : { 'log.dirs': directories(id, directory) }),
         }
       })
     },
   })
   const clients = cluster.nodes.map(({ id }) => ({ id, port: ports.get(id)?.client ?? 0 }))
   const network = new KernelNetwork(lan, ports)
-  for (const { id, port } of cluster.nodes) network.lead(lan.host(id).sideAddress, port)
-  for (const { id, port } of clients) network.lead(lan.host(id).address, port)
+  for (const { id, port } of cluster.nodes) network.addRoute(lan.host(id).sideAddress, port)
+  for (const { id, port } of clients) network.addRoute(lan.host(id).address, port)
   try {
     for (const node of cluster.nodes) node.startedBy = lan.host(node.id).enter
     await prepare?.(cluster)
@@ -198,7 +221,7 @@ export async function startHosted({ nodes: count = 3, properties = {}, prepare, 
     await Promise.all(cluster.nodes.map((node) => node.waitListening()))
     await cluster.waitReady()
     const bootstrap = clients.map(({ id, port }) => `${lan.host(id).address}:${port}`).join()
-    return { cluster, network, clients, bootstrap, enter: lan.host(outside).enter }
+    return { cluster, network, clients, bootstrap, enter: lan.host(clientsHost).enter }
   } catch (error) {
     const logs = cluster.logTails()
     await cluster.stop()

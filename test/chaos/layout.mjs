@@ -1,7 +1,7 @@
-// Who is what at the beginning of a round, so that a fault hits the role it names and no other.
-//   apart      one node leads all partitions, another is the active controller, the third (`follower`) is neither and coordinates the group
-//   together   the active controller leads all partitions (`both`); the group's coordinator is another node
-//   spread     every node leads a third
+// Assigns roles to nodes at the start of a round, so that a fault affects only the role it targets.
+//   apart      one node leads all partitions, another is the active controller, and the third (`follower`) coordinates the group
+//   together   the active controller leads all partitions (`both`); another node coordinates the group
+//   spread     every node leads a third of the partitions
 import { until } from '../rig/processes.mjs'
 import { offsetsPartition } from '../rig/raw-groups.mjs'
 
@@ -11,12 +11,12 @@ export const offsetsTopic = '__consumer_offsets'
 /** @typedef {Awaited<ReturnType<typeof import('../rig/cluster.mjs').startCluster>>} Cluster */
 /** @typedef {Cluster['nodes'][number]} Node */
 /** @typedef {'apart' | 'together' | 'spread'} Layout */
-/** @typedef {{ group: string, roles: Record<string, Node> }} Laid */
+/** @typedef {{ group: string, roles: Record<string, Node> }} Placement */
 
-/** Every partition led by the first of its replicas, all in sync, everybody there. @param {Cluster} cluster */
-export async function settle(cluster) {
+/** Waits until all nodes are ready and the offsets topic has preferred leaders and full ISRs. @param {Cluster} cluster */
+export async function waitUntilStable(cluster) {
   await cluster.waitReady()
-  await until('the leaders are the preferred ones', async () => {
+  await until('the preferred replicas are the leaders', async () => {
     await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs: 5000 })
     return (
       (await topicExists(cluster)) === false ||
@@ -28,21 +28,27 @@ export async function settle(cluster) {
 
 /** @param {Cluster} cluster */
 async function topicExists(cluster) {
-  const answer = await cluster.ask('metadata', 12, { topics: [{ name: offsetsTopic }], allowAutoTopicCreation: false })
-  return answer.topics[0].errorCode === 0
+  const response = await cluster.ask('metadata', 12, { topics: [{ name: offsetsTopic }], allowAutoTopicCreation: false })
+  return response.topics[0].errorCode === 0
 }
 
-/** The topic of groups' offsets is made when a group is first asked for. @param {Cluster} cluster */
-export async function makeOffsetsTopic(cluster) {
-  await until('there are offsets of groups', async () => {
+/** Creates __consumer_offsets, which the first FindCoordinator request triggers. @param {Cluster} cluster */
+export async function createOffsetsTopic(cluster) {
+  await until('__consumer_offsets exists', async () => {
     await cluster.ask('findCoordinator', 4, { keyType: 0, coordinatorKeys: ['any'] })
     return topicExists(cluster)
   })
   await cluster.waitInSync(offsetsTopic)
 }
 
-/** Makes topics and names the roles. @param {Cluster} cluster @param {Layout} layout @param {readonly string[]} topics @returns {Promise<Laid>} */
-export async function lay(cluster, layout, topics) {
+/**
+ * Creates the topics and assigns the roles.
+ * @param {Cluster} cluster
+ * @param {Layout} layout
+ * @param {readonly string[]} topics
+ * @returns {Promise<Placement>}
+ */
+export async function applyLayout(cluster, layout, topics) {
   const controller = await cluster.activeController()
   const rest = cluster.nodes.filter((node) => node !== controller)
   const leader = layout === 'apart' ? rest[0] : controller
@@ -53,19 +59,24 @@ export async function lay(cluster, layout, topics) {
     const first = layout === 'spread' ? ids[partitionIndex % ids.length] : leader.id
     return { partitionIndex, brokerIds: [first, ...ids.filter((id) => id !== first)] }
   })
-  const answer = await cluster.ask('createTopics', 7, {
+  const response = await cluster.ask('createTopics', 7, {
     topics: topics.map((name) => ({ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] })),
     timeoutMs: 10_000,
   })
-  for (const { name, errorCode, errorMessage } of answer.topics)
-    if (errorCode !== 0) throw new Error(`create ${name}: error ${errorCode} ${errorMessage}`)
+  for (const { name, errorCode, errorMessage } of response.topics)
+    if (errorCode !== 0) throw new Error(`creating topic ${name} failed with error ${errorCode}: ${errorMessage}`)
   await cluster.waitInSync(...topics)
-  const group = await groupOf(cluster, follower.id)
+  const group = await groupCoordinatedBy(cluster, follower.id)
   return { group, roles: { leader, controller, follower, both: controller, coordinator: follower } }
 }
 
-/** A group that a node coordinates. @param {Cluster} cluster @param {number} id @param {string} [name] how its own begins */
-export async function groupOf(cluster, id, name = 'chaos') {
+/**
+ * Finds a group id that the given node coordinates.
+ * @param {Cluster} cluster
+ * @param {number} id
+ * @param {string} [name] the prefix of the group id
+ */
+export async function groupCoordinatedBy(cluster, id, name = 'chaos') {
   const partitions = await cluster.partitions(offsetsTopic)
   for (let number = 0; ; number += 1) {
     const group = `${name}-${id}-${number}`
@@ -78,10 +89,14 @@ export async function remove(cluster, topics) {
   await cluster.ask('deleteTopics', 5, { topicNames: topics, timeoutMs: 5000 })
 }
 
-/** The state of leadership: what elections there have been is the difference of two of them. @param {Cluster} cluster @param {string} topic */
+/**
+ * The quorum epoch and the sum of the topic's leader epochs. The difference between two readings counts the elections.
+ * @param {Cluster} cluster
+ * @param {string} topic
+ */
 export async function epochs(cluster, topic) {
   const body = { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] }
-  const answer = await cluster.ask('describeQuorum', 1, body)
+  const response = await cluster.ask('describeQuorum', 1, body)
   const partitions = await cluster.partitions(topic)
-  return { quorum: answer.topics[0].partitions[0].leaderEpoch, leaders: partitions.reduce((sum, { epoch }) => sum + epoch, 0) }
+  return { quorum: response.topics[0].partitions[0].leaderEpoch, leaders: partitions.reduce((sum, { epoch }) => sum + epoch, 0) }
 }

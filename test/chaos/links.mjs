@@ -1,21 +1,21 @@
-// A cluster of which every link is a proxy of its own: from each broker to each other, from each node to each other's controller, and from the
-// clients to each broker. A link is named after who dials: `broker 1>2`, `controller 1>2`, `client >2`.
+// A cluster with a separate proxy on every link: from each broker to each other broker, from each node to each other controller, and from
+// the clients to each broker. A link's name starts with the side that connects: `broker 1>2`, `controller 1>2`, `client >2`.
 //
-// What flows from a to b goes forward through the links that a dials, and backward through those that b dials: faults of the network speak of
-// flows, so that "2 hears nothing from 1" is one word, whoever has dialled.
+// The flow from a to b consists of the forward direction of the links that a opens and the backward direction of those that b opens.
+// Network faults target flows, so "2 receives nothing from 1" is one fault, whichever side opened the connection.
 import { startCluster } from '../rig/cluster.mjs'
 import { freePorts } from '../rig/processes.mjs'
-import { EnsembleRoads } from './ensemble-roads.mjs'
-import { outside, planes } from './places.mjs'
-import { chance, clear, FaultyProxy } from './proxy.mjs'
+import { EnsembleProxies } from './ensemble-proxies.mjs'
+import { clientsHost, planes } from './network-model.mjs'
+import { seededRandom, clear, FaultyProxy } from './proxy.mjs'
 
-/** @typedef {import('./places.mjs').Plane} Plane */
-/** @typedef {import('./places.mjs').Flow} Flow */
-/** @typedef {import('./places.mjs').Heal} Heal */
+/** @typedef {import('./network-model.mjs').Plane} Plane */
+/** @typedef {import('./network-model.mjs').Flow} Flow */
+/** @typedef {import('./network-model.mjs').Heal} Heal */
 /** @typedef {import('./proxy.mjs').Shape} Shape */
 /** @typedef {{ plane: Plane, from: number, to: number, proxy: FaultyProxy }} Link */
 
-/** The network of proxies: what `places.mjs` says a network can do, and what only something between two lines can. */
+/** The proxy network. It implements the operations of `network-model.mjs`, and the faults that only a middlebox can cause. */
 export class Links {
   /** @param {readonly Link[]} all */
   constructor(all) {
@@ -30,7 +30,12 @@ export class Links {
     return found.proxy
   }
 
-  /** All links between two, or of one when `b` is left out. @param {number} a @param {number} [b] @param {readonly Plane[]} [on] */
+  /**
+   * All links between `a` and `b`, or all links of `a` if `b` is omitted.
+   * @param {number} a
+   * @param {number} [b]
+   * @param {readonly Plane[]} [on]
+   */
   between(a, b, on = planes) {
     return this.all.filter(
       ({ plane, from, to }) =>
@@ -38,22 +43,32 @@ export class Links {
     )
   }
 
-  /** The proxies of all links of some nodes, each once. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
+  /** The proxies on all links of the nodes, without duplicates. @param {readonly number[]} ids @param {readonly Plane[]} [on] */
   proxiesOf(ids, on = planes) {
     return [...new Set(ids.flatMap((id) => this.between(id, undefined, on)))].map(({ proxy }) => proxy)
   }
 
-  /** With `isConfirmed` what is cut still arrives, for as long as it lasts. @param {readonly Flow[]} flows @param {boolean} [isConfirmed] @returns {Heal} */
-  cut(flows, isConfirmed = false) {
-    for (const flow of flows) this.shape(flow, { isBlocked: true, isConfirmed })
+  /**
+   * Blocks flows. With `isAcked`, the opposite direction keeps working for the whole fault.
+   * @param {readonly Flow[]} flows
+   * @param {boolean} [isAcked]
+   * @returns {Heal}
+   */
+  block(flows, isAcked = false) {
+    for (const flow of flows) this.shape(flow, { isBlocked: true, isAcked })
     return async () => {
-      for (const flow of flows) this.shape(flow, { isBlocked: false, isConfirmed: false })
+      for (const flow of flows) this.shape(flow, { isBlocked: false, isAcked: false })
     }
   }
 
-  /** Each link is a blackhole for a while, again and again, by chance. @param {readonly number[]} ids @param {{ share: number, windowMs: number, seed: number, planes?: readonly Plane[] }} how @returns {Heal} */
+  /**
+   * In each time window, blackholes each direction of each link with probability `share`.
+   * @param {readonly number[]} ids
+   * @param {{ share: number, windowMs: number, seed: number, planes?: readonly Plane[] }} how
+   * @returns {Heal}
+   */
   lose(ids, { share, windowMs, seed, planes: on }) {
-    const random = chance(seed)
+    const random = seededRandom(seed)
     const proxies = this.proxiesOf(ids, on)
     const draw = () => {
       for (const proxy of proxies) {
@@ -89,20 +104,20 @@ export class Links {
   }
 
   /** @param {readonly number[]} ids @param {readonly Plane[]} [on] @returns {Heal} */
-  forget(ids, on) {
+  halfOpen(ids, on) {
     const proxies = this.proxiesOf(ids, on)
     for (const proxy of proxies) proxy.halfOpen()
     return async () => proxies.forEach((proxy) => proxy.clear())
   }
 
   /** @param {readonly number[]} ids @param {readonly Plane[]} [on] @returns {Heal} */
-  closeToNew(ids, on) {
+  blockNew(ids, on) {
     const proxies = this.proxiesOf(ids, on)
     for (const proxy of proxies) proxy.isClosedToNew = true
     return async () => proxies.forEach((proxy) => proxy.clear())
   }
 
-  /** Changes what flows from one to another. @param {Flow} flow @param {Partial<Shape>} shape */
+  /** Applies traffic shaping to a flow. @param {Flow} flow @param {Partial<Shape>} shape */
   shape({ from, to, planes: on = planes }, shape) {
     for (const link of this.all) {
       if (!on.includes(link.plane)) continue
@@ -111,7 +126,7 @@ export class Links {
     }
   }
 
-  /** No faults of the network any more. */
+  /** Removes all network faults. */
   clear() {
     for (const { proxy } of this.all) proxy.clear()
   }
@@ -122,28 +137,28 @@ export class Links {
 }
 
 /**
- * Starts a cluster with all links through proxies. Its own `bootstrap` and the rig's questions go to the nodes directly, past all faults;
- * `clients` are the addresses for what is under test.
- * @param {{ nodes?: number, seed?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, folder: string) => string }} [options]
- * `prepare` comes before the first node is started; `directories` names the log directory of a node
+ * Starts a cluster with a proxy on every link. The rig's requests and `cluster.bootstrap` bypass the proxies; clients under test use
+ * `clients`.
+ * @param {{ nodes?: number, seed?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, directory: string) => string }} [options]
+ * `prepare` runs before the first node starts; `directories` returns a node's log directory
  */
-export async function startLinked({ nodes: count = 3, seed = 1, properties = {}, prepare, directories } = {}) {
+export async function startProxiedCluster({ nodes: count = 3, seed = 1, properties = {}, prepare, directories } = {}) {
   /** @type {Link[]} */
   const all = []
   const link = (/** @type {Plane} */ plane, from, to, port, targetPort) => {
-    const proxy = new FaultyProxy({ name: `${plane} ${from === outside ? '' : from}>${to}`, port, targetPort, seed: seed + all.length })
+    const proxy = new FaultyProxy({ name: `${plane} ${from === clientsHost ? '' : from}>${to}`, port, targetPort, seed: seed + all.length })
     all.push({ plane, from, to, proxy })
     return port
   }
-  /** @type {EnsembleRoads | undefined} */
-  let roads
+  /** @type {EnsembleProxies | undefined} */
+  let ensembleProxies
   const cluster = await startCluster({
     nodes: count,
     properties,
     start: false,
-    perNode: async (addresses, folder, ensemble) => {
+    perNode: async (addresses, directory, ensemble) => {
       if (ensemble !== undefined)
-        roads = await EnsembleRoads.make(
+        ensembleProxies = await EnsembleProxies.create(
           ensemble,
           addresses.map(({ id }) => id),
           seed,
@@ -162,19 +177,21 @@ export async function startLinked({ nodes: count = 3, seed = 1, properties = {},
           'advertised.listeners': [`PLAINTEXT://127.0.0.1:${port}`, ...advertised].join(),
           'listener.security.protocol.map': ['PLAINTEXT', 'CONTROLLER', ...names].map((name) => `${name}:PLAINTEXT`).join(),
           'inter.broker.listener.name': `FROM${id}`,
-          ...(roads === undefined ? { 'controller.quorum.voters': voters.join() } : { 'zookeeper.connect': roads.connectOf(id) }),
-          ...(directories === undefined ? {} : { 'log.dirs': directories(id, folder) }),
+          ...(ensembleProxies === undefined
+            ? { 'controller.quorum.voters': voters.join() }
+            : { 'zookeeper.connect': ensembleProxies.connectString(id) }),
+          ...(directories === undefined ? {} : { 'log.dirs': directories(id, directory) }),
         }
       })
     },
   })
-  cluster.roads = roads
+  cluster.ensembleProxies = ensembleProxies
   const links = new Links(all)
-  const clients = cluster.nodes.map(({ id }) => ({ id, port: links.get('client', outside, id).port }))
+  const clients = cluster.nodes.map(({ id }) => ({ id, port: links.get('client', clientsHost, id).port }))
   try {
     await prepare?.(cluster)
     for (const { proxy } of all) proxy.start()
-    roads?.start()
+    ensembleProxies?.start()
     for (const node of cluster.nodes) node.spawn()
     await Promise.all(cluster.nodes.map((node) => node.waitListening()))
     await cluster.waitReady()
@@ -187,14 +204,16 @@ export async function startLinked({ nodes: count = 3, seed = 1, properties = {},
   }
 }
 
-/** A broker's listeners beside the rig's: one for clients, one for each broker (its own too, which is asked for and dialled by nobody). */
+/**
+ * A broker's listeners in addition to the rig's: one for clients and one per broker. The one for the broker itself is required but unused.
+ */
 function listenersOf(id, addresses, take, link) {
   const listeners = []
   const advertised = []
   const names = ['CLIENT']
   const clientPort = take()
   listeners.push(`CLIENT://127.0.0.1:${clientPort}`)
-  advertised.push(`CLIENT://127.0.0.1:${link('client', outside, id, take(), clientPort)}`)
+  advertised.push(`CLIENT://127.0.0.1:${link('client', clientsHost, id, take(), clientPort)}`)
   for (const { id: from } of addresses) {
     const port = take()
     names.push(`FROM${from}`)

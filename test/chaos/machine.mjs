@@ -1,4 +1,4 @@
-// What faults take from the machine beside processes and sockets: system calls that fail, small disks, clocks that jump, limits of groups.
+// Operating system facilities for faults: failing system calls, small disks, clock jumps and resource limits.
 import { spawnSync } from 'node:child_process'
 import {
   closeSync,
@@ -24,31 +24,33 @@ const isRoot = () => process.getuid?.() === 0
 
 // ── System calls
 
-/** Calls by which a node writes to its disks, and none by which it writes to sockets. */
+/** The system calls that a node uses for disk writes but not for sockets. */
 export const diskWrites = 'pwrite64,pwritev,pwritev2,fdatasync,fsync'
 const straceAttachesMs = 5000
 
 export const needsStrace = () => (onPath('strace') === undefined ? 'needs strace' : undefined)
 
 /**
- * From now on system calls of a running process fail or are late (strace), until the function it gives is called.
- * @param {number} pid @param {string} calls @param {string} what as strace's inject= has it: `error=EIO`, `delay_enter=300000` (µs)
+ * Uses strace to fail or delay system calls of a running process, until the returned function is called.
+ * @param {number} pid
+ * @param {string} calls
+ * @param {string} what in the syntax of strace's inject=: `error=EIO`, `delay_enter=300000` (µs)
  * @returns {Promise<() => Promise<void>>}
  */
 export async function injectInto(pid, calls, what) {
   const argv = ['strace', '-f', '-q', '-o', '/dev/null', '-p', String(pid), '-e', `trace=${calls}`, '-e', `inject=${calls}:${what}`]
   const child = spawnBound(argv, { stdio: ['ignore', 'ignore', 'pipe'] })
-  let words = ''
-  child.stderr?.on('data', (chunk) => (words += String(chunk)))
-  const gone = new Promise((resolve) => child.once('close', resolve))
+  let stderr = ''
+  child.stderr?.on('data', (chunk) => (stderr += String(chunk)))
+  const exited = new Promise((resolve) => child.once('close', resolve))
   const deadline = performance.now() + straceAttachesMs
   while (tracerOf(pid) === 0) {
-    if (child.exitCode !== null || performance.now() > deadline) throw new Error(`strace does not attach to ${pid}: ${words}`)
+    if (child.exitCode !== null || performance.now() > deadline) throw new Error(`strace failed to attach to process ${pid}: ${stderr}`)
     await sleep(5)
   }
   return async () => {
     child.kill('SIGTERM')
-    await gone
+    await exited
   }
 }
 
@@ -59,20 +61,20 @@ function tracerOf(pid) {
 
 // ── Small disks
 
-export const needsMounts = () => (isRoot() && onPath('mount') !== undefined ? undefined : 'needs the right to mount')
+export const needsMounts = () => (isRoot() && onPath('mount') !== undefined ? undefined : 'needs permission to mount')
 
-/** A tmpfs for each node's logs. A file of the rest fills it; without the file there is room again. */
+/** A tmpfs for each node's logs. A filler file takes up the free space, and deleting it frees the space again. */
 export class SmallDisks {
-  /** @param {number} bytes of each */
+  /** @param {number} bytes the size of each disk */
   constructor(bytes) {
     this.bytes = bytes
     /** @type {Map<number, string>} */
     this.paths = new Map()
   }
 
-  /** @param {number} id @param {string} folder @returns {string} where the node's logs are to lie */
-  mount(id, folder) {
-    const path = join(folder, `disk-${id}`)
+  /** @param {number} id @param {string} directory @returns {string} the node's log directory */
+  mount(id, directory) {
+    const path = join(directory, `disk-${id}`)
     mkdirSync(path, { recursive: true })
     const { status, stderr } = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${this.bytes}`, 'odradek-chaos', path], { encoding: 'utf8' })
     if (status !== 0) throw new Error(`mount: ${stderr}`)
@@ -90,7 +92,8 @@ export class SmallDisks {
     const file = openSync(this.fillerOf(id), 'a')
     const page = Buffer.alloc(65_536, 1)
     try {
-      for (let room = bavail * bsize - leftBytes; room > 0; room -= page.length) writeSync(file, page, 0, Math.min(room, page.length))
+      for (let remaining = bavail * bsize - leftBytes; remaining > 0; remaining -= page.length)
+        writeSync(file, page, 0, Math.min(remaining, page.length))
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'ENOSPC')) throw error
     } finally {
@@ -116,20 +119,20 @@ const fakeTimeLibrary = () => fakeTimeLibraries.find((path) => existsSync(path))
 
 export const needsFakeTime = () => (fakeTimeLibrary() === undefined ? 'needs libfaketime (Debian: faketime)' : undefined)
 
-/** A wall clock of its own for each node, which may jump while the node runs; what counts time for it goes on as ever. */
+/** A separate wall clock for each node, which can jump while the node runs. The monotonic clock is unaffected. */
 export class Clocks {
-  /** @param {string} folder */
-  constructor(folder) {
-    this.folder = folder
+  /** @param {string} directory */
+  constructor(directory) {
+    this.directory = directory
   }
 
   /** @param {number} id */
   fileOf(id) {
-    return join(this.folder, `clock-${id}`)
+    return join(this.directory, `clock-${id}`)
   }
 
-  /** Before the node is started. @param {NodeLike} node */
-  give(node) {
+  /** Must be called before the node starts. @param {NodeLike} node */
+  attach(node) {
     this.set(node.id, 0)
     Object.assign(node.environment, {
       LD_PRELOAD: fakeTimeLibrary() ?? '',
@@ -140,7 +143,7 @@ export class Clocks {
     })
   }
 
-  /** @param {number} id @param {number} seconds beside the true time */
+  /** @param {number} id @param {number} seconds the offset from the real time */
   set(id, seconds) {
     const text = `${seconds < 0 ? '-' : '+'}${Math.abs(seconds)}s\n`
     const file = openSync(this.fileOf(id), 'a')
@@ -150,7 +153,7 @@ export class Clocks {
   }
 }
 
-// ── Groups of processes
+// ── Cgroups and resource limits
 
 const cpuRoot = '/sys/fs/cgroup/cpu'
 const freezerRoot = '/sys/fs/cgroup/freezer'
@@ -161,11 +164,16 @@ export const needsCpuGroup = () =>
 export const needsFreezer = () =>
   isRoot() && existsSync(join(freezerRoot, 'tasks')) ? undefined : 'needs root and the freezer of cgroups v1'
 
-/** Moves a process into a group made for it, and gives the function that moves it back. @param {string} base @param {number} pid @param {(group: string) => void} settle */
-function ownGroup(base, pid, settle) {
+/**
+ * Moves a process into a new cgroup; `leave` moves it back.
+ * @param {string} base
+ * @param {number} pid
+ * @param {(group: string) => void} configure
+ */
+function moveToCgroup(base, pid, configure) {
   const group = join(base, `odradek-chaos-${process.pid}-${pid}`)
   mkdirSync(group, { recursive: true })
-  settle(group)
+  configure(group)
   writeFileSync(join(group, 'cgroup.procs'), String(pid))
   return {
     group,
@@ -182,9 +190,9 @@ function ownGroup(base, pid, settle) {
   }
 }
 
-/** @param {number} pid @param {number} share of one processor */
+/** @param {number} pid @param {number} share of one CPU */
 export function starve(pid, share) {
-  return ownGroup(cpuRoot, pid, (group) => {
+  return moveToCgroup(cpuRoot, pid, (group) => {
     writeFileSync(join(group, 'cpu.cfs_period_us'), String(cpuPeriodMicros))
     writeFileSync(join(group, 'cpu.cfs_quota_us'), String(Math.round(cpuPeriodMicros * share)))
   }).leave
@@ -192,7 +200,7 @@ export function starve(pid, share) {
 
 /** @param {number} pid @returns {() => Promise<void>} */
 export function freeze(pid) {
-  const { group, leave } = ownGroup(freezerRoot, pid, () => {})
+  const { group, leave } = moveToCgroup(freezerRoot, pid, () => {})
   writeFileSync(join(group, 'freezer.state'), 'FROZEN')
   return async () => {
     writeFileSync(join(group, 'freezer.state'), 'THAWED')
@@ -205,7 +213,7 @@ export function openFilesOf(pid) {
   return Number(spawnSync('sh', ['-c', `ls /proc/${pid}/fd | wc -l`], { encoding: 'utf8' }).stdout)
 }
 
-/** The soft limit; the hard one stays. @param {number} pid @param {number} count @returns {() => void} sets it back */
+/** Changes only the soft limit. @param {number} pid @param {number} count @returns {() => void} restores the limit */
 export function limitOpenFiles(pid, count) {
   const [, before = ''] = /Max open files\s+(\d+|unlimited)/.exec(readFileSync(`/proc/${pid}/limits`, 'utf8')) ?? []
   const set = (/** @type {string | number} */ soft) => {

@@ -1,14 +1,14 @@
-// Faults of the network, in its own words (places.mjs): who does not hear whom, and what becomes of connections.
-import { outside, planes } from './places.mjs'
+// Network faults, expressed through the operations of network-model.mjs: partitions, degraded links and broken connections.
+import { clientsHost, planes } from './network-model.mjs'
 import { clear } from './proxy.mjs'
 
-/** @typedef {import('./faults.mjs').World} World */
+/** @typedef {import('./faults.mjs').Testbed} Testbed */
 /** @typedef {import('./faults.mjs').Node} Node */
-/** @typedef {import('./faults.mjs').Kind} Kind */
-/** @typedef {import('./places.mjs').Plane} Plane */
-/** @typedef {import('./places.mjs').Flow} Flow */
+/** @typedef {import('./faults.mjs').FaultType} FaultType */
+/** @typedef {import('./network-model.mjs').Plane} Plane */
+/** @typedef {import('./network-model.mjs').Flow} Flow */
 
-/** Does something now and again until it is told to end. @param {number} everyMs @param {() => void} work */
+/** Runs `work` now and then periodically, until the returned function is called. @param {number} everyMs @param {() => void} work */
 export function repeatedly(everyMs, work) {
   work()
   const timer = setInterval(work, everyMs)
@@ -23,27 +23,31 @@ const bothWays = (a, b, on = planes) => [
   { from: b, to: a, planes: on },
 ]
 
-/** The others' places. @param {World} world @param {Node} node */
+/** The ids of the other nodes. @param {Testbed} testbed @param {Node} node */
 const peersOf = ({ cluster }, node) => idsOf(cluster.nodes.filter((it) => it !== node))
 
-/** What only something between two lines can do. @param {World} world @returns {import('./links.mjs').Links} */
+/** The network, for faults that need proxies. @param {Testbed} testbed @returns {import('./links.mjs').Links} */
 function proxies({ network }) {
   if (network.kind !== 'proxies') throw new Error('this network has no proxies')
   return network
 }
 
-/** What only a kernel can do. @param {World} world @returns {import('./kernel-network.mjs').KernelNetwork} */
+/** The network, for faults that need virtual hosts. @param {Testbed} testbed @returns {import('./kernel-network.mjs').KernelNetwork} */
 function kernel({ network }) {
-  if (network.kind !== 'kernel') throw new Error('this network has no hosts')
+  if (network.kind !== 'kernel') throw new Error('this network has no virtual hosts')
   return network
 }
 
-/** Changes both directions of all links of the nodes until the end. @param {(params: Record<string, any>) => Partial<import('./proxy.mjs').Shape>} shapeOf @returns {Kind} */
+/**
+ * Defines a fault that shapes all links of the nodes, by default in both directions.
+ * @param {(params: Record<string, any>) => Partial<import('./proxy.mjs').Shape>} shapeOf
+ * @returns {FaultType}
+ */
 function shaping(shapeOf) {
   return {
     network: 'proxies',
-    inject(world, nodes, params) {
-      const links = proxies(world).proxiesOf(idsOf(nodes), params.planes)
+    inject(testbed, nodes, params) {
+      const links = proxies(testbed).proxiesOf(idsOf(nodes), params.planes)
       const shape = shapeOf(params)
       for (const proxy of links) proxy.shape(params.direction ?? 'both', shape)
       const before = Object.fromEntries(Object.keys(shape).map((name) => [name, clear[/** @type {keyof typeof clear} */ (name)]]))
@@ -54,50 +58,53 @@ function shaping(shapeOf) {
   }
 }
 
-/** By name. */
 export const networkFaults = {
-  /** Nothing from or to a node; `clients: true` leaves those who are outside connected to it. */
-  isolate: /** @type {Kind} */ ({
-    inject(world, nodes, { clients = false, planes: on = planes }) {
-      const places = (/** @type {Node} */ node) => [...peersOf(world, node), ...(clients ? [] : [outside])]
-      return world.network.cut(nodes.flatMap((node) => places(node).flatMap((id) => bothWays(node.id, id, on))))
+  /** Blocks all traffic to and from a node. With `clients: true`, clients can still reach it. */
+  isolate: /** @type {FaultType} */ ({
+    inject(testbed, nodes, { clients = false, planes: on = planes }) {
+      const otherHosts = (/** @type {Node} */ node) => [...peersOf(testbed, node), ...(clients ? [] : [clientsHost])]
+      return testbed.network.block(nodes.flatMap((node) => otherHosts(node).flatMap((id) => bothWays(node.id, id, on))))
     },
   }),
   /**
-   * A node hears nothing (`in`), or is heard by nobody (`out`); clients included unless `clients: true`. With `isConfirmed` what it says still
-   * arrives, for as long as it lasts: no TCP on one line does that, but something between two lines may.
+   * Blocks a node's incoming (`in`) or outgoing (`out`) traffic, including that of clients unless `clients: true`. With `isAcked`, the
+   * other direction keeps working for the whole fault. Plain TCP would stall without acknowledgements, but a middlebox can behave like
+   * this.
    */
-  oneWay: /** @type {Kind} */ ({
-    inject(world, nodes, { way = 'in', clients = false, planes: on = planes, isConfirmed = false }) {
+  oneWay: /** @type {FaultType} */ ({
+    inject(testbed, nodes, { way = 'in', clients = false, planes: on = planes, isAcked = false }) {
       const flows = nodes.flatMap((node) =>
-        [...peersOf(world, node), ...(clients ? [] : [outside])].map((id) =>
+        [...peersOf(testbed, node), ...(clients ? [] : [clientsHost])].map((id) =>
           way === 'in' ? { from: id, to: node.id, planes: on } : { from: node.id, to: id, planes: on },
         ),
       )
-      return isConfirmed ? proxies(world).cut(flows, true) : world.network.cut(flows)
+      return isAcked ? proxies(testbed).block(flows, true) : testbed.network.block(flows)
     },
   }),
-  /** Two nodes do not hear each other; the third hears both. */
-  bridge: /** @type {Kind} */ ({
-    inject: ({ network }, nodes, { planes: on = planes }) => network.cut(bothWays(nodes[0]?.id ?? 0, nodes[1]?.id ?? 0, on)),
+  /** Partitions two nodes from each other; the third reaches both. */
+  bridge: /** @type {FaultType} */ ({
+    inject: ({ network }, nodes, { planes: on = planes }) => network.block(bothWays(nodes[0]?.id ?? 0, nodes[1]?.id ?? 0, on)),
   }),
-  /** Every node is alone; clients reach all of them. */
-  split: /** @type {Kind} */ ({
-    inject: (world, nodes) => world.network.cut(nodes.flatMap((node) => peersOf(world, node).map((id) => ({ from: node.id, to: id })))),
+  /** Partitions every node from all others; clients reach all of them. */
+  split: /** @type {FaultType} */ ({
+    inject: (testbed, nodes) =>
+      testbed.network.block(nodes.flatMap((node) => peersOf(testbed, node).map((id) => ({ from: node.id, to: id })))),
   }),
-  /** Clients do not reach the nodes; the nodes reach each other. */
-  cutClients: /** @type {Kind} */ ({ inject: ({ network }, nodes) => network.cut(nodes.flatMap(({ id }) => bothWays(id, outside))) }),
-  /** A share of what is said is lost: packets by a kernel; by proxies the time, `windowMs` each, in which a direction of a link is a blackhole. */
-  loss: /** @type {Kind} */ ({
+  /** Partitions the clients from the nodes; the nodes still reach each other. */
+  partitionClients: /** @type {FaultType} */ ({
+    inject: ({ network }, nodes) => network.block(nodes.flatMap(({ id }) => bothWays(id, clientsHost))),
+  }),
+  /** Loses a share of the traffic. The kernel network drops packets; proxies blackhole a direction of a link for `windowMs` at a time. */
+  loss: /** @type {FaultType} */ ({
     inject: ({ network, seed }, nodes, { share = 0.2, windowMs = 150, planes: on = planes }) =>
       network.lose(idsOf(nodes), { share, windowMs, seed, planes: on }),
   }),
   delay: shaping(({ delayMs = 50, jitterMs = 20 }) => ({ delayMs, jitterMs })),
-  /** New connections each have a delay of their own: requests of one client overtake each other on two connections. */
-  reorder: /** @type {Kind} */ ({
+  /** Gives each new connection its own delay, so that a client's requests on different connections overtake each other. */
+  reorder: /** @type {FaultType} */ ({
     network: 'proxies',
-    inject(world, nodes, { spreadMs = 200, resetEveryMs = 700 }) {
-      const links = proxies(world).proxiesOf(idsOf(nodes))
+    inject(testbed, nodes, { spreadMs = 200, resetEveryMs = 700 }) {
+      const links = proxies(testbed).proxiesOf(idsOf(nodes))
       for (const proxy of links) proxy.shape('both', { spreadMs })
       const end = repeatedly(resetEveryMs, () => links.forEach((proxy) => proxy.reset()))
       return async () => {
@@ -109,16 +116,16 @@ export const networkFaults = {
       }
     },
   }),
-  /** So many bytes a second: on each link by proxies, for a whole host by a kernel. */
-  slowLine: /** @type {Kind} */ ({
+  /** Limits bandwidth: per link with proxies, per host with the kernel network. */
+  limitBandwidth: /** @type {FaultType} */ ({
     inject: ({ network }, nodes, { bytesPerSecond = 100_000, planes: on = planes }) =>
       network.slow(idsOf(nodes), { bytesPerSecond, planes: on }),
   }),
   dribble: shaping(({ pieceBytes = 50, pieceMs = 2 }) => ({ pieceBytes, pieceMs })),
-  /** Connections are reset in the middle of whatever they carry. */
-  cutShort: shaping(({ cutAfterBytes = 20_000 }) => ({ cutAfterBytes })),
-  /** All connections are reset, again and again. */
-  resets: /** @type {Kind} */ ({
+  /** Resets each connection after a number of bytes, in the middle of a message. */
+  resetMidMessage: shaping(({ resetAfterBytes = 20_000 }) => ({ resetAfterBytes })),
+  /** Resets all connections periodically. */
+  resets: /** @type {FaultType} */ ({
     inject({ network }, nodes, { everyMs = 300, planes: on = planes }) {
       /** @type {Promise<void> | void} */
       let last
@@ -131,32 +138,34 @@ export const networkFaults = {
       }
     },
   }),
-  /** What is connected is dead without a word; new connections live. */
-  freezeConnections: /** @type {Kind} */ ({ inject: ({ network }, nodes, { planes: on = planes }) => network.freeze(idsOf(nodes), on) }),
-  /** The other end of what is connected is gone, and who has dialled is not told (by a kernel: not before he says something). */
-  halfOpen: /** @type {Kind} */ ({ inject: ({ network }, nodes, { planes: on = planes }) => network.forget(idsOf(nodes), on) }),
-  /** What is connected lives; new connections lead nowhere. */
-  blockNew: /** @type {Kind} */ ({
+  /** Silently stalls existing connections; new connections work. */
+  freezeConnections: /** @type {FaultType} */ ({
+    inject: ({ network }, nodes, { planes: on = planes }) => network.freeze(idsOf(nodes), on),
+  }),
+  /** Closes connections at one end without notifying the other. In the kernel network, the other end notices when it sends. */
+  halfOpen: /** @type {FaultType} */ ({ inject: ({ network }, nodes, { planes: on = planes }) => network.halfOpen(idsOf(nodes), on) }),
+  /** Blackholes new connections; existing connections work. */
+  blockNew: /** @type {FaultType} */ ({
     async inject({ network }, nodes, { planes: on = planes, resetOnce = false }) {
-      const heal = await network.closeToNew(idsOf(nodes), on)
+      const heal = await network.blockNew(idsOf(nodes), on)
       if (resetOnce) await network.reset(idsOf(nodes), on)
       return heal
     },
   }),
-  /** A host's cable is out: it is gone without a word, and so is everybody else for it. `clients: true` is the clients' own. */
-  unplug: /** @type {Kind} */ ({
+  /** Takes a host's link down, without notifying either side. With `clients: true`, it unplugs the clients' host instead. */
+  unplug: /** @type {FaultType} */ ({
     network: 'kernel',
-    inject: (world, nodes, { clients = false }) => kernel(world).unplug(clients ? [outside] : idsOf(nodes)),
+    inject: (testbed, nodes, { clients = false }) => kernel(testbed).unplug(clients ? [clientsHost] : idsOf(nodes)),
   }),
-  /** A host loses its power: it is gone without a word, and knows nothing of its connections when it is back. */
-  powerLoss: /** @type {Kind} */ ({
+  /** Simulates a power loss: the host vanishes silently, and has lost its connections when it returns. */
+  powerLoss: /** @type {FaultType} */ ({
     network: 'kernel',
-    async inject(world, nodes) {
-      const network = kernel(world)
+    async inject(testbed, nodes) {
+      const network = kernel(testbed)
       const plugIn = await network.unplug(idsOf(nodes))
-      for (const node of nodes) world.cluster.signal(node, 'SIGKILL')
+      for (const node of nodes) testbed.cluster.signal(node, 'SIGKILL')
       await Promise.all(nodes.map((node) => node.waitDown()))
-      // what the kernel still has to say for the dead process is said to nobody
+      // Discard the killed process's sockets while the link is down, so that no FIN or RST reaches a peer
       await network.reset(idsOf(nodes))
       return async () => {
         await plugIn()

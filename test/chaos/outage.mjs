@@ -1,11 +1,13 @@
-// Availability, from the times at which writes were acknowledged.
+// Computes availability from the times at which writes were acknowledged.
 import { longestSilence } from '../failover/load.mjs'
 
 export const windowMs = 100
 
 /**
- * How many of the 100-ms windows between two instants had an acknowledgement. The last, partial window does not count.
- * @param {readonly number[]} times ascending, in ms @param {number} from @param {number} to
+ * Counts the 100 ms windows of an interval that contain an acknowledgement. A final partial window is ignored.
+ * @param {readonly number[]} times ascending, in ms
+ * @param {number} from
+ * @param {number} to
  * @returns {{ served: number, windows: number }}
  */
 export function servedWindows(times, from, to) {
@@ -19,8 +21,10 @@ export function servedWindows(times, from, to) {
 }
 
 /**
- * Of all keys together: each key's windows count.
- * @param {ReadonlyMap<unknown, readonly number[]>} timesOf @param {number} from @param {number} to
+ * Sums the windows of all keys.
+ * @param {ReadonlyMap<unknown, readonly number[]>} timesOf
+ * @param {number} from
+ * @param {number} to
  */
 export function availability(timesOf, from, to) {
   let served = 0
@@ -34,9 +38,11 @@ export function availability(timesOf, from, to) {
 }
 
 /**
- * The longest time between two instants in which a key had no acknowledgement; the worst of all keys.
+ * The longest time within an interval for which any one key had no acknowledgement.
  * @template K
- * @param {ReadonlyMap<K, number[]>} timesOf @param {number} from @param {number} to
+ * @param {ReadonlyMap<K, number[]>} timesOf
+ * @param {number} from
+ * @param {number} to
  * @returns {{ key: K | undefined, begin: number, ms: number }}
  */
 export function longestOutage(timesOf, from, to) {

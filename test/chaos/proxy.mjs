@@ -1,31 +1,31 @@
-// A TCP proxy that does to the connections through it what networks do. It stands for one link: whoever dials it, and the one address behind it.
+// A TCP proxy that injects network faults into one link, between any client and one target address.
 //
-// Each direction of each connection is a queue of pieces with the time at which they may go on; TCP's promise is kept (bytes of one connection
-// never change their order), all else may be broken at run time:
-//   delayMs, jitterMs    every piece waits so long; those of one connection keep their order, two connections overtake each other
-//   spreadMs             each new connection draws a delay of its own: what was sent later on another connection comes first
-//   bytesPerSecond       a slow line
-//   pieceBytes, pieceMs  bytes come in small pieces with a pause between them
-//   isBlocked            nothing comes through, the end of a connection neither: whoever waits learns nothing. What was held goes on afterwards,
-//                        as if sent again. As in TCP, a direction whose opposite is blocked is not confirmed, and so dries up soon, and no
-//                        connection is made; with `isConfirmed` it goes on (a middlebox that confirms what it does not deliver)
-//   cutAfterBytes        a connection is reset after so many bytes in this direction, in the middle of whatever it is
-// And at once: `reset()` (RST to both ends of all connections), `freeze()` (what is connected is dead without a word, new connections live),
-// `halfOpen()` (the end behind the proxy is gone, the dialler is not told), `isClosedToNew` (dialled, and never connected through).
+// Each direction of each connection is a queue of chunks with release times. As in TCP, the bytes of one connection stay in order. These
+// settings can change at run time:
+//   delayMs, jitterMs    delays every chunk; different connections can overtake each other
+//   spreadMs             gives each new connection its own random delay, which reorders data across connections
+//   bytesPerSecond       limits the bandwidth
+//   pieceBytes, pieceMs  delivers data in small pieces with a pause between them
+//   isBlocked            holds all data, including FIN and RST, and delivers it afterwards like a retransmission. As in TCP, the opposite
+//                        direction soon stalls for lack of acknowledgements, and new connections cannot be established. With `isAcked`,
+//                        both keep working, as behind a middlebox that acknowledges data without delivering it
+//   resetAfterBytes      resets a connection after this many bytes in this direction, even in the middle of a message
+// Other faults: `reset()` sends RST to both ends of all connections. `freeze()` silently stalls existing connections. `halfOpen()` closes
+// the target's end without notifying the client. `isClosedToNew` accepts connections but does not connect them to the target.
 //
-// A proxy listens only while what is behind it listens: a dead process refuses connections, and so must the proxy in front of it.
+// The proxy listens only while its target listens, so that a dead process still refuses connections.
 import { createConnection, createServer } from 'node:net'
 
-/** Held for a direction before its sender is made to wait. */
+/** The bytes buffered per direction before backpressure applies. */
 const heldBytesMax = 262_144
-const targetLooksEveryMs = 10
+const probeIntervalMs = 10
 const dialTimeoutMs = 2000
-/** What is not confirmed for so long is sent again (Linux: at least 200 ms), and nothing new beside it. */
-const confirmWithinMs = 250
+/** After this time without an acknowledgement, TCP retransmits (Linux: at least 200 ms) and sends no new data. */
+const ackTimeoutMs = 250
 
 /**
- * What is done to one direction.
- * @typedef {{ delayMs: number, jitterMs: number, spreadMs: number, bytesPerSecond: number, pieceBytes: number, pieceMs: number, isBlocked: boolean, isConfirmed: boolean, cutAfterBytes: number }} Shape
+ * The traffic shaping of one direction.
+ * @typedef {{ delayMs: number, jitterMs: number, spreadMs: number, bytesPerSecond: number, pieceBytes: number, pieceMs: number, isBlocked: boolean, isAcked: boolean, resetAfterBytes: number }} Shape
  */
 
 /** @type {Readonly<Shape>} */
@@ -37,12 +37,12 @@ export const clear = Object.freeze({
   pieceBytes: Infinity,
   pieceMs: 0,
   isBlocked: false,
-  isConfirmed: false,
-  cutAfterBytes: Infinity,
+  isAcked: false,
+  resetAfterBytes: Infinity,
 })
 
-/** Chance that can be repeated (mulberry32). @param {number} seed @returns {() => number} from 0 to below 1 */
-export function chance(seed) {
+/** A seeded random number generator (mulberry32). @param {number} seed @returns {() => number} values in [0, 1) */
+export function seededRandom(seed) {
   let state = seed >>> 0
   return () => {
     state = (state + 0x6d2b79f5) >>> 0
@@ -52,7 +52,10 @@ export function chance(seed) {
   }
 }
 
-/** RST. A socket that is already saying goodbye cannot be reset any more (uv_tcp_close_reset) and is closed. @param {import('node:net').Socket | undefined} socket */
+/**
+ * Sends RST. A socket that is already shutting down cannot be reset (uv_tcp_close_reset), so it is closed instead.
+ * @param {import('node:net').Socket | undefined} socket
+ */
 function resetSocket(socket) {
   if (socket === undefined || socket.destroyed) return
   if (socket.writableEnded) socket.destroy()
@@ -62,8 +65,9 @@ function resetSocket(socket) {
 /** One direction of one connection. */
 class Flow {
   /**
-   * @param {import('node:net').Socket} from @param {import('node:net').Socket} to
-   * @param {{ shape: Shape, back: Shape, random: () => number, isFrozen: () => boolean, onCut: () => void, onPassed: (bytes: number) => void }} link
+   * @param {import('node:net').Socket} from
+   * @param {import('node:net').Socket} to
+   * @param {{ shape: Shape, back: Shape, random: () => number, isFrozen: () => boolean, onReset: () => void, onPassed: (bytes: number) => void }} link
    */
   constructor(from, to, link) {
     this.from = from
@@ -74,8 +78,8 @@ class Flow {
     this.held = 0
     this.passed = 0
     this.lastDue = 0
-    /** When the first byte went through that the blocked opposite direction does not confirm. @type {number | undefined} */
-    this.unconfirmedSince = undefined
+    /** The time of the first byte that could not be acknowledged because the opposite direction is blocked. @type {number | undefined} */
+    this.unackedSince = undefined
     this.ownDelayMs = link.shape.spreadMs * link.random()
     /** @type {NodeJS.Timeout | undefined} */
     this.timer = undefined
@@ -99,11 +103,11 @@ class Flow {
     if (this.held >= heldBytesMax) this.from.pause()
   }
 
-  /** @param {Buffer | 'end' | 'reset'} bytes @param {number} lineMs how long it occupies the line */
-  push(bytes, lineMs) {
+  /** @param {Buffer | 'end' | 'reset'} bytes @param {number} transmitMs the transmission time */
+  push(bytes, transmitMs) {
     const { delayMs, jitterMs } = this.link.shape
     const now = performance.now()
-    const due = Math.max(now + delayMs + this.ownDelayMs + jitterMs * this.link.random(), this.lastDue) + lineMs
+    const due = Math.max(now + delayMs + this.ownDelayMs + jitterMs * this.link.random(), this.lastDue) + transmitMs
     this.lastDue = due
     this.queue.push({ due, bytes })
     if (typeof bytes !== 'string') this.held += bytes.length
@@ -112,12 +116,12 @@ class Flow {
 
   isOpen() {
     const { shape, back, isFrozen } = this.link
-    if (!back.isBlocked || back.isConfirmed) this.unconfirmedSince = undefined
-    const waited = performance.now() - (this.unconfirmedSince ?? Infinity)
-    return !shape.isBlocked && !isFrozen() && !(waited > confirmWithinMs)
+    if (!back.isBlocked || back.isAcked) this.unackedSince = undefined
+    const waited = performance.now() - (this.unackedSince ?? Infinity)
+    return !shape.isBlocked && !isFrozen() && !(waited > ackTimeoutMs)
   }
 
-  /** Lets through whatever may go now, and comes back when the next may. */
+  /** Forwards the chunks that are due, and sets a timer for the next one. */
   pump() {
     clearTimeout(this.timer)
     this.timer = undefined
@@ -142,14 +146,15 @@ class Flow {
     else if (bytes === 'reset') resetSocket(this.to)
     else {
       this.held -= bytes.length
-      if (this.link.back.isBlocked && !this.link.back.isConfirmed) this.unconfirmedSince ??= performance.now()
-      const room = this.link.shape.cutAfterBytes - this.passed
+      if (this.link.back.isBlocked && !this.link.back.isAcked) this.unackedSince ??= performance.now()
+      const remaining = this.link.shape.resetAfterBytes - this.passed
       this.passed += bytes.length
-      this.link.onPassed(Math.min(bytes.length, Math.max(0, room)))
-      if (bytes.length > room) {
-        if (room > 0) this.to.write(bytes.subarray(0, room))
-        // What was written should be read before the reset comes: libuv takes both at once for an end in order. A timer alone may be due before this process has read again
-        setTimeout(() => setImmediate(this.link.onCut), 1)
+      this.link.onPassed(Math.min(bytes.length, Math.max(0, remaining)))
+      if (bytes.length > remaining) {
+        if (remaining > 0) this.to.write(bytes.subarray(0, remaining))
+        // Let the receiver read the data before the RST arrives: libuv reports a normal end of stream if it sees both at once. A timer
+        // alone could fire before this process polls again
+        setTimeout(() => setImmediate(this.link.onReset), 1)
       } else this.isWaitingForDrain = !this.to.write(bytes)
     }
   }
@@ -166,10 +171,10 @@ export class FaultyProxy {
     this.name = name
     this.port = port
     this.targetPort = targetPort
-    this.random = chance(seed)
-    /** From the dialler to what is behind the proxy, and back. @type {{ forward: Shape, backward: Shape }} */
+    this.random = seededRandom(seed)
+    /** `forward` is from the client to the target. @type {{ forward: Shape, backward: Shape }} */
     this.shapes = { forward: { ...clear }, backward: { ...clear } }
-    /** Connections are taken and never connected through. */
+    /** If set, new connections are accepted but not connected to the target. */
     this.isClosedToNew = false
     this.passedBytes = { forward: 0, backward: 0 }
     this.accepted = 0
@@ -179,30 +184,30 @@ export class FaultyProxy {
     this.server = undefined
     this.isStopped = true
     /** @type {NodeJS.Timeout | undefined} */
-    this.lookTimer = undefined
+    this.probeTimer = undefined
   }
 
   /** Listens as soon as the target does. */
   start() {
     this.isStopped = false
-    this.look()
+    this.probeTarget()
   }
 
-  /** Whether a connection can be made now. */
-  get lets() {
-    const isCut = (/** @type {Shape} */ { isBlocked, isConfirmed }) => isBlocked && !isConfirmed
-    return !this.isClosedToNew && !isCut(this.shapes.forward) && !isCut(this.shapes.backward)
+  /** Whether a new connection can reach the target now. */
+  get canConnect() {
+    const isDown = (/** @type {Shape} */ { isBlocked, isAcked }) => isBlocked && !isAcked
+    return !this.isClosedToNew && !isDown(this.shapes.forward) && !isDown(this.shapes.backward)
   }
 
   get isListening() {
     return this.server !== undefined
   }
 
-  /** Finds out whether the target listens, and does as it does. */
-  look() {
+  /** Probes the target, and listens only if the target does. */
+  probeTarget() {
     if (this.isStopped) return
-    clearTimeout(this.lookTimer)
-    this.lookTimer = undefined
+    clearTimeout(this.probeTimer)
+    this.probeTimer = undefined
     const probe = createConnection({ host: '127.0.0.1', port: this.targetPort })
     probe.setTimeout(dialTimeoutMs, () => probe.destroy())
     probe.once('connect', () => {
@@ -216,7 +221,7 @@ export class FaultyProxy {
     const { server } = this
     this.server = undefined
     server?.close()
-    if (!this.isStopped) this.lookTimer ??= setTimeout(() => this.look(), targetLooksEveryMs)
+    if (!this.isStopped) this.probeTimer ??= setTimeout(() => this.probeTarget(), probeIntervalMs)
   }
 
   open() {
@@ -233,7 +238,11 @@ export class FaultyProxy {
     this.connections.add(new Connection(this, near))
   }
 
-  /** Changes a direction, or both, for the connections there are and those to come. @param {'forward' | 'backward' | 'both'} direction @param {Partial<Shape>} shape */
+  /**
+   * Shapes one or both directions of existing and future connections.
+   * @param {'forward' | 'backward' | 'both'} direction
+   * @param {Partial<Shape>} shape
+   */
   shape(direction, shape) {
     for (const one of /** @type {const} */ (['forward', 'backward'])) {
       if (direction === one || direction === 'both') Object.assign(this.shapes[one], shape)
@@ -241,12 +250,12 @@ export class FaultyProxy {
     for (const connection of this.connections) connection.onShaped()
   }
 
-  /** RST to both ends of every connection. */
+  /** Sends RST to both ends of every connection. */
   reset() {
     for (const connection of this.connections) connection.reset()
   }
 
-  /** What is connected now carries nothing any more, in neither direction, and is not told; until `clear()`. */
+  /** Silently stalls existing connections in both directions, until `clear()`. */
   freeze() {
     for (const connection of this.connections) {
       connection.isFrozen = true
@@ -254,12 +263,12 @@ export class FaultyProxy {
     }
   }
 
-  /** What is connected now has no other end any more, and the dialler is not told. */
+  /** Closes the target's end of existing connections without notifying the client. */
   halfOpen() {
     for (const connection of this.connections) connection.loseTarget()
   }
 
-  /** No faults any more: what was held goes on. */
+  /** Removes all faults and delivers the held data. */
   clear() {
     this.isClosedToNew = false
     Object.assign(this.shapes.forward, clear)
@@ -269,7 +278,7 @@ export class FaultyProxy {
 
   stop() {
     this.isStopped = true
-    clearTimeout(this.lookTimer)
+    clearTimeout(this.probeTimer)
     this.server?.close()
     this.server = undefined
     for (const connection of this.connections) connection.destroy()
@@ -295,7 +304,7 @@ class Connection {
 
   dial() {
     const { proxy, near } = this
-    if (!proxy.lets) return
+    if (!proxy.canConnect) return
     const far = createConnection({ host: '127.0.0.1', port: proxy.targetPort, allowHalfOpen: true, noDelay: true })
     this.far = far
     far.on('error', (error) => {
@@ -306,15 +315,15 @@ class Connection {
     })
     far.once('close', () => {
       this.onClosed()
-      proxy.look()
+      proxy.probeTarget()
     })
-    far.once('end', () => proxy.look())
+    far.once('end', () => proxy.probeTarget())
     const link = (/** @type {'forward' | 'backward'} */ direction) => ({
       shape: proxy.shapes[direction],
       back: proxy.shapes[direction === 'forward' ? 'backward' : 'forward'],
       random: proxy.random,
       isFrozen: () => this.isFrozen,
-      onCut: () => this.reset(),
+      onReset: () => this.reset(),
       onPassed: (bytes) => (proxy.passedBytes[direction] += bytes),
     })
     far.once('connect', () => {
@@ -327,9 +336,9 @@ class Connection {
     for (const flow of this.flows) flow.pump()
   }
 
-  /** A dialler asks again for a connection that could not be made before. */
+  /** Retries a connection that was blocked, as a client retransmits its SYN. */
   onShaped() {
-    if (this.far === undefined && !this.near.destroyed && this.proxy.lets) this.dial()
+    if (this.far === undefined && !this.near.destroyed && this.proxy.canConnect) this.dial()
     this.pump()
   }
 
@@ -344,14 +353,14 @@ class Connection {
     resetSocket(this.far)
   }
 
-  /** Of a connection that has no other end any more the dialler learns when it next says something: here, at once. */
+  /** A real client would notice a half-open connection on its next write; here it is reset immediately. */
   thaw() {
     this.isFrozen = false
     if (this.isLost) resetSocket(this.near)
     else this.onShaped()
   }
 
-  /** One end is gone; the other hears of it when what was on its way has come through. */
+  /** Cleans up once both ends are closed. Until then, the open end still receives the queued data and the close. */
   onClosed() {
     if (!this.near.destroyed || (this.far !== undefined && !this.far.destroyed)) return
     for (const flow of this.flows) flow.stop()

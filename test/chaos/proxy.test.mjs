@@ -1,4 +1,4 @@
-// The faulty proxy, between plain sockets.
+// Tests the fault-injecting proxy between plain sockets.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createConnection, createServer } from 'node:net'
@@ -7,11 +7,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts, until } from '../rig/processes.mjs'
 import { FaultyProxy } from './proxy.mjs'
 
-/** Longer than any test waits: what comes all the same was not delayed, however slow the machine is. */
+/** Longer than any test waits, so data that arrives cannot have had this delay, however slow the machine is. */
 const neverMs = 600_000
 
-/** As on a busy machine, until the returned function is called. @param {number} ms */
-function holdUpTurns(ms) {
+/** Blocks every event-loop iteration, as on a busy machine, until the returned function is called. @param {number} ms */
+function slowDownEventLoop(ms) {
   const hold = () => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
     next = setImmediate(hold)
@@ -20,19 +20,19 @@ function holdUpTurns(ms) {
   return () => clearImmediate(next)
 }
 
-describe('a faulty proxy', () => {
+describe('FaultyProxy', () => {
   /** @type {FaultyProxy} */
   let proxy
   /** @type {import('node:net').Server} */
   let target
   /** @type {import('node:net').Socket[]} */
-  let taken
+  let accepted
   /** @type {import('node:net').Socket[]} */
   let dialled
 
   const listen = (port) => {
     target = createServer((socket) => {
-      taken.push(socket)
+      accepted.push(socket)
       socket.on('error', () => {})
       socket.on('data', (chunk) => socket.write(chunk))
     })
@@ -40,7 +40,7 @@ describe('a faulty proxy', () => {
     return once(target, 'listening')
   }
 
-  /** A connection through the proxy that keeps what comes back. */
+  /** Opens a connection through the proxy and records the data that comes back. */
   const dial = async () => {
     const socket = createConnection({ host: '127.0.0.1', port: proxy.port })
     dialled.push(socket)
@@ -52,15 +52,15 @@ describe('a faulty proxy', () => {
     return seen
   }
 
-  const says = async (seen, text) => {
+  const roundTrip = async (seen, text) => {
     const begin = performance.now()
     seen.socket.write(text)
-    await until(`${text} comes back`, () => seen.text.endsWith(text), { everyMs: 2, timeoutMs: 5000 })
+    await until(`${text} is echoed`, () => seen.text.endsWith(text), { everyMs: 2, timeoutMs: 5000 })
     return performance.now() - begin
   }
 
   beforeEach(async () => {
-    taken = []
+    accepted = []
     dialled = []
     const [port = 0, targetPort = 0] = await freePorts(2)
     await listen(targetPort)
@@ -72,42 +72,42 @@ describe('a faulty proxy', () => {
 
   afterEach(() => {
     proxy.stop()
-    for (const socket of [...taken, ...dialled]) socket.destroy()
+    for (const socket of [...accepted, ...dialled]) socket.destroy()
     target.close()
   })
 
-  test('lets bytes through, and the end of a connection in both directions', async () => {
+  test('forwards data and FIN in both directions', async () => {
     const seen = await dial()
-    await says(seen, 'hello')
-    taken.at(-1)?.end()
-    await until('the end comes', () => seen.end === 'FIN')
+    await roundTrip(seen, 'hello')
+    accepted.at(-1)?.end()
+    await until('the client receives FIN', () => seen.end === 'FIN')
     const other = await dial()
-    await says(other, 'hello')
-    const far = taken.at(-1)
+    await roundTrip(other, 'hello')
+    const far = accepted.at(-1)
     other.socket.end()
-    await until('the end arrives', () => far?.readableEnded === true)
+    await until('the target receives FIN', () => far?.readableEnded === true)
   })
 
-  test('passes a reset on as a reset', async () => {
+  test('forwards RST as RST', async () => {
     const seen = await dial()
-    await says(seen, 'a')
-    taken.at(-1)?.resetAndDestroy()
-    await until('the reset comes', () => seen.end === 'ECONNRESET')
+    await roundTrip(seen, 'a')
+    accepted.at(-1)?.resetAndDestroy()
+    await until('the client receives RST', () => seen.end === 'ECONNRESET')
   })
 
-  test('delays each direction by itself', async () => {
+  test('delays each direction independently', async () => {
     const seen = await dial()
     proxy.shape('forward', { delayMs: 100 })
-    const there = await says(seen, 'one way')
+    const there = await roundTrip(seen, 'one way')
     assert.ok(there >= 99, `${there} ms`)
     proxy.shape('backward', { delayMs: 100 })
-    const andBack = await says(seen, 'both ways')
+    const andBack = await roundTrip(seen, 'both ways')
     assert.ok(andBack >= 199, `${andBack} ms`)
     proxy.shape('forward', { delayMs: neverMs })
-    taken.at(-1)?.write('back alone')
-    await until('the other direction is not held up', () => seen.text.endsWith('back alone'))
+    accepted.at(-1)?.write('back alone')
+    await until('the backward direction is not delayed', () => seen.text.endsWith('back alone'))
     proxy.clear()
-    await says(seen, 'quick again')
+    await roundTrip(seen, 'quick again')
   })
 
   test('jitter never changes the order within a connection', async () => {
@@ -119,41 +119,41 @@ describe('a faulty proxy', () => {
       sent += `${i},`
       await sleep(1)
     }
-    await until('all has come', () => seen.text.length === sent.length)
+    await until('all data has arrived', () => seen.text.length === sent.length)
     assert.equal(seen.text, sent)
   })
 
-  test('connections with delays of their own overtake each other', async () => {
+  test('connections with different delays overtake each other', async () => {
     proxy.shape('forward', { spreadMs: 200 })
     const all = [await dial(), await dial(), await dial(), await dial()]
     await sleep(20)
-    const times = await Promise.all(all.map((seen) => says(seen, 'x')))
+    const times = await Promise.all(all.map((seen) => roundTrip(seen, 'x')))
     assert.ok(Math.max(...times) - Math.min(...times) > 20, times.join())
   })
 
-  test('a slow line carries so many bytes in a second', async () => {
+  test('limits bandwidth', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     proxy.shape('forward', { bytesPerSecond: 100_000 })
     const times = []
-    // A busy machine can only add to it, so the quickest counts
-    await until('20,000 bytes take less than twice their time', async () => {
+    // A busy machine only adds time, so the fastest attempt counts
+    await until('20,000 bytes take less than twice the expected time', async () => {
       seen.text = ''
-      const tookMs = await says(seen, `${'y'.repeat(20_000)}z`)
+      const tookMs = await roundTrip(seen, `${'y'.repeat(20_000)}z`)
       times.push(tookMs)
       return tookMs < 400
     })
     assert.ok(Math.min(...times) >= 190, times.join())
   })
 
-  test('bytes come in pieces', async (t) => {
+  test('delivers data in pieces', async (t) => {
     const seen = await dial()
-    await says(seen, 'x')
-    // As they are written: a reader that is late finds several at once
+    await roundTrip(seen, 'x')
+    // Observe the writes, because a slow reader would receive several pieces at once
     const [{ near }] = proxy.connections
     const write = t.mock.method(near, 'write')
     proxy.shape('backward', { pieceBytes: 3, pieceMs: 5 })
-    const tookMs = await says(seen, '0123456789')
+    const tookMs = await roundTrip(seen, '0123456789')
     assert.deepEqual(
       write.mock.calls.map((call) => String(call.arguments[0])),
       ['012', '345', '678', '9'],
@@ -161,98 +161,98 @@ describe('a faulty proxy', () => {
     assert.ok(tookMs >= 19, `${tookMs} ms`)
   })
 
-  test('a blocked direction holds bytes and the end of the connection, and lets them go on afterwards', async () => {
+  test('a blocked direction holds data and FIN, and delivers them afterwards', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     proxy.shape('backward', { isBlocked: true })
     seen.socket.write('held')
     await sleep(80)
-    taken.at(-1)?.end()
+    accepted.at(-1)?.end()
     await sleep(50)
     assert.deepEqual([seen.text, seen.end], ['x', ''])
     proxy.clear()
-    await until('it goes on', () => seen.text === 'xheld' && seen.end === 'FIN')
+    await until('the held data and FIN arrive', () => seen.text === 'xheld' && seen.end === 'FIN')
   })
 
-  test('a blocked direction makes the sender wait rather than holding without bound', async () => {
+  test('a blocked direction applies backpressure instead of buffering without limit', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     proxy.shape('forward', { isBlocked: true })
     for (let i = 0; i < 64; i += 1) seen.socket.write(Buffer.alloc(262_144))
     await sleep(200)
     assert.ok(seen.socket.writableLength > 0)
     proxy.clear()
-    await until('all has come', () => seen.text.length === 1 + 64 * 262_144)
+    await until('all data has arrived', () => seen.text.length === 1 + 64 * 262_144)
   })
 
   test('resets all connections at both ends', async () => {
     const one = await dial()
     const two = await dial()
-    await says(one, 'x')
-    await says(two, 'x')
+    await roundTrip(one, 'x')
+    await roundTrip(two, 'x')
     proxy.reset()
-    await until('both know', () => one.end === 'ECONNRESET' && two.end === 'ECONNRESET')
-    await until('the other ends know', () => taken.slice(-2).every((socket) => socket.destroyed))
-    await says(await dial(), 'again')
+    await until('both clients receive RST', () => one.end === 'ECONNRESET' && two.end === 'ECONNRESET')
+    await until("the target's sockets are closed", () => accepted.slice(-2).every((socket) => socket.destroyed))
+    await roundTrip(await dial(), 'again')
   })
 
-  for (const turnMs of [0, 3]) {
-    test(`a connection is cut in the middle of what it says, when each turn is held up for ${turnMs} ms`, async (t) => {
-      t.after(holdUpTurns(turnMs))
-      proxy.shape('backward', { cutAfterBytes: 5 })
+  for (const blockMs of [0, 3]) {
+    test(`resets a connection in the middle of a message, with each event-loop iteration blocked for ${blockMs} ms`, async (t) => {
+      t.after(slowDownEventLoop(blockMs))
+      proxy.shape('backward', { resetAfterBytes: 5 })
       const seen = await dial()
       seen.socket.write('0123456789')
-      await until('it is cut', () => seen.end !== '')
+      await until('the connection ends', () => seen.end !== '')
       assert.deepEqual([seen.text, seen.end], ['01234', 'ECONNRESET'])
     })
   }
 
-  test('frozen connections are dead without a word while new ones live; they go on when cleared', async () => {
+  test('frozen connections stall silently while new ones work, and resume when cleared', async () => {
     const old = await dial()
-    await says(old, 'x')
+    await roundTrip(old, 'x')
     proxy.freeze()
     old.socket.write('lost?')
-    await says(await dial(), 'new')
+    await roundTrip(await dial(), 'new')
     await sleep(50)
     assert.deepEqual([old.text, old.end], ['x', ''])
     proxy.clear()
-    await until('it goes on', () => old.text === 'xlost?')
+    await until('the held data arrives', () => old.text === 'xlost?')
   })
 
-  test('of a half-open connection the dialler learns nothing until it is cleared', async () => {
+  test('the client of a half-open connection notices nothing until the fault is cleared', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     proxy.halfOpen()
-    await until('the other end is gone', () => taken.at(-1)?.destroyed === true)
+    await until("the target's socket is closed", () => accepted.at(-1)?.destroyed === true)
     seen.socket.write('anyone?')
     await sleep(60)
     assert.deepEqual([seen.text, seen.end], ['x', ''])
-    await says(await dial(), 'new')
+    await roundTrip(await dial(), 'new')
     proxy.clear()
-    await until('it is told', () => seen.end === 'ECONNRESET')
+    await until('the client receives RST', () => seen.end === 'ECONNRESET')
   })
 
-  test('new connections lead nowhere while old ones live', async () => {
+  test('new connections are blackholed while existing ones work', async () => {
     const old = await dial()
-    await says(old, 'x')
+    await roundTrip(old, 'x')
     proxy.isClosedToNew = true
     const fresh = await dial()
     fresh.socket.write('?')
-    await says(old, 'y')
+    await roundTrip(old, 'y')
     await sleep(50)
     assert.deepEqual([fresh.text, fresh.end], ['', ''])
     proxy.clear()
-    await until('it is made at last', () => fresh.text === '?')
+    await until('the new connection reaches the target', () => fresh.text === '?')
   })
 
-  test('what is not confirmed dries up: with one direction blocked the other carries on for a moment only, and no connection is made', async () => {
+  test('blocking one direction soon stalls the other and prevents new connections', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     const got = []
-    taken.at(-1)?.on('data', (chunk) => got.push(String(chunk)))
+    accepted.at(-1)?.on('data', (chunk) => got.push(String(chunk)))
     proxy.shape('backward', { isBlocked: true })
     seen.socket.write('a')
-    await until('it arrives', () => got.join('') === 'a')
+    await until('the first byte arrives', () => got.join('') === 'a')
     await sleep(300)
     seen.socket.write('b')
     const fresh = await dial()
@@ -260,34 +260,34 @@ describe('a faulty proxy', () => {
     await sleep(60)
     assert.equal(got.join(''), 'a')
     proxy.clear()
-    await until('all goes on', () => seen.text === 'xab' && fresh.text === 'new')
+    await until('both connections resume', () => seen.text === 'xab' && fresh.text === 'new')
   })
 
-  test('where a middlebox confirms what it does not deliver, the other direction carries on', async () => {
+  test('with isAcked, blocking one direction leaves the other working', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     const got = []
-    taken.at(-1)?.on('data', (chunk) => got.push(String(chunk)))
-    proxy.shape('backward', { isBlocked: true, isConfirmed: true })
+    accepted.at(-1)?.on('data', (chunk) => got.push(String(chunk)))
+    proxy.shape('backward', { isBlocked: true, isAcked: true })
     for (const letter of 'abc') {
       seen.socket.write(letter)
       await sleep(200)
     }
-    await until('all has arrived', () => got.join('') === 'abc')
+    await until('all data has arrived', () => got.join('') === 'abc')
   })
 
-  test('refuses connections while nothing listens behind it, and takes them again soon after', async () => {
+  test('refuses connections while the target is down, and accepts them soon after it returns', async () => {
     const seen = await dial()
-    await says(seen, 'x')
+    await roundTrip(seen, 'x')
     const { targetPort } = proxy
     target.close()
-    for (const socket of taken) socket.resetAndDestroy()
-    await until('it is told', () => seen.end === 'ECONNRESET')
-    await until('the proxy notices before anybody dials', () => !proxy.isListening)
+    for (const socket of accepted) socket.resetAndDestroy()
+    await until('the client receives RST', () => seen.end === 'ECONNRESET')
+    await until('the proxy stops listening before the next connection attempt', () => !proxy.isListening)
     await assert.rejects(dial(), { code: 'ECONNREFUSED' })
     await listen(targetPort)
     await until('the proxy listens again', () => proxy.isListening)
     await sleep(5)
-    await says(await dial(), 'again')
+    await roundTrip(await dial(), 'again')
   })
 })

@@ -1,88 +1,106 @@
-// One round of a scenario: a fresh topic, witnesses at work, the faults, and then what is to be said of it.
+// One round of a scenario: create a topic, start the verifiers, inject the faults, wait for recovery, and check the history.
 import { createWriteStream, mkdirSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../rig/processes.mjs'
 import { describeAnomaly, examine, HistoryRecorder } from './build.mjs'
-import { faults, inject, lackingFor } from './faults.mjs'
-import { epochs, groupOf, lay, makeOffsetsTopic, offsetsTopic, partitionCount, remove, settle } from './layout.mjs'
+import { faults, inject, missingForFault } from './faults.mjs'
+import {
+  epochs,
+  groupCoordinatedBy,
+  applyLayout,
+  createOffsetsTopic,
+  offsetsTopic,
+  partitionCount,
+  remove,
+  waitUntilStable,
+} from './layout.mjs'
 import { needsHosts } from './hosts.mjs'
-import { startHosted } from './kernel-network.mjs'
-import { startLinked } from './links.mjs'
+import { startHostedCluster } from './kernel-network.mjs'
+import { startProxiedCluster } from './links.mjs'
 import { Clocks, SmallDisks } from './machine.mjs'
 import { availability, longestOutage } from './outage.mjs'
-import { StockWitness } from './stock-witness.mjs'
-import { Story } from './story.mjs'
-import { nowMs } from './witnesses/sightings.mjs'
-import { Witness } from './witnesses/witness.mjs'
+import { StockVerifier } from './stock-verifier.mjs'
+import { EventLog } from './event-log.mjs'
+import { nowMs } from './verifiers/observations.mjs'
+import { Verifier } from './verifiers/verifier.mjs'
 
 const diskBytes = 96 * 1024 * 1024
 const warmUpMs = 400
-const calmMs = 500
-/** A JVM on a busy machine takes its time. */
+const coolDownMs = 500
+/** A JVM starts slowly on a busy machine. */
 const startTimeoutMs = 120_000
 const recoverTimeoutMs = 60_000
-const toldMax = 12
+const findingsMax = 12
 
 /** @typedef {import('./scenarios/scenario.mjs').Scenario} Scenario */
-/** @typedef {import('./stock-witness.mjs').StockName} StockName */
+/** @typedef {import('./stock-verifier.mjs').StockName} StockName */
 /**
- * `bootstrap` is where stock clients begin; `stock` gives one that lasts as long as the cluster.
- * @typedef {import('./faults.mjs').World & { kind: string, clients: { id: number, port: number }[], bootstrap: string, stock: (name: StockName) => StockWitness, stop: () => Promise<void> }} Started
+ * `bootstrap` is for stock clients. `stock` returns a stock verifier that lives as long as the cluster.
+ * @typedef {import('./faults.mjs').Testbed & { kind: string, clients: { id: number, port: number }[], bootstrap: string, stock: (name: StockName) => StockVerifier, stop: () => Promise<void> }} StartedTestbed
  */
-/** What carries the links: a proxy on each, or a host for each node. @typedef {'proxies' | 'kernel'} NetworkKind */
+/** A proxy on each link, or a virtual host for each node. @typedef {'proxies' | 'kernel'} NetworkKind */
 
 /**
- * What a round says. `outageMs`: the longest time in which a partition acknowledged no write; `commitMs`: the group no commit; `stockMs`: the
- * same as `outageMs` for each stock producer. `load`: what else the machine had to do (load average). `findings`: what
- * must not be; `excess`: what took longer than the scenario allows.
+ * The result of a round. `outageMs` is the longest time for which a partition acknowledged no write. `commitMs` is the same for offset
+ * commits, and `stockMs` for each stock producer. `load` is the machine's load average. `findings` lists violated guarantees, and `excess`
+ * lists exceeded limits.
  * @typedef {{
  *   scenario: string, seed: number, outageMs: number, commitMs: number, served: number, windows: number, elections: number, quorumElections: number,
  *   recoverMs: number, writes: number, stockMs: Record<string, number>, load: number, findings: string[], excess: string[], folder: string | undefined, isBroken: boolean,
  * }} Outcome
  */
 
-const kindOf = (/** @type {import('./faults.mjs').Fault} */ fault) => /** @type {import('./faults.mjs').Kind} */ (faults[fault.name])
+const kindOf = (/** @type {import('./faults.mjs').Fault} */ fault) => /** @type {import('./faults.mjs').FaultType} */ (faults[fault.name])
 
-/** The only network that can do what a scenario wants; undefined where either can. @param {Scenario} scenario */
+/** The network that a scenario requires, or undefined if either works. @param {Scenario} scenario */
 const networkOf = (scenario) => scenario.network ?? scenario.steps.map(({ fault }) => kindOf(fault).network).find((it) => it !== undefined)
 
-/** What cluster a scenario wants: its network (the one that is asked for, where it can be had), and what its faults want beside it. @param {Scenario} scenario @param {NetworkKind} [asked] */
-export function worldOf(scenario, asked = 'proxies') {
-  const beside = scenario.steps.map(({ fault }) => kindOf(fault).world).find((it) => it !== undefined) ?? 'plain'
-  return `${networkOf(scenario) ?? asked} ${beside}`
+/**
+ * The kind of testbed for a scenario: its network (the requested one, if possible) and the feature that its faults need.
+ * @param {Scenario} scenario
+ * @param {NetworkKind} [requested]
+ */
+export function testbedKind(scenario, requested = 'proxies') {
+  const feature = scenario.steps.map(({ fault }) => kindOf(fault).testbed).find((it) => it !== undefined) ?? 'plain'
+  return `${networkOf(scenario) ?? requested} ${feature}`
 }
 
-/** Why a scenario cannot be run on this machine. @param {Scenario} scenario @param {NetworkKind} [asked] @returns {string | undefined} */
-export function lacking(scenario, asked) {
-  const ofNetwork = worldOf(scenario, asked).startsWith('kernel') ? needsHosts() : undefined
-  return ofNetwork ?? scenario.steps.map(({ fault }) => lackingFor(fault)).find((it) => it !== undefined)
+/**
+ * The missing prerequisite of a scenario on this machine, if any.
+ * @param {Scenario} scenario
+ * @param {NetworkKind} [requested]
+ * @returns {string | undefined}
+ */
+export function missingPrerequisite(scenario, requested) {
+  const ofNetwork = testbedKind(scenario, requested).startsWith('kernel') ? needsHosts() : undefined
+  return ofNetwork ?? scenario.steps.map(({ fault }) => missingForFault(fault)).find((it) => it !== undefined)
 }
 
-/** @param {string} kind @param {number} seed @returns {Promise<Started>} */
-export async function startWorld(kind, seed) {
-  const [carriedBy, beside] = kind.split(' ')
-  const disks = beside === 'disks' ? new SmallDisks(diskBytes) : undefined
+/** @param {string} kind @param {number} seed @returns {Promise<StartedTestbed>} */
+export async function startTestbed(kind, seed) {
+  const [networkKind, feature] = kind.split(' ')
+  const disks = feature === 'disks' ? new SmallDisks(diskBytes) : undefined
   /** @type {Clocks | undefined} */
   let clocks
   try {
-    const { cluster, network, clients, bootstrap, enter } = await (carriedBy === 'kernel' ? startHosted : startLinked)({
+    const { cluster, network, clients, bootstrap, enter } = await (networkKind === 'kernel' ? startHostedCluster : startProxiedCluster)({
       seed,
       properties: { 'group.initial.rebalance.delay.ms': 0, ...(disks === undefined ? {} : { 'log.segment.bytes': 4_194_304 }) },
       prepare: (it) => {
-        if (beside !== 'clocks') return
+        if (feature !== 'clocks') return
         clocks = new Clocks(it.folder)
-        for (const node of it.nodes) clocks.give(node)
+        for (const node of it.nodes) clocks.attach(node)
       },
       ...(disks === undefined ? {} : { directories: (id, folder) => disks.mount(id, folder) }),
     })
-    /** @type {Map<StockName, StockWitness>} */
+    /** @type {Map<StockName, StockVerifier>} */
     const stocks = new Map()
     const stock = (/** @type {StockName} */ name) => {
-      const witness = stocks.get(name) ?? new StockWitness(name, enter)
-      stocks.set(name, witness)
-      return witness
+      const verifier = stocks.get(name) ?? new StockVerifier(name, enter)
+      stocks.set(name, verifier)
+      return verifier
     }
     const stop = async () => {
       await Promise.all([...stocks.values()].map((it) => it.stop()))
@@ -92,30 +110,30 @@ export async function startWorld(kind, seed) {
       await cluster.stop()
       network.stop()
     }
-    await makeOffsetsTopic(cluster)
-    return { kind, cluster, network, clients, bootstrap, stock, seed, disks, clocks, tell: () => {}, stop }
+    await createOffsetsTopic(cluster)
+    return { kind, cluster, network, clients, bootstrap, stock, seed, disks, clocks, log: () => {}, stop }
   } catch (error) {
     disks?.unmount()
     throw error
   }
 }
 
-/** @param {Started} world @param {string | readonly string[]} target @param {Record<string, import('./layout.mjs').Node>} roles */
-function nodesOf(world, target, roles) {
+/** @param {StartedTestbed} testbed @param {string | readonly string[]} target @param {Record<string, import('./layout.mjs').Node>} roles */
+function nodesOf(testbed, target, roles) {
   const names = typeof target === 'string' ? [target] : target
   return names.flatMap((name) => {
-    if (name === 'all') return world.cluster.nodes
-    if (name.startsWith('node ')) return [world.cluster.node(Number(name.slice(5)))]
+    if (name === 'all') return testbed.cluster.nodes
+    if (name.startsWith('node ')) return [testbed.cluster.node(Number(name.slice(5)))]
     const found = roles[name]
-    if (found === undefined) throw new Error(`no role ${name}`)
+    if (found === undefined) throw new Error(`unknown role ${name}`)
     return [found]
   })
 }
 
 export class Round {
-  /** @param {Started} world @param {Scenario} scenario @param {{ seed: number, number: number, folder: string, patience?: number, keepAlways?: boolean, stock?: readonly StockName[] }} options */
-  constructor(world, scenario, { seed, number, folder, patience = 1, keepAlways = false, stock = [] }) {
-    this.world = world
+  /** @param {StartedTestbed} testbed @param {Scenario} scenario @param {{ seed: number, number: number, folder: string, patience?: number, keepAlways?: boolean, stock?: readonly StockName[] }} options */
+  constructor(testbed, scenario, { seed, number, folder, patience = 1, keepAlways = false, stock = [] }) {
+    this.testbed = testbed
     this.scenario = scenario
     this.seed = seed
     this.number = number
@@ -123,7 +141,7 @@ export class Round {
     this.patience = patience
     this.keepAlways = keepAlways
     this.topic = `round-${number}`
-    this.stock = stock.map((name) => world.stock(name))
+    this.stock = stock.map((name) => testbed.stock(name))
     this.topics = [this.topic]
     /** @type {Set<import('./layout.mjs').Node>} */
     this.hit = new Set()
@@ -137,112 +155,121 @@ export class Round {
 
   /** @returns {Promise<Outcome>} */
   async run() {
-    const { cluster } = this.world
-    await settle(cluster)
-    const { group, roles } = await lay(cluster, this.scenario.layout, this.topics)
+    const { cluster } = this.testbed
+    await waitUntilStable(cluster)
+    const { group, roles } = await applyLayout(cluster, this.scenario.layout, this.topics)
     mkdirSync(this.folder, { recursive: true })
     const lines = createWriteStream(join(this.folder, 'history.ndjson'))
     const recorder = new HistoryRecorder((line) => lines.write(line))
-    const witness = new Witness({ clients: this.world.clients, topic: this.topic, partitions: partitionCount, recorder, group })
-    const story = new Story(cluster)
-    this.world.tell = (text) => story.tell(text)
-    this.world.seed = this.seed
+    const verifier = new Verifier({ clients: this.testbed.clients, topic: this.topic, partitions: partitionCount, recorder, group })
+    const eventLog = new EventLog(cluster)
+    this.testbed.log = (text) => eventLog.log(text)
+    this.testbed.seed = this.seed
     try {
-      await witness.start()
+      await verifier.start()
       for (const it of this.stock) await this.startStock(it, recorder.history, roles.coordinator)
-      const all = [witness, ...this.stock]
-      await until('all witnesses are at work', () => all.every((it) => it.hasResumed(0)), { timeoutMs: startTimeoutMs })
+      const all = [verifier, ...this.stock]
+      await until('all verifiers have received acknowledgements', () => all.every((it) => it.hasResumed(0)), { timeoutMs: startTimeoutMs })
       await sleep(warmUpMs)
       const before = await epochs(cluster, this.topic)
-      story.tell(
+      eventLog.log(
         `roles: ${Object.entries(roles)
           .map(([role, { id }]) => `${role} ${id}`)
           .join(', ')}`,
       )
-      await this.strike(story, roles)
-      await this.recover(witness, story)
+      await this.injectFaults(eventLog, roles)
+      await this.recover(verifier, eventLog)
       const after = this.isBroken ? before : await epochs(cluster, this.topic)
-      await this.finish(witness)
+      await this.finish(verifier)
       const verdict = this.isBroken ? undefined : examine(recorder.history)
       this.findings.push(...(verdict === undefined ? [] : verdict.errors.map((it) => describeAnomaly(it))))
-      return this.conclude(witness, story, { elections: after.leaders - before.leaders, quorumElections: after.quorum - before.quorum })
+      return this.conclude(verifier, eventLog, { elections: after.leaders - before.leaders, quorumElections: after.quorum - before.quorum })
     } finally {
-      witness.close()
+      verifier.close()
       await new Promise((resolve) => lines.end(() => resolve(undefined)))
       if (!this.isBroken) await remove(cluster, this.topics).catch(() => {})
     }
   }
 
-  /** With a group that the same node coordinates as that of our own witness. @param {StockWitness} stock @param {any} history @param {import('./layout.mjs').Node | undefined} coordinator */
+  /**
+   * Starts a stock verifier, with a group that has the same coordinator as the built-in verifier's.
+   * @param {StockVerifier} stock
+   * @param {any} history
+   * @param {import('./layout.mjs').Node | undefined} coordinator
+   */
   async startStock(stock, history, coordinator) {
-    const { cluster, bootstrap } = this.world
-    const group = await groupOf(cluster, coordinator?.id ?? 1, `${stock.name}-${this.number}`)
+    const { cluster, bootstrap } = this.testbed
+    const group = await groupCoordinatedBy(cluster, coordinator?.id ?? 1, `${stock.name}-${this.number}`)
     stock.start({ bootstrap, topic: this.topic, partitions: partitionCount, group, history, folder: this.folder })
   }
 
-  /** The faults, each at its time. @param {Story} story @param {Record<string, import('./layout.mjs').Node>} roles */
-  async strike(story, roles) {
+  /** Injects and heals each fault at its scheduled time. @param {EventLog} eventLog @param {Record<string, import('./layout.mjs').Node>} roles */
+  async injectFaults(eventLog, roles) {
     this.begin = nowMs()
     await Promise.all(
       this.scenario.steps.map(async ({ atMs = 0, forMs = 0, fault }) => {
         await sleep(atMs)
-        const nodes = nodesOf(this.world, fault.target, roles)
+        const nodes = nodesOf(this.testbed, fault.target, roles)
         for (const node of nodes) this.hit.add(node)
         const what = `${fault.name} ${nodes.map(({ id }) => `node ${id}`).join(' and ')} (${String(fault.target)})${fault.params === undefined ? '' : ` ${JSON.stringify(fault.params)}`}`
         const params = { ...fault.params, topics: [...this.topics, offsetsTopic] }
-        story.tell(what)
-        const heal = await inject(this.world, { ...fault, params }, nodes)
+        eventLog.log(what)
+        const heal = await inject(this.testbed, { ...fault, params }, nodes)
         await sleep(forMs)
-        story.tell(`end of ${what}`)
+        eventLog.log(`end of ${what}`)
         await heal()
       }),
     )
     this.healedAt = nowMs()
-    story.tell('all faults have ended')
+    eventLog.log('all faults have ended')
   }
 
-  /** @param {Witness} witness @param {Story} story */
-  async recover(witness, story) {
-    const { cluster } = this.world
+  /** @param {Verifier} verifier @param {EventLog} eventLog */
+  async recover(verifier, eventLog) {
+    const { cluster } = this.testbed
     const limits = { timeoutMs: recoverTimeoutMs, everyMs: 20 }
     try {
       const since = nowMs()
       for (const node of cluster.nodes) if (!node.isUp) this.unexpectedlyDown(node)
-      await until('all witnesses are acknowledged again', () => [witness, ...this.stock].every((it) => it.hasResumed(since)), limits)
+      await until(
+        'all verifiers receive acknowledgements again',
+        () => [verifier, ...this.stock].every((it) => it.hasResumed(since)),
+        limits,
+      )
       await cluster.waitInSync(...this.topics, offsetsTopic)
-      story.tell('all is well')
+      eventLog.log('the cluster has recovered')
       this.end = nowMs()
-      await sleep(calmMs)
+      await sleep(coolDownMs)
     } catch (error) {
       this.end = nowMs()
       this.isBroken = true
-      this.findings.push(`it does not recover: ${error instanceof Error ? error.message : String(error)}`)
+      this.findings.push(`the cluster did not recover: ${error instanceof Error ? error.message : String(error)}`)
     }
   }
 
   /** @param {import('./layout.mjs').Node} node */
   unexpectedlyDown(node) {
     const { code, signal } = node.ended ?? {}
-    throw new Error(`node ${node.id} has ended by itself (exit ${code}, signal ${signal})`)
+    throw new Error(`node ${node.id} exited unexpectedly (exit code ${code}, signal ${signal})`)
   }
 
-  /** @param {Witness} witness */
-  async finish(witness) {
-    await Promise.race([witness.stop(), sleep(recoverTimeoutMs, undefined, { ref: false })])
+  /** @param {Verifier} verifier */
+  async finish(verifier) {
+    await Promise.race([verifier.stop(), sleep(recoverTimeoutMs, undefined, { ref: false })])
     if (this.isBroken) return
     for (const problems of await Promise.all(this.stock.map((it) => it.finish()))) this.findings.push(...problems)
-    this.findings.push(...(await witness.drain()).slice(0, toldMax))
-    this.findings.push(...witness.sightings.problems.slice(0, toldMax).map(({ text }) => text))
+    this.findings.push(...(await verifier.drain()).slice(0, findingsMax))
+    this.findings.push(...verifier.observations.problems.slice(0, findingsMax).map(({ text }) => text))
   }
 
-  /** @param {Witness} witness @param {Story} story @param {{ elections: number, quorumElections: number }} counts @returns {Outcome} */
-  conclude(witness, story, { elections, quorumElections }) {
+  /** @param {Verifier} verifier @param {EventLog} eventLog @param {{ elections: number, quorumElections: number }} counts @returns {Outcome} */
+  conclude(verifier, eventLog, { elections, quorumElections }) {
     const { scenario, begin, end } = this
-    const outage = longestOutage(witness.writes, begin, end)
-    const commits = longestOutage(new Map([['commits', witness.sightings.acks.get('commits') ?? []]]), begin, end)
-    const { served, windows } = availability(witness.writes, begin, end)
-    const logged = story.logged().filter(({ level }) => level === 'ERROR')
-    if (scenario.mayEnd !== true) this.findings.push(...logged.slice(0, toldMax).map(({ who, text }) => `${who} says ${text}`))
+    const outage = longestOutage(verifier.writes, begin, end)
+    const commits = longestOutage(new Map([['commits', verifier.observations.acks.get('commits') ?? []]]), begin, end)
+    const { served, windows } = availability(verifier.writes, begin, end)
+    const logged = eventLog.logged().filter(({ level }) => level === 'ERROR')
+    if (scenario.mayLogErrors !== true) this.findings.push(...logged.slice(0, findingsMax).map(({ who, text }) => `${who} logged ${text}`))
     const recoverMs = end - this.healedAt
     const excess = this.excess({ outageMs: outage.ms, commitMs: commits.ms, recoverMs, elections, quorumElections })
     const isBad = this.findings.length > 0 || excess.length > 0
@@ -253,9 +280,9 @@ export class Round {
         ...this.findings.map((it) => `WRONG: ${it}`),
         ...excess.map((it) => `LATE: ${it}`),
       ]
-      story.leave(this.folder, story.write(witness.sightings, head))
+      eventLog.save(this.folder, eventLog.write(verifier.observations, head))
     }
-    const writes = witness.producers.reduce((sum, { acknowledged }) => sum + acknowledged.size, 0)
+    const writes = verifier.producers.reduce((sum, { acknowledged }) => sum + acknowledged.size, 0)
     return {
       scenario: scenario.name,
       seed: this.seed,
@@ -279,15 +306,15 @@ export class Round {
   /** @param {{ outageMs: number, commitMs: number, recoverMs: number, elections: number, quorumElections: number }} seen @returns {string[]} */
   excess({ outageMs, commitMs, recoverMs, elections, quorumElections }) {
     const { scenario, patience } = this
-    const wellMax = (scenario.wellMs ?? Infinity) * patience
+    const recoveryMax = (scenario.recoveryMs ?? Infinity) * patience
     const writesMax = scenario.outageMs * patience
     const commitsMax = Math.max(scenario.outageMs, scenario.commitMs ?? 0) * patience
     return [
-      ...(recoverMs > wellMax ? [`all was well only after ${recoverMs.toFixed(0)} ms (bound ${wellMax})`] : []),
-      ...(outageMs > writesMax ? [`writes stood still for ${outageMs.toFixed(0)} ms (bound ${writesMax})`] : []),
-      ...(commitMs > commitsMax ? [`commits stood still for ${commitMs.toFixed(0)} ms (bound ${commitsMax})`] : []),
+      ...(recoverMs > recoveryMax ? [`recovery took ${recoverMs.toFixed(0)} ms (limit ${recoveryMax} ms)`] : []),
+      ...(outageMs > writesMax ? [`writes stalled for ${outageMs.toFixed(0)} ms (limit ${writesMax} ms)`] : []),
+      ...(commitMs > commitsMax ? [`offset commits stalled for ${commitMs.toFixed(0)} ms (limit ${commitsMax} ms)`] : []),
       ...(scenario.elections === 0 && elections + quorumElections > 0
-        ? [`${elections} leaders and ${quorumElections} controllers were elected, and none had to be`]
+        ? [`expected no elections, but saw ${elections} leader elections and ${quorumElections} controller elections`]
         : []),
     ]
   }

@@ -1,12 +1,12 @@
 // All scenarios, in the order in which they are listed and run.
-import { badLines } from './scenarios/bad-lines.mjs'
+import { badLinks } from './scenarios/bad-links.mjs'
 import { ensemble } from './scenarios/ensemble.mjs'
 import { hosts } from './scenarios/hosts.mjs'
 import { machines } from './scenarios/machines.mjs'
 import { partitions } from './scenarios/partitions.mjs'
 import { pauses } from './scenarios/pauses.mjs'
 import { processes } from './scenarios/processes.mjs'
-import { together } from './scenarios/together.mjs'
+import { combined } from './scenarios/combined.mjs'
 
 /** @type {readonly import('./scenarios/scenario.mjs').Scenario[]} */
-export const scenarios = [...processes, ...pauses, ...partitions, ...badLines, ...machines, ...together, ...ensemble, ...hosts]
+export const scenarios = [...processes, ...pauses, ...partitions, ...badLinks, ...machines, ...combined, ...ensemble, ...hosts]

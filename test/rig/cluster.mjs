@@ -28,10 +28,10 @@ class Cluster {
     this.nodes = nodes
     this.ensemble = ensemble
     /**
-     * @type {import('../chaos/ensemble-roads.mjs').EnsembleRoads | undefined} proxies between the nodes and the ensemble, for network
+     * @type {import('../chaos/ensemble-proxies.mjs').EnsembleProxies | undefined} proxies between the nodes and the ensemble, for network
      * partitions
      */
-    this.roads = undefined
+    this.ensembleProxies = undefined
     this.folder = directory
     this.ownsFolder = ownsFolder
     this.bootstrap = nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
@@ -173,7 +173,7 @@ class Cluster {
     // The data is discarded anyway, so the grace period is short: Kafka's controlled shutdown is slow.
     await Promise.all(this.nodes.map((node) => node.waitDown(stopGraceMs).catch(() => node.kill('SIGKILL'))))
     await Promise.all(this.nodes.map((node) => node.waitDown()))
-    this.roads?.stop()
+    this.ensembleProxies?.stop()
     await this.ensemble?.remove()
     const contained = (await Promise.all(this.nodes.map((node) => node.containedErrors()))).flat()
     if (this.ownsFolder) removeFolder(this.folder)

@@ -1,89 +1,90 @@
-// A cluster that agrees through a ZooKeeper ensemble: the deaths that only a session tells of, and what happens to the ensemble itself.
+// Scenarios for a cluster that uses ZooKeeper: node failures, some of which only a session expiry reveals, and faults of the ensemble
+// itself.
 import { fault, killMs, once } from './scenario.mjs'
 
-/** The rig's sessions (2 s) and one second more: where only the session tells that somebody is gone. */
+/** The rig's session timeout (2 s) plus 1 s, for failures that only a session expiry reveals. */
 const sessionMs = 2000 + 1000
-/** What goes on without any decision. */
-const noneMs = 500
-const goneMs = 60_000
+/** The limit for faults that need no controller decision. */
+const noFailoverMs = 500
+const downMs = 60_000
 
 /** @type {readonly import('./scenario.mjs').Scenario[]} */
 const scenarios = [
   {
     name: 'ensemble-kill-leader',
-    about: 'over ZooKeeper, the leader of all partitions dies',
+    about: 'with ZooKeeper, the leader of all partitions is killed',
     layout: 'apart',
     steps: once(fault('kill', 'leader'), 2000),
     outageMs: killMs,
   },
   {
     name: 'ensemble-kill-controller',
-    about: 'over ZooKeeper, the active controller, which leads nothing, dies',
+    about: 'with ZooKeeper, the active controller, which leads no partition, is killed',
     layout: 'apart',
     steps: once(fault('kill', 'controller'), 4000),
     outageMs: sessionMs,
   },
   {
     name: 'ensemble-kill-both',
-    about: 'over ZooKeeper, leader and active controller die in one process',
+    about: 'with ZooKeeper, the node that is both leader and active controller is killed',
     layout: 'together',
     steps: once(fault('kill', 'both'), 4000),
     outageMs: sessionMs,
   },
   {
     name: 'ensemble-pause-both',
-    about: 'over ZooKeeper, the active controller that leads everything stands still',
+    about: 'with ZooKeeper, the node that is both leader and active controller is paused',
     layout: 'together',
     steps: once(fault('pause', 'both'), 6000),
     outageMs: sessionMs,
   },
   {
     name: 'ensemble-server-leads',
-    about: 'the server that leads the ensemble dies',
+    about: 'the ZooKeeper leader is killed',
     layout: 'apart',
     steps: once(fault('killServers', [], { which: 'leader' }), 4000),
-    outageMs: noneMs,
+    outageMs: noFailoverMs,
   },
   {
     name: 'ensemble-server-follows',
-    about: 'a server of the ensemble that follows dies',
+    about: 'a ZooKeeper follower is killed',
     layout: 'apart',
     steps: once(fault('killServers', [], { which: 'follower' }), 4000),
-    outageMs: noneMs,
+    outageMs: noFailoverMs,
   },
   {
     name: 'ensemble-server-stands-still',
-    about: 'the server that leads the ensemble stands still',
+    about: 'the ZooKeeper leader is paused',
     layout: 'apart',
     steps: once(fault('pauseServers', [], { which: 'leader' }), 6000),
-    outageMs: noneMs,
+    outageMs: noFailoverMs,
   },
   {
     name: 'ensemble-away-from-both',
-    about: 'the active controller that leads everything is cut off from the ensemble alone',
+    about: 'the node that is both leader and active controller is partitioned from ZooKeeper only',
     layout: 'together',
-    steps: once(fault('cutFromEnsemble', 'both'), 8000),
+    steps: once(fault('partitionFromEnsemble', 'both'), 8000),
     outageMs: sessionMs,
   },
   {
     name: 'ensemble-unheard-by-leader',
-    about: 'the leader of all partitions does not hear the ensemble',
+    about: 'traffic from ZooKeeper to the leader of all partitions is blocked',
     layout: 'apart',
-    steps: once(fault('cutFromEnsemble', 'leader', { way: 'in' }), 8000),
+    steps: once(fault('partitionFromEnsemble', 'leader', { way: 'in' }), 8000),
     outageMs: killMs,
   },
   {
     name: 'ensemble-deaf-to-leader',
-    about: 'the ensemble does not hear the leader of all partitions',
+    about: 'traffic from the leader of all partitions to ZooKeeper is blocked',
     layout: 'apart',
-    steps: once(fault('cutFromEnsemble', 'leader', { way: 'out' }), 8000),
+    steps: once(fault('partitionFromEnsemble', 'leader', { way: 'out' }), 8000),
     outageMs: killMs,
   },
   {
     name: 'ensemble-gone',
-    about: 'the whole ensemble is gone for a minute: what is led goes on being written',
+    about: 'all ZooKeeper servers are down for a minute; existing leaders keep accepting writes',
     layout: 'spread',
-    steps: once(fault('killServers', [], { which: 'all' }), goneMs),
+    steps: once(fault('killServers', [], { which: 'all' }), downMs),
     outageMs: sessionMs,
   },
 ]

@@ -1,72 +1,72 @@
-// What only kernels do: hosts that vanish without a word, packets that are lost by chance, connections that wait ever longer before they try again. Each node is
-// on a host of its own (../kernel-network.mjs).
-import { fault, once, silenceMs } from './scenario.mjs'
+// Scenarios that need real kernel behaviour: hosts that vanish silently, random packet loss and TCP backoff. Each node runs on its own
+// virtual host (../kernel-network.mjs).
+import { fault, once, silentFailureMs } from './scenario.mjs'
 
-/** From the return of a host, or of a line, until everybody is in sync with everybody: a new connection, a session, and what was missed. */
-const wellMs = 4000
+/** The time from the return of a host or link until all ISRs are full. It covers reconnecting, a new session and catching up. */
+const recoveryMs = 4000
 
 /** @type {readonly import('./scenario.mjs').Scenario[]} */
 export const hosts = [
   {
     name: 'host-unplug-leader',
-    about: 'the cable of the leader’s host is out',
+    about: "the leader's host is unplugged",
     layout: 'apart',
     steps: once(fault('unplug', 'leader'), 5000),
-    outageMs: silenceMs,
-    wellMs,
+    outageMs: silentFailureMs,
+    recoveryMs,
   },
   {
     name: 'host-unplug-both',
-    about: 'the cable is out of the host on which leader and active controller are one',
+    about: 'the host of the node that is both leader and active controller is unplugged',
     layout: 'together',
     steps: once(fault('unplug', 'both'), 5000),
-    outageMs: silenceMs + 1000,
-    wellMs,
+    outageMs: silentFailureMs + 1000,
+    recoveryMs,
   },
   {
     name: 'host-power-leader',
-    about: 'the leader’s host loses its power, and is back without knowing of any connection',
+    about: "the leader's host loses power and returns without its connections",
     layout: 'apart',
     steps: once(fault('powerLoss', 'leader'), 3000),
-    outageMs: silenceMs,
-    wellMs,
+    outageMs: silentFailureMs,
+    recoveryMs,
   },
   {
     name: 'host-power-both',
-    about: 'the host of leader and active controller loses its power',
+    about: 'the host of the node that is both leader and active controller loses power',
     layout: 'together',
     steps: once(fault('powerLoss', 'both'), 3000),
-    outageMs: silenceMs + 1000,
-    wellMs,
+    outageMs: silentFailureMs + 1000,
+    recoveryMs,
   },
   {
     name: 'host-away-long',
-    about: 'a follower’s host is away for so long that kernels hardly try any more, and then all is well at once',
+    about: "a follower's host is unplugged until TCP has backed off far; recovery must still be fast",
     layout: 'apart',
     steps: once(fault('unplug', 'follower'), 18_000),
-    outageMs: silenceMs,
-    wellMs,
+    outageMs: silentFailureMs,
+    recoveryMs,
   },
   {
     name: 'host-split-long',
-    about: 'no two hosts hear each other for long, and then all do',
+    about: 'all hosts are partitioned from each other for a long time',
     layout: 'spread',
     steps: once(fault('split', 'all'), 12_000),
     outageMs: 12_000 + 5000,
-    wellMs: wellMs + 2000,
+    recoveryMs: recoveryMs + 2000,
   },
   {
     name: 'host-deaf-controller',
-    about: 'packets of the active controller’s host go out, and none come in',
+    about: "incoming packets of the active controller's host are dropped",
     layout: 'apart',
     steps: once(fault('oneWay', 'controller', { way: 'in' }), 5000),
-    outageMs: silenceMs + 1000,
-    wellMs,
+    outageMs: silentFailureMs + 1000,
+    recoveryMs,
     network: 'kernel',
   },
   {
     name: 'host-lossy',
-    about: 'every tenth packet between any two hosts is lost',
+    about: '10 % of all packets are dropped',
     layout: 'spread',
     steps: once(fault('loss', 'all', { share: 0.1 }), 6000),
     outageMs: 4000,
@@ -75,16 +75,16 @@ export const hosts = [
   },
   {
     name: 'host-lossy-leader',
-    about: 'half of all packets to and from the leader’s host are lost',
+    about: "half of the packets to and from the leader's host are dropped",
     layout: 'apart',
     steps: once(fault('loss', 'leader', { share: 0.5 }), 6000),
     outageMs: 7000,
-    wellMs,
+    recoveryMs,
     network: 'kernel',
   },
   {
     name: 'host-dead-connections',
-    about: 'packets of all connections that the leader has are lost; new connections live',
+    about: "packets of the leader's existing connections are dropped; new connections work",
     layout: 'apart',
     steps: once(fault('freezeConnections', 'leader'), 8000),
     outageMs: 6000,
@@ -92,19 +92,19 @@ export const hosts = [
   },
   {
     name: 'host-half-open',
-    about: 'the leader’s host has forgotten its connections, and tells only who says something',
+    about: "the leader's host loses its connections; peers notice only when they send",
     layout: 'apart',
     steps: once(fault('halfOpen', 'leader'), 3000),
-    outageMs: silenceMs,
+    outageMs: silentFailureMs,
     network: 'kernel',
   },
   {
     name: 'host-no-new-connections',
-    about: 'what opens a connection to or from the leader’s host is lost, and all it had were reset',
+    about: "the leader's connections are reset, and SYN packets to and from its host are dropped",
     layout: 'apart',
     steps: once(fault('blockNew', 'leader', { resetOnce: true }), 5000),
-    outageMs: silenceMs,
-    wellMs,
+    outageMs: silentFailureMs,
+    recoveryMs,
     network: 'kernel',
   },
   {
@@ -118,16 +118,16 @@ export const hosts = [
   },
   {
     name: 'host-slow-leader',
-    about: 'the leader’s host has a line of a megabit a second',
+    about: "the leader's host is limited to 1 Mbit/s",
     layout: 'apart',
-    steps: once(fault('slowLine', 'leader', { bytesPerSecond: 125_000 }), 6000),
+    steps: once(fault('limitBandwidth', 'leader', { bytesPerSecond: 125_000 }), 6000),
     outageMs: 3000,
     commitMs: 4000,
     network: 'kernel',
   },
   {
     name: 'host-unplug-clients',
-    about: 'the cable of the clients’ host is out: nobody is elected',
+    about: "the clients' host is unplugged; no election may happen",
     layout: 'apart',
     steps: once(fault('unplug', 'leader', { clients: true }), 3000),
     outageMs: 3000 + 1500,

@@ -1,11 +1,11 @@
-// Disks, clocks, and what a process may use of the machine.
-import { fault, once, silenceMs } from './scenario.mjs'
+// Disk faults, clock jumps and resource limits.
+import { fault, once, silentFailureMs } from './scenario.mjs'
 
 /** @type {readonly import('./scenario.mjs').Scenario[]} */
 export const machines = [
   {
     name: 'slow-disk-leader',
-    about: 'every write to the leader’s disk takes 300 ms more',
+    about: "every write to the leader's disk is delayed by 300 ms",
     layout: 'apart',
     steps: once(fault('slowDisk', 'leader', { ms: 300 }), 5000),
     outageMs: 3000,
@@ -13,7 +13,7 @@ export const machines = [
   },
   {
     name: 'slow-disk-follower',
-    about: 'every write to a follower’s disk takes 300 ms more',
+    about: "every write to a follower's disk is delayed by 300 ms",
     layout: 'apart',
     steps: once(fault('slowDisk', 'follower', { ms: 300 }), 5000),
     outageMs: 3000,
@@ -21,7 +21,7 @@ export const machines = [
   },
   {
     name: 'slow-sync-controller',
-    about: 'every fdatasync of the active controller takes 300 ms',
+    about: 'every fdatasync of the active controller is delayed by 300 ms',
     layout: 'apart',
     steps: once(fault('slowDisk', 'controller', { ms: 300, calls: 'fdatasync' }), 5000),
     outageMs: 1500,
@@ -31,41 +31,41 @@ export const machines = [
     about: 'writes to the leader’s disk fail',
     layout: 'apart',
     steps: once(fault('failingDisk', 'leader', { calls: 'pwrite64,pwritev,fdatasync,fsync', restart: true }), 3000),
-    outageMs: silenceMs,
-    mayEnd: true,
+    outageMs: silentFailureMs,
+    mayLogErrors: true,
   },
   {
     name: 'failing-sync-controller',
-    about: 'syncs of the active controller fail',
+    about: 'fsync fails on the active controller',
     layout: 'apart',
     steps: once(fault('failingDisk', 'controller', { calls: 'fdatasync,fsync', restart: true }), 3000),
-    outageMs: silenceMs,
-    mayEnd: true,
+    outageMs: silentFailureMs,
+    mayLogErrors: true,
   },
   {
     name: 'full-disk-leader',
-    about: 'there is no room on the leader’s disk',
+    about: "the leader's disk is full",
     layout: 'apart',
     steps: once(fault('fullDisk', 'leader'), 14_000),
     outageMs: 5000,
   },
   {
     name: 'full-disk-follower',
-    about: 'there is no room on a follower’s disk',
+    about: "a follower's disk is full",
     layout: 'apart',
     steps: once(fault('fullDisk', 'follower'), 14_000),
     outageMs: 5000,
   },
   {
     name: 'full-disk-controller',
-    about: 'there is no room on the disk of the active controller, which leads everything',
+    about: 'the disk of the node that is both leader and active controller is full',
     layout: 'together',
     steps: once(fault('fullDisk', 'both'), 14_000),
     outageMs: 5000,
   },
   {
     name: 'full-disk-restart',
-    about: 'there is no room on the leader’s disk, and then it dies and is started again there',
+    about: 'the leader is killed and restarted while its disk is full',
     layout: 'apart',
     steps: [
       { forMs: 12_000, fault: fault('fullDisk', 'leader') },
@@ -75,14 +75,14 @@ export const machines = [
   },
   {
     name: 'full-disk-all',
-    about: 'there is no room on any disk',
+    about: 'all disks are full',
     layout: 'spread',
     steps: once(fault('fullDisk', 'all'), 8000),
     outageMs: 8000 + 10_000,
   },
   {
     name: 'clock-leader',
-    about: 'the leader’s clock jumps an hour there and back',
+    about: "the leader's clock jumps an hour forwards and backwards",
     layout: 'apart',
     steps: once(fault('clockJump', 'leader'), 5000),
     outageMs: 500,
@@ -90,7 +90,7 @@ export const machines = [
   },
   {
     name: 'clock-controller',
-    about: 'the active controller’s clock jumps an hour there and back',
+    about: "the active controller's clock jumps an hour forwards and backwards",
     layout: 'apart',
     steps: once(fault('clockJump', 'controller'), 5000),
     outageMs: 500,
@@ -98,7 +98,7 @@ export const machines = [
   },
   {
     name: 'clocks',
-    about: 'all clocks jump an hour there and back',
+    about: 'all clocks jump an hour forwards and backwards',
     layout: 'spread',
     steps: once(fault('clockJump', 'all', { everyMs: 700 }), 5000),
     outageMs: 500,
@@ -106,7 +106,7 @@ export const machines = [
   },
   {
     name: 'starve-leader',
-    about: 'the leader has a twentieth of a processor',
+    about: 'the leader is limited to 5 % of a CPU',
     layout: 'apart',
     steps: once(fault('starve', 'leader', { share: 0.05 }), 6000),
     outageMs: 4000,
@@ -114,7 +114,7 @@ export const machines = [
   },
   {
     name: 'no-files',
-    about: 'the leader can open no more files or connections',
+    about: 'the leader runs out of file descriptors',
     layout: 'apart',
     steps: once(fault('noFiles', 'leader'), 4000),
     outageMs: 1000,

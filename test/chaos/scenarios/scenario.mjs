@@ -1,9 +1,8 @@
-// Scenarios as data: who is what (../layout.mjs), which faults (../faults.mjs) come when and for how long, and what clients may notice of it.
+// A scenario is data: the role layout (../layout.mjs), a schedule of faults (../faults.mjs), and limits on the outage that clients may see.
 //
-// `outageMs` bounds the longest time in which a partition acknowledged no write, from the first fault until all is well again; `commitMs` the same
-// for a group's committed offsets, where it is another. A fault that leaves no majority lasts as long as it lasts: its bound is its duration and
-// some more. `elections: 0` says that no leader and no controller may change. What is bounded here is an idle machine's: `--patience 3` allows three
-// times as much.
+// `outageMs` limits the longest time for which a partition acknowledges no write, from the first fault until recovery. `commitMs` is the
+// limit for offset commits, if it is higher. For a fault that removes the majority, the limit is the fault's duration plus a margin.
+// `elections: 0` forbids any change of leader or controller. The limits apply to an idle machine; `--patience 3` triples them.
 
 /** @typedef {import('../faults.mjs').Fault} Fault */
 /** @typedef {{ atMs?: number, forMs?: number, fault: Fault }} Step */
@@ -16,22 +15,22 @@
  *   outageMs: number,
  *   commitMs?: number,
  *   elections?: 0,
- *   wellMs?: number,
- *   mayEnd?: boolean,
+ *   recoveryMs?: number,
+ *   mayLogErrors?: boolean,
  *   network?: 'proxies' | 'kernel',
  * }} Scenario
- * `wellMs` bounds the time from the end of all faults until everybody is in sync again; `mayEnd`: nodes that are hit may end by themselves;
- * `network`: the only one in which it makes sense (../places.mjs), where its faults do not say so
+ * `recoveryMs` limits the time from the end of the last fault until all ISRs are full. `mayLogErrors` allows ERROR lines in the nodes'
+ * logs. `network` names the required network (../network-model.mjs) if the faults do not imply it.
  */
 
-/** Detection of a process that is gone, a hand-over, and a client that asks again. */
+/** Covers detecting a dead process, moving leadership, and the client's retry. */
 export const killMs = 1000
-/** The session of a broker (1.3 s), an election where the controller is hit too, and the rest as above. */
-export const silenceMs = 3000
+/** For silent failures. Covers the broker session timeout (1.3 s), an election if the controller also failed, and the steps of `killMs`. */
+export const silentFailureMs = 3000
 export const stopMs = 500
 
 /** @param {Fault['name']} name @param {Fault['target']} target @param {Record<string, any>} [params] @returns {Fault} */
 export const fault = (name, target, params) => (params === undefined ? { name, target } : { name, target, params })
 
-/** One fault. @param {Fault} it @param {number} forMs @returns {Step[]} */
+/** A schedule with a single fault. @param {Fault} it @param {number} forMs @returns {Step[]} */
 export const once = (it, forMs) => [{ forMs, fault: it }]

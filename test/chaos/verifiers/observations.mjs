@@ -1,16 +1,16 @@
-/** Milliseconds of the system's monotonic clock, as Java's System.nanoTime. */
+/** Milliseconds on the system's monotonic clock, which Java's System.nanoTime also uses. */
 export const nowMs = () => Number(process.hrtime.bigint() / 1000n) / 1000
 
-/** Of one round: counts, times and oddities of every witness. */
-export class Sightings {
+/** The acknowledgements, errors and violations that the verifying clients observed in one round. */
+export class Observations {
   constructor() {
-    /** Key → times of its acknowledgements, in ms, ascending. @type {Map<string, number[]>} */
+    /** Key → acknowledgement times in ms, ascending. @type {Map<string, number[]>} */
     this.acks = new Map()
-    /** @type {Map<string, number>} errors that were tried again, by who and what */
+    /** @type {Map<string, number>} counts of retried errors, by client and message */
     this.errors = new Map()
-    /** @type {{ at: number, text: string }[]} what must not happen, whatever goes wrong */
+    /** @type {{ at: number, text: string }[]} violations that no fault can excuse */
     this.problems = []
-    /** @type {{ at: number, text: string }[]} the first of each error, for the story */
+    /** @type {{ at: number, text: string }[]} the first occurrence of each error, for the event log */
     this.notes = []
   }
 

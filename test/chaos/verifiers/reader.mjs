@@ -1,26 +1,26 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { batchHeaders, decodeRecords, ErrorCode, errorName } from '../build.mjs'
-import { againAfterMs, GivenUp, patience, Route } from '../routes.mjs'
-import { nowMs } from './sightings.mjs'
+import { retryBackoffMs, RequestAbandoned, requestTimeouts, LeaderConnection } from '../leader-discovery.mjs'
+import { nowMs } from './observations.mjs'
 
-/** @typedef {import('./witness.mjs').Witness} Witness */
+/** @typedef {import('./verifier.mjs').Verifier} Verifier */
 
 const fetchWaitMs = 100
 const fetchBytesMax = 1_048_576
 const pollsPerList = 8
 
-/** Ours are numbers; other witnesses of the same topic send words. @param {string} text */
+/** The built-in producers send numbers; stock verifiers send other strings to the same topic. @param {string} text */
 const valueOf = (text) => (/^\d+$/.test(text) ? Number(text) : text)
 
-/** Reads one partition from its beginning, and asks for its end now and then. */
+/** Reads one partition from the beginning, and periodically lists its end offset. */
 export class Reader {
-  /** @param {Witness} witness @param {number} partition @param {string} name */
-  constructor(witness, partition, name) {
-    this.witness = witness
+  /** @param {Verifier} verifier @param {number} partition @param {string} name */
+  constructor(verifier, partition, name) {
+    this.verifier = verifier
     this.partition = partition
-    this.key = `${witness.topic}-${partition}`
+    this.key = `${verifier.topic}-${partition}`
     this.name = name
-    this.route = new Route(witness.routes, partition, name)
+    this.connection = new LeaderConnection(verifier.leaderCache, partition, name)
     this.position = 0
     this.polls = 0
     /** Offset → value. @type {Map<number, number | string>} */
@@ -29,7 +29,7 @@ export class Reader {
 
   async run() {
     this.assign()
-    while (!this.witness.isStopping) {
+    while (!this.verifier.isStopping) {
       await this.pollOnce()
       this.polls += 1
       if (this.polls % pollsPerList === 0) await this.list()
@@ -37,36 +37,39 @@ export class Reader {
   }
 
   assign() {
-    const { recorder } = this.witness
+    const { recorder } = this.verifier
     recorder.ok(recorder.invoke(this.name, { f: 'assign', keys: [this.key] }, nowMs()), nowMs())
   }
 
   async pollOnce() {
-    const { recorder } = this.witness
+    const { recorder } = this.verifier
     const id = recorder.invoke(this.name, { f: 'poll' }, nowMs())
     const polls = await this.fetch()
     if (typeof polls === 'string') {
       recorder.info(id, nowMs(), polls)
-      this.witness.sightings.error(this.name, polls)
-      await this.witness.routes.refresh()
-      await sleep(againAfterMs)
+      this.verifier.observations.error(this.name, polls)
+      await this.verifier.leaderCache.refresh()
+      await sleep(retryBackoffMs)
     } else recorder.ok(id, nowMs(), { polls })
   }
 
-  /** What comes next, or why nothing did. @returns {Promise<{ key: string, value: number | string, offset: number }[] | string>} */
+  /**
+   * Returns the next records, or an error message.
+   * @returns {Promise<{ key: string, value: number | string, offset: number }[] | string>}
+   */
   async fetch() {
-    const { routes, topic } = this.witness
-    const currentLeaderEpoch = routes.led.get(this.partition)?.epoch ?? -1
+    const { leaderCache, topic } = this.verifier
+    const currentLeaderEpoch = leaderCache.leaders.get(this.partition)?.epoch ?? -1
     const partitions = [{ partition: this.partition, currentLeaderEpoch, fetchOffset: this.position, partitionMaxBytes: fetchBytesMax }]
     const body = { maxWaitMs: fetchWaitMs, minBytes: 1, maxBytes: fetchBytesMax, topics: [{ topic, partitions }] }
     try {
-      const answer = await this.route.call('fetch', 12, body, patience)
-      const { errorCode, records } = answer.errorCode === 0 ? answer.responses[0].partitions[0] : answer
+      const response = await this.connection.call('fetch', 12, body, requestTimeouts)
+      const { errorCode, records } = response.errorCode === 0 ? response.responses[0].partitions[0] : response
       if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
-        this.witness.sightings.problem(`${this.name}: offset ${this.position} is out of range, though all before it was read`)
+        this.verifier.observations.problem(`${this.name}: offset ${this.position} is out of range, although all earlier offsets were read`)
       return errorCode === 0 ? this.take(records) : errorName(errorCode)
     } catch (error) {
-      if (!(error instanceof GivenUp)) throw error
+      if (!(error instanceof RequestAbandoned)) throw error
       return error.message
     }
   }
@@ -88,9 +91,9 @@ export class Reader {
     return polls
   }
 
-  /** Where the log ends, as its leader tells it. */
+  /** Records the end offset that the leader reports. */
   async list() {
-    const { recorder } = this.witness
+    const { recorder } = this.verifier
     const id = recorder.invoke(this.name, { f: 'list', keys: [this.key] }, nowMs())
     const end = await this.endOffset()
     if (typeof end === 'string') recorder.info(id, nowMs(), end)
@@ -99,20 +102,25 @@ export class Reader {
 
   /** @returns {Promise<number | string>} */
   async endOffset() {
-    const { routes, topic } = this.witness
-    const currentLeaderEpoch = routes.led.get(this.partition)?.epoch ?? -1
+    const { leaderCache, topic } = this.verifier
+    const currentLeaderEpoch = leaderCache.leaders.get(this.partition)?.epoch ?? -1
     const partitions = [{ partitionIndex: this.partition, currentLeaderEpoch, timestamp: -1 }]
     try {
-      const answer = await this.route.call('listOffsets', 7, { replicaId: -1, topics: [{ name: topic, partitions }] }, patience)
-      const { errorCode, offset } = answer.topics[0].partitions[0]
+      const response = await this.connection.call(
+        'listOffsets',
+        7,
+        { replicaId: -1, topics: [{ name: topic, partitions }] },
+        requestTimeouts,
+      )
+      const { errorCode, offset } = response.topics[0].partitions[0]
       return errorCode === 0 ? Number(offset) : errorName(errorCode)
     } catch (error) {
-      if (!(error instanceof GivenUp)) throw error
+      if (!(error instanceof RequestAbandoned)) throw error
       return error.message
     }
   }
 
   close() {
-    this.route.drop()
+    this.connection.drop()
   }
 }

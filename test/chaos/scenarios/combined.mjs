@@ -1,11 +1,11 @@
-// Two faults at once, or one after the other.
+// Overlapping and consecutive faults.
 import { fault } from './scenario.mjs'
 
 /** @type {readonly import('./scenario.mjs').Scenario[]} */
-export const together = [
+export const combined = [
   {
     name: 'kill-follower-isolate-leader',
-    about: 'a follower dies, then the leader is cut off from the other: two of three are needed, and there are none',
+    about: 'a follower is killed, then the leader is partitioned from the remaining node, which leaves no majority',
     layout: 'apart',
     steps: [
       { forMs: 5000, fault: fault('kill', 'follower') },
@@ -15,7 +15,7 @@ export const together = [
   },
   {
     name: 'pause-leader-kill-controller',
-    about: 'the controller dies while the leader stands still',
+    about: 'the controller is killed while the leader is paused',
     layout: 'apart',
     steps: [
       { forMs: 3000, fault: fault('pause', 'leader') },
@@ -25,7 +25,7 @@ export const together = [
   },
   {
     name: 'kill-leader-while-slow',
-    about: 'the leader dies while every link is slow',
+    about: 'the leader is killed while every link is delayed',
     layout: 'apart',
     steps: [
       { forMs: 5000, fault: fault('delay', 'all', { delayMs: 40, jitterMs: 20 }) },
@@ -35,7 +35,7 @@ export const together = [
   },
   {
     name: 'kill-in-turn',
-    about: 'each node dies in turn, as soon as the one before is back',
+    about: 'nodes are killed one after another, each soon after the previous one has restarted',
     layout: 'spread',
     steps: [
       { atMs: 0, forMs: 1500, fault: fault('kill', 'leader') },

@@ -1,11 +1,11 @@
-// Lines that are slow, lossy, cut or dead.
-import { fault, once, silenceMs } from './scenario.mjs'
+// Slow, lossy and broken links.
+import { fault, once, silentFailureMs } from './scenario.mjs'
 
 /** @type {readonly import('./scenario.mjs').Scenario[]} */
-export const badLines = [
+export const badLinks = [
   {
     name: 'delay',
-    about: 'every link takes 50 to 70 ms',
+    about: 'every link has a delay of 50 to 70 ms',
     layout: 'spread',
     steps: once(fault('delay', 'all', { delayMs: 50, jitterMs: 20 }), 5000),
     outageMs: 900,
@@ -13,7 +13,7 @@ export const badLines = [
   },
   {
     name: 'delay-follower',
-    about: 'one follower is 150 to 250 ms away',
+    about: "a follower's links have a delay of 150 to 250 ms",
     layout: 'apart',
     steps: once(fault('delay', 'follower', { delayMs: 150, jitterMs: 100 }), 5000),
     outageMs: 1200,
@@ -21,15 +21,15 @@ export const badLines = [
   },
   {
     name: 'slow-line',
-    about: 'a follower is behind a slow line',
+    about: 'a follower has little bandwidth',
     layout: 'apart',
-    steps: once(fault('slowLine', 'follower', { bytesPerSecond: 60_000 }), 5000),
+    steps: once(fault('limitBandwidth', 'follower', { bytesPerSecond: 60_000 }), 5000),
     outageMs: 2000,
     commitMs: 3000,
   },
   {
     name: 'dribble',
-    about: 'bytes of one node come in small pieces',
+    about: "the leader's traffic arrives in small pieces",
     layout: 'apart',
     steps: once(fault('dribble', 'leader', { pieceBytes: 40, pieceMs: 1 }), 4000),
     outageMs: 2000,
@@ -37,7 +37,7 @@ export const badLines = [
   },
   {
     name: 'loss',
-    about: 'a third of the time a direction of a link is a blackhole',
+    about: 'each direction of each link is blackholed 30 % of the time',
     layout: 'spread',
     steps: once(fault('loss', 'all', { share: 0.3, windowMs: 100 }), 6000),
     outageMs: 4000,
@@ -45,7 +45,7 @@ export const badLines = [
   },
   {
     name: 'loss-at-controller',
-    about: 'half of the time nothing comes through to and from the active controller',
+    about: "the active controller's links are blackholed 40 % of the time",
     layout: 'apart',
     steps: once(fault('loss', 'controller', { share: 0.4, windowMs: 200 }), 6000),
     outageMs: 4000,
@@ -69,15 +69,15 @@ export const badLines = [
   },
   {
     name: 'cut-short',
-    about: 'connections end in the middle of what they carry',
+    about: 'connections are reset in the middle of a message',
     layout: 'spread',
-    steps: once(fault('cutShort', 'all', { cutAfterBytes: 15_000 }), 5000),
+    steps: once(fault('resetMidMessage', 'all', { resetAfterBytes: 15_000 }), 5000),
     outageMs: 2000,
     commitMs: 2500,
   },
   {
     name: 'reorder',
-    about: 'connections overtake each other, and are reset',
+    about: 'connections have different delays and are reset periodically',
     layout: 'spread',
     steps: once(fault('reorder', 'all', { spreadMs: 150, resetEveryMs: 900 }), 6000),
     outageMs: 4000,
@@ -85,21 +85,21 @@ export const badLines = [
   },
   {
     name: 'dead-connections',
-    about: 'what is connected to the leader is dead without a word; new connections live',
+    about: "the leader's existing connections stall silently; new connections work",
     layout: 'apart',
     steps: once(fault('freezeConnections', 'leader'), 5000),
     outageMs: 6000,
   },
   {
     name: 'half-open',
-    about: 'the leader has forgotten its connections, and nobody is told',
+    about: "the leader's connections become half-open",
     layout: 'apart',
     steps: once(fault('halfOpen', 'leader'), 5000),
     outageMs: 6000,
   },
   {
     name: 'no-new-connections',
-    about: 'the leader takes no new connections; the old ones live',
+    about: 'new connections to and from the leader are blocked; existing ones work',
     layout: 'apart',
     steps: once(fault('blockNew', 'leader'), 4000),
     outageMs: 900,
@@ -107,9 +107,9 @@ export const badLines = [
   },
   {
     name: 'no-connections',
-    about: 'the leader loses its connections and gets no new ones',
+    about: "the leader's connections are reset, and new ones are blocked",
     layout: 'apart',
     steps: once(fault('blockNew', 'leader', { resetOnce: true }), 4000),
-    outageMs: silenceMs,
+    outageMs: silentFailureMs,
   },
 ]

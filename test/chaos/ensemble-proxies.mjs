@@ -1,17 +1,17 @@
-// Proxies between each node and each server of a ZooKeeper ensemble: forward is what a node says, backward what it hears.
+// Proxies between each node and each ZooKeeper server. The forward direction is from the node to the server.
 import { freePorts } from '../rig/processes.mjs'
 import { FaultyProxy } from './proxy.mjs'
 
 /** @typedef {import('../rig/cluster.mjs').Ensemble} Ensemble */
 
-export class EnsembleRoads {
+export class EnsembleProxies {
   /** @param {ReadonlyMap<number, readonly FaultyProxy[]>} proxies by node */
   constructor(proxies) {
     this.proxies = proxies
   }
 
   /** @param {Ensemble} ensemble @param {readonly number[]} ids of the nodes @param {number} seed */
-  static async make(ensemble, ids, seed) {
+  static async create(ensemble, ids, seed) {
     const ports = await freePorts(ids.length * ensemble.members.length)
     const proxies = ids.map((id) => {
       const own = ensemble.members.map(({ clientPort }, at) => {
@@ -20,11 +20,11 @@ export class EnsembleRoads {
       })
       return /** @type {const} */ ([id, own])
     })
-    return new EnsembleRoads(new Map(proxies))
+    return new EnsembleProxies(new Map(proxies))
   }
 
-  /** For the `zookeeper.connect` of a node. @param {number} id */
-  connectOf(id) {
+  /** The value of `zookeeper.connect` for a node. @param {number} id */
+  connectString(id) {
     return `${(this.proxies.get(id) ?? []).map(({ port }) => `127.0.0.1:${port}`).join()}/kafka`
   }
 
@@ -36,13 +36,13 @@ export class EnsembleRoads {
     for (const proxy of [...this.proxies.values()].flat()) proxy.stop()
   }
 
-  /** @param {readonly number[]} ids @param {'both' | 'in' | 'out'} way what does not come through: what the nodes hear (`in`), what they say (`out`) */
-  cut(ids, way) {
+  /** @param {readonly number[]} ids @param {'both' | 'in' | 'out'} way the blocked direction: to the nodes (`in`) or from them (`out`) */
+  blocked(ids, way) {
     const direction = /** @type {const} */ ({ both: 'both', in: 'backward', out: 'forward' })[way]
-    const cut = ids.flatMap((id) => this.proxies.get(id) ?? [])
-    for (const proxy of cut) proxy.shape(direction, { isBlocked: true })
+    const blocked = ids.flatMap((id) => this.proxies.get(id) ?? [])
+    for (const proxy of blocked) proxy.shape(direction, { isBlocked: true })
     return async () => {
-      for (const proxy of cut) proxy.shape('both', { isBlocked: false })
+      for (const proxy of blocked) proxy.shape('both', { isBlocked: false })
     }
   }
 }

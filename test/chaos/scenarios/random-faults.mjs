@@ -3,17 +3,17 @@ import { fault } from './scenario.mjs'
 /** @typedef {import('../faults.mjs').Fault} Fault */
 /** @typedef {import('./scenario.mjs').Scenario} Scenario */
 
-/** Long ones are made, of a kind and a seed: a fault on a random node every `everyMs`. */
-const weathers = {
+/** The fault mixes of `--weather`, which generates a long scenario with one fault on a random node every `everyMs`. */
+const faultMixes = {
   kills: () => ['kill'],
   stops: () => ['stop'],
   mixed: () => ['kill', 'kill', 'pause', 'isolate'],
 }
-export const weatherNames = Object.keys(weathers)
+export const faultMixNames = Object.keys(faultMixes)
 
-/** @param {keyof typeof weathers} kind @param {{ minutes: number, seed: number, random: () => number, everyMs?: number, forMs?: number }} options @returns {Scenario} */
-export function weather(kind, { minutes, random, everyMs = 30_000, forMs = 8000 }) {
-  const kinds = weathers[kind]()
+/** @param {keyof typeof faultMixes} kind @param {{ minutes: number, seed: number, random: () => number, everyMs?: number, forMs?: number }} options @returns {Scenario} */
+export function randomFaults(kind, { minutes, random, everyMs = 30_000, forMs = 8000 }) {
+  const kinds = faultMixes[kind]()
   const steps = Array.from({ length: Math.max(1, Math.floor((minutes * 60_000) / everyMs)) }, (_, at) => {
     const name = /** @type {Fault['name']} */ (kinds[Math.floor(random() * kinds.length)])
     return {

@@ -1,6 +1,6 @@
-// Stock clients as witnesses beside our own, on the same topic: an idempotent producer with acks=all, a reader, and the member of a group, of Java's client
-// (test/java, Witness) and of franz-go (test/go). They write the history that ours write, and the same judge reads it. Their outages are longer by their own
-// back-offs and timeouts.
+// Verifiers built on stock clients: the Java client (test/java) and franz-go (test/go). Each runs an idempotent producer with acks=all, a
+// reader and a group member on the built-in verifier's topic. All write to one history, which one checker reads. Stock clients see longer
+// outages because of their own backoffs and timeouts.
 import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -8,7 +8,7 @@ import { javaProgram } from '../rig/java.mjs'
 import { franzBinary, without } from '../rig/peers.mjs'
 import { spawnBound } from '../rig/processes.mjs'
 import { HistoryReader } from './build.mjs'
-import { nowMs } from './witnesses/sightings.mjs'
+import { nowMs } from './verifiers/observations.mjs'
 
 const programs = {
   java: { needs: () => without('java'), argv: () => javaProgram('odradek.peer.Witness') },
@@ -17,8 +17,12 @@ const programs = {
 /** @typedef {keyof typeof programs} StockName */
 export const stockNames = /** @type {StockName[]} */ (Object.keys(programs))
 
-/** Why there is no such witness here; where there is, its program is built now and not in the middle of a round. @param {readonly StockName[]} names @returns {string | undefined} */
-export function lackingStock(names) {
+/**
+ * Returns a missing prerequisite, if any. Also builds the programs, so that no round has to wait for a build.
+ * @param {readonly StockName[]} names
+ * @returns {string | undefined}
+ */
+export function missingForStock(names) {
   for (const name of names) {
     const reason = programs[name].needs()
     if (reason !== false) return reason
@@ -29,19 +33,22 @@ export function lackingStock(names) {
 
 const endTimeoutMs = 60_000
 
-/** One process for many rounds. */
-export class StockWitness {
-  /** @param {StockName} name @param {readonly string[]} enter what it is started by, where its cluster has hosts of its own */
+/** A client process that is reused for many rounds. */
+export class StockVerifier {
+  /**
+   * @param {StockName} name
+   * @param {readonly string[]} enter the command prefix that runs it on the clients' virtual host, if there is one
+   */
   constructor(name, enter) {
     this.name = name
     this.child = spawnBound([...enter, ...programs[name].argv()], { stdio: ['pipe', 'pipe', 'pipe'] })
     const { stdin, stdout, stderr } = this.child
-    if (stdin === null || stdout === null || stderr === null) throw new Error('no pipes')
+    if (stdin === null || stdout === null || stderr === null) throw new Error('the stock verifier has no stdio pipes')
     this.stdin = stdin
     this.stderr = ''
-    /** Key → times of its acknowledgements, in ms. @type {Map<string, number[]>} */
+    /** Key → acknowledgement times in ms. @type {Map<string, number[]>} */
     this.acks = new Map()
-    /** Sends without an outcome → key. @type {Map<number, string>} */
+    /** Operation id → key, for pending sends. @type {Map<number, string>} */
     this.sent = new Map()
     /** @type {(line: string) => void} */
     this.write = () => {}
@@ -49,7 +56,7 @@ export class StockWitness {
     stdin.on('error', () => {})
     stderr.on('data', (chunk) => (this.stderr = (this.stderr + String(chunk)).slice(-4000)))
     createInterface({ input: stdout }).on('line', (line) => this.take(line))
-    this.gone = new Promise((resolve) => this.child.once('close', resolve))
+    this.exited = new Promise((resolve) => this.child.once('close', resolve))
   }
 
   /** @param {string} line */
@@ -63,8 +70,9 @@ export class StockWitness {
   }
 
   /**
-   * Begins a round.
-   * @param {{ bootstrap: string, topic: string, partitions: number, group: string, history: any, folder: string }} round `history` is the one that all of them write
+   * Starts a round.
+   * @param {{ bootstrap: string, topic: string, partitions: number, group: string, history: any, folder: string }} round `history` is
+   *   shared by all verifiers
    */
   start({ bootstrap, topic, partitions, group, history, folder }) {
     this.acks = new Map(Array.from({ length: partitions }, (_, partition) => [`${topic}-${partition}`, []]))
@@ -81,11 +89,11 @@ export class StockWitness {
         file.end(() => resolve(true))
       }
     })
-    this.say({ bootstrap, seeds: bootstrap.split(','), topic, partitions, group, now: nowMs() })
+    this.send({ bootstrap, seeds: bootstrap.split(','), topic, partitions, group, now: nowMs() })
   }
 
   /** @param {object} line */
-  say(line) {
+  send(line) {
     this.stdin.write(`${JSON.stringify(line)}\n`)
   }
 
@@ -94,26 +102,26 @@ export class StockWitness {
     return [...this.acks.values()].every((times) => (times.at(-1) ?? -1) > since)
   }
 
-  /** Ends the round: what is under way is waited for. @returns {Promise<string[]>} what kept it from its end */
+  /** Ends the round and waits for pending operations. @returns {Promise<string[]>} a finding if the clients did not stop */
   async finish() {
-    this.say({ stop: true })
+    this.send({ stop: true })
     const timeout = new AbortController()
     const ended = await Promise.race([
       this.stopped,
-      this.gone.then(() => false),
+      this.exited.then(() => false),
       new Promise((resolve) => {
         const timer = setTimeout(() => resolve(false), endTimeoutMs)
         timeout.signal.addEventListener('abort', () => clearTimeout(timer))
       }),
     ])
     timeout.abort()
-    return ended === true ? [] : [`the clients of ${this.name} did not come to their end within ${endTimeoutMs} ms: ${this.stderr}`]
+    return ended === true ? [] : [`the ${this.name} clients did not stop within ${endTimeoutMs} ms: ${this.stderr}`]
   }
 
   async stop() {
     this.stdin.end()
     const timer = setTimeout(() => this.child.kill('SIGKILL'), 5000)
-    await this.gone
+    await this.exited
     clearTimeout(timer)
   }
 }
