@@ -22,44 +22,44 @@ export interface Addresses {
 }
 
 /** Reports a problem with the property `name`. */
-export type Complain = (name: string, message: string) => void
+export type ReportProblem = (name: string, message: string) => void
 
 /**
  * Reads and validates the listeners and voters of a node. The rules follow KafkaConfig.validateValues: a node that broke one would start
  * but be unreachable.
  */
-export function readAddresses(values: ServerValues, roles: readonly Role[], nodeId: NodeId, complain: Complain): Addresses {
+export function readAddresses(values: ServerValues, roles: readonly Role[], nodeId: NodeId, report: ReportProblem): Addresses {
   const controllerListenerNames = values.list('controller.listener.names').map((name) => name.toUpperCase())
-  const protocols = readProtocols(values, controllerListenerNames, complain)
-  const listeners = readListeners(values, 'listeners', protocols, complain)
-  const voters = readVoters(values, complain)
-  const given = values.has('advertised.listeners') ? readListeners(values, 'advertised.listeners', protocols, complain) : listeners
+  const protocols = readProtocols(values, controllerListenerNames, report)
+  const listeners = readListeners(values, 'listeners', protocols, report)
+  const voters = readVoters(values, report)
+  const given = values.has('advertised.listeners') ? readListeners(values, 'advertised.listeners', protocols, report) : listeners
   const isController = (listener: ListenerAddress): boolean => controllerListenerNames.includes(listener.name)
   const out: Addresses = {
     voters,
     listeners,
     advertised: given.filter((listener) => !isController(listener)),
     controllerAdvertised: roles.includes('controller') ? advertisedByController(listeners, given, isController, voters, nodeId) : [],
-    interBrokerListenerName: readInterBrokerListenerName(values, protocols, complain),
+    interBrokerListenerName: readInterBrokerListenerName(values, protocols, report),
     controllerListenerNames,
   }
-  checkPorts(listeners, complain)
-  checkRoutable(values, out, complain)
-  checkControllerListeners(roles, out, complain)
-  if (roles.includes('broker')) checkBrokerListeners(out, complain)
-  checkVoters(roles, nodeId, voters, complain)
+  checkPorts(listeners, report)
+  checkRoutable(values, out, report)
+  checkControllerListeners(roles, out, report)
+  if (roles.includes('broker')) checkBrokerListeners(out, report)
+  checkVoters(roles, nodeId, voters, report)
   return out
 }
 
 function readProtocols(
   values: ServerValues,
   controllerNames: readonly string[],
-  complain: Complain,
+  report: ReportProblem,
 ): ReadonlyMap<string, SecurityProtocol> {
   const name = 'listener.security.protocol.map'
   const parsed = parseProtocolMap(values.text(name) ?? '')
   if ('problem' in parsed) {
-    complain(name, parsed.problem)
+    report(name, parsed.problem)
     return new Map()
   }
   // KIP-796: with the default protocol map, an unmapped controller listener uses PLAINTEXT.
@@ -72,16 +72,16 @@ function readListeners(
   values: ServerValues,
   name: string,
   protocols: ReadonlyMap<string, SecurityProtocol>,
-  complain: Complain,
+  report: ReportProblem,
 ): readonly ListenerAddress[] {
   const parsed = parseListeners(values.list(name).join(','), protocols)
   if ('problem' in parsed) {
-    complain(name, parsed.problem)
+    report(name, parsed.problem)
     return []
   }
   for (const listener of parsed.value) {
     if (listener.protocol !== 'PLAINTEXT') {
-      complain(
+      report(
         name,
         `${listener.name} uses security protocol ${listener.protocol}, which is not supported; use PLAINTEXT, and only on a trusted network`,
       )
@@ -90,36 +90,40 @@ function readListeners(
   return parsed.value
 }
 
-function readVoters(values: ServerValues, complain: Complain): readonly VoterAddress[] {
+function readVoters(values: ServerValues, report: ReportProblem): readonly VoterAddress[] {
   const bootstrap = 'controller.quorum.bootstrap.servers'
   const name = 'controller.quorum.voters'
   if (values.text('zookeeper.connect') !== null) {
     const other = [bootstrap, name].find((it) => values.list(it).length > 0)
-    if (other !== undefined) complain(other, 'cannot be combined with zookeeper.connect; remove one of them')
+    if (other !== undefined) report(other, 'cannot be combined with zookeeper.connect; remove one of them')
     return []
   }
   if (values.list(bootstrap).length > 0) {
-    complain(bootstrap, `dynamic quorums are not supported; list all controllers in ${name} as id@host:port instead`)
+    report(bootstrap, `dynamic quorums are not supported; list all controllers in ${name} as id@host:port instead`)
     return []
   }
   const items = values.list(name)
   if (items.length === 0) {
-    complain(name, 'is required: a comma-separated list of all controllers as id@host:port, identical on every node')
+    report(name, 'is required: a comma-separated list of all controllers as id@host:port, identical on every node')
     return []
   }
   const parsed = parseVoters(items)
   if ('value' in parsed) return parsed.value
-  complain(name, parsed.problem)
+  report(name, parsed.problem)
   return []
 }
 
-function readInterBrokerListenerName(values: ServerValues, protocols: ReadonlyMap<string, SecurityProtocol>, complain: Complain): string {
+function readInterBrokerListenerName(
+  values: ServerValues,
+  protocols: ReadonlyMap<string, SecurityProtocol>,
+  report: ReportProblem,
+): string {
   const name = 'inter.broker.listener.name'
   const given = values.text(name)?.toUpperCase()
   if (given === undefined) return values.text('security.inter.broker.protocol') ?? 'PLAINTEXT'
   if (values.has('security.inter.broker.protocol'))
-    complain(name, 'cannot be combined with security.inter.broker.protocol; remove one of them')
-  if (!protocols.has(given)) complain(name, `${given} has no security protocol; add ${given}:PLAINTEXT to listener.security.protocol.map`)
+    report(name, 'cannot be combined with security.inter.broker.protocol; remove one of them')
+  if (!protocols.has(given)) report(name, `${given} has no security protocol; add ${given}:PLAINTEXT to listener.security.protocol.map`)
   return given
 }
 
@@ -139,26 +143,26 @@ function advertisedByController(
   })
 }
 
-function checkPorts(listeners: readonly ListenerAddress[], complain: Complain): void {
+function checkPorts(listeners: readonly ListenerAddress[], report: ReportProblem): void {
   const port = sharedPort(listeners)
-  if (port !== undefined) complain('listeners', `two listeners use port ${port}; each listener must have a different port`)
+  if (port !== undefined) report('listeners', `two listeners use port ${port}; each listener must have a different port`)
 }
 
-function checkRoutable(values: ServerValues, addresses: Addresses, complain: Complain): void {
+function checkRoutable(values: ServerValues, addresses: Addresses, report: ReportProblem): void {
   const bad = addresses.advertised.find((listener) => isNonRoutable(listener.host))
   if (bad === undefined) return
   const where = values.has('advertised.listeners') ? 'advertised.listeners' : 'listeners'
-  complain(
+  report(
     where,
     `${bad.name} cannot advertise the nonroutable address ${bad.host}; set advertised.listeners to ${bad.name}://<routable host>:${bad.port}`,
   )
 }
 
-function checkControllerListeners(roles: readonly Role[], addresses: Addresses, complain: Complain): void {
+function checkControllerListeners(roles: readonly Role[], addresses: Addresses, report: ReportProblem): void {
   const { controllerListenerNames: names, listeners } = addresses
   const bound = new Set(listeners.map((listener) => listener.name))
   if (names.length === 0) {
-    complain('controller.listener.names', 'is required: the name of the controller listener, such as CONTROLLER')
+    report('controller.listener.names', 'is required: the name of the controller listener, such as CONTROLLER')
     return
   }
   // An invalid listeners value has already been reported.
@@ -166,62 +170,62 @@ function checkControllerListeners(roles: readonly Role[], addresses: Addresses, 
   if (roles.includes('controller')) {
     const missing = names.find((name) => !bound.has(name))
     if (missing !== undefined) {
-      complain(
+      report(
         'controller.listener.names',
         `${missing} is not in listeners, but this node is a controller; add ${missing}://host:port to listeners`,
       )
     }
     if (!roles.includes('broker')) {
-      const stranger = listeners.find((listener) => !names.includes(listener.name))
-      if (stranger !== undefined)
-        complain(
+      const unexpected = listeners.find((listener) => !names.includes(listener.name))
+      if (unexpected !== undefined)
+        report(
           'listeners',
-          `${stranger.name} is not in controller.listener.names; a controller-only node can have only controller listeners`,
+          `${unexpected.name} is not in controller.listener.names; a controller-only node can have only controller listeners`,
         )
     }
     return
   }
   const shared = names.find((name) => bound.has(name))
   if (shared !== undefined) {
-    complain('listeners', `${shared} is in controller.listener.names; a broker-only node must not bind a controller listener`)
+    report('listeners', `${shared} is in controller.listener.names; a broker-only node must not bind a controller listener`)
   }
 }
 
-function checkBrokerListeners(addresses: Addresses, complain: Complain): void {
+function checkBrokerListeners(addresses: Addresses, report: ReportProblem): void {
   const { advertised, listeners, interBrokerListenerName, controllerListenerNames } = addresses
   if (listeners.length === 0) return
   if (advertised.length === 0) {
-    complain('listeners', 'a broker needs a listener that is not in controller.listener.names, such as PLAINTEXT://127.0.0.1:9092')
+    report('listeners', 'a broker needs a listener that is not in controller.listener.names, such as PLAINTEXT://127.0.0.1:9092')
     return
   }
   const unbound = advertised.find((it) => !listeners.some((listener) => listener.name === it.name))
   if (unbound !== undefined)
-    complain('advertised.listeners', `${unbound.name} is not in listeners; add it to listeners, or remove it from advertised.listeners`)
+    report('advertised.listeners', `${unbound.name} is not in listeners; add it to listeners, or remove it from advertised.listeners`)
   if (controllerListenerNames.includes(interBrokerListenerName)) {
-    complain(
+    report(
       'inter.broker.listener.name',
       `${interBrokerListenerName} is a controller listener; choose a different listener for inter-broker traffic`,
     )
   } else if (!advertised.some((listener) => listener.name === interBrokerListenerName)) {
     const names = advertised.map((listener) => listener.name).join(', ')
-    complain(
+    report(
       'inter.broker.listener.name',
       `${interBrokerListenerName} is not among the advertised listeners (${names}); set it to one of them`,
     )
   }
 }
 
-function checkVoters(roles: readonly Role[], nodeId: NodeId, voters: readonly VoterAddress[], complain: Complain): void {
+function checkVoters(roles: readonly Role[], nodeId: NodeId, voters: readonly VoterAddress[], report: ReportProblem): void {
   if (voters.length === 0) return
   const listed = voters.some((voter) => voter.id === nodeId)
   if (roles.includes('controller') && !listed) {
-    complain(
+    report(
       'controller.quorum.voters',
       `this node is a controller, but its id ${nodeId} is not listed; add ${nodeId}@host:port on every node`,
     )
   }
   if (roles.length > 0 && !roles.includes('controller') && listed) {
-    complain(
+    report(
       'controller.quorum.voters',
       `this node is only a broker, but its id ${nodeId} is listed; change node.id, or add the controller role`,
     )

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import {
-  altered,
+  applyAlterOp,
   AlterOp,
   configValueBytesMax,
   ResourceType,
@@ -13,7 +13,7 @@ import {
 
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
 const policy = (current: string | undefined, op: AlterOp, operand: string) =>
-  altered(ResourceType.TOPIC, 'cleanup.policy', current, op, operand)
+  applyAlterOp(ResourceType.TOPIC, 'cleanup.policy', current, op, operand)
 
 describe('alterations', () => {
   test('APPEND starts from the default and adds no duplicates; SUBTRACT ignores missing items', () => {
@@ -21,19 +21,19 @@ describe('alterations', () => {
     assert.deepEqual(policy('compact', AlterOp.APPEND, 'compact'), { value: 'compact' })
     assert.deepEqual(policy('compact,delete', AlterOp.SUBTRACT, 'compact, foo'), { value: 'delete' })
     assert.deepEqual(policy(undefined, AlterOp.SUBTRACT, 'delete'), { value: '' })
-    assert.deepEqual(altered(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.DELETE, null), { value: null })
+    assert.deepEqual(applyAlterOp(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.DELETE, null), { value: null })
   })
 
   test('APPEND and SUBTRACT apply only to lists', () => {
-    assert.deepEqual(altered(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.APPEND, '6'), {
+    assert.deepEqual(applyAlterOp(ResourceType.TOPIC, 'retention.ms', '5', AlterOp.APPEND, '6'), {
       problem: "Can't APPEND to key retention.ms because its type is not LIST.",
     })
-    assert.ok('problem' in altered(ResourceType.TOPIC, '__proto__', undefined, AlterOp.SUBTRACT, '6'))
+    assert.ok('problem' in applyAlterOp(ResourceType.TOPIC, '__proto__', undefined, AlterOp.SUBTRACT, '6'))
   })
 
   test('a value too long for a ConfigRecord is rejected', () => {
-    assert.ok('value' in altered(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'a'.repeat(configValueBytesMax)))
-    assert.ok('problem' in altered(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'é'.repeat(configValueBytesMax)))
+    assert.ok('value' in applyAlterOp(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'a'.repeat(configValueBytesMax)))
+    assert.ok('problem' in applyAlterOp(ResourceType.TOPIC, 'x', undefined, AlterOp.SET, 'é'.repeat(configValueBytesMax)))
   })
 
   test("invalid topic configs are rejected with Kafka's messages", () => {

@@ -42,26 +42,32 @@ export function configKeyOf(type: ResourceType, name: string): ConfigKey | undef
   }
 }
 
-export type Altered = { readonly value: string | null } | { readonly problem: string }
+export type AlterResult = { readonly value: string | null } | { readonly problem: string }
 
 /**
  * Applies one IncrementalAlterConfigs operation, as ConfigurationControlManager does. `current` is the resource's override; a null result
  * removes it. APPEND to an unset key starts from the default and skips duplicates. A problem maps to INVALID_CONFIG.
  */
-export function altered(type: ResourceType, name: string, current: string | undefined, op: AlterOp, operand: string | null): Altered {
+export function applyAlterOp(
+  type: ResourceType,
+  name: string,
+  current: string | undefined,
+  op: AlterOp,
+  operand: string | null,
+): AlterResult {
   if (op === AlterOp.DELETE) return { value: null }
   const text = operand ?? ''
-  if (op === AlterOp.SET) return sized(name, text)
+  if (op === AlterOp.SET) return checkSize(name, text)
   const verb = op === AlterOp.APPEND ? 'APPEND' : 'SUBTRACT'
   const key = configKeyOf(type, name)
   if (key?.type !== 'list') return { problem: `Can't ${verb} to key ${name} because its type is not LIST.` }
   const items = itemsOf(current ?? key.default ?? '')
   const change = itemsOf(text)
-  if (op === AlterOp.SUBTRACT) return sized(name, items.filter((item) => !change.includes(item)).join(','))
-  return sized(name, [...new Set([...items, ...change])].join(','))
+  if (op === AlterOp.SUBTRACT) return checkSize(name, items.filter((item) => !change.includes(item)).join(','))
+  return checkSize(name, [...new Set([...items, ...change])].join(','))
 }
 
-function sized(name: string, value: string): Altered {
+function checkSize(name: string, value: string): AlterResult {
   if (Buffer.byteLength(value) <= configValueBytesMax) return { value }
   return {
     problem: `The configuration value of ${name} cannot be added because it exceeds the maximum value size of ${configValueBytesMax} bytes.`,
@@ -104,7 +110,7 @@ function localRetentionProblem(configs: ConfigLayer): string | null {
 }
 
 /** Rejects values that would delete all data or block all connections. `server.properties` has the same checks. */
-function harmProblem(configs: ConfigLayer): string | null {
+function unsafeValueProblem(configs: ConfigLayer): string | null {
   if (Number(configs.get('log.retention.ms') ?? -1) === 0) return 'log.retention.ms must be unlimited (-1) or, equal or greater than 1'
   if (Number(configs.get('log.roll.ms') ?? 1) < 1) return 'log.roll.ms must be greater than or equal to 1'
   if (Number(configs.get('log.roll.jitter.ms') ?? 0) < 0) return 'log.roll.jitter.ms must be greater than or equal to 0'
@@ -117,14 +123,14 @@ function isTrue(text: string | undefined): boolean {
 }
 
 function compactionLagProblem(configs: ConfigLayer): string | null {
-  const min = ownLong(configs, 'min.compaction.lag.ms')
-  const max = ownLong(configs, 'max.compaction.lag.ms')
+  const min = longOverride(configs, 'min.compaction.lag.ms')
+  const max = longOverride(configs, 'max.compaction.lag.ms')
   if (min === undefined || max === undefined || min <= max) return null
   return `conflict topic config setting min.compaction.lag.ms (${min}) > max.compaction.lag.ms (${max})`
 }
 
 /** Exact: as numbers, all values above 2^53 would compare as equal. */
-function ownLong(configs: ConfigLayer, name: string): bigint | undefined {
+function longOverride(configs: ConfigLayer, name: string): bigint | undefined {
   const key = topicConfigs.get(name)
   const text = configs.get(name)
   if (key === undefined || text === undefined) return undefined
@@ -145,20 +151,21 @@ export const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener
  */
 export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean): string | null {
   const names = [...configs.keys()]
-  const fixed = names.filter((name) => modeOf(name) === 'read-only' || boundAtStart.has(name))
-  if (fixed.length > 0) return `Cannot update these configs dynamically: ${shown(fixed)}`
-  const bare = names.filter((name) => perListenerOnly.has(name))
-  if (bare.length > 0)
-    return `These security configs can be dynamically updated only per-listener using the listener prefix: ${shown(bare)}`
+  const readOnly = names.filter((name) => modeOf(name) === 'read-only' || boundAtStart.has(name))
+  if (readOnly.length > 0) return `Cannot update these configs dynamically: ${formatNames(readOnly)}`
+  const unprefixed = names.filter((name) => perListenerOnly.has(name))
+  if (unprefixed.length > 0)
+    return `These security configs can be dynamically updated only per-listener using the listener prefix: ${formatNames(unprefixed)}`
   for (const [name, value] of configs) {
     const key = brokerKey(name)
     const problem = key === undefined ? null : validateValue(key, value)
     if (problem !== null) return problem
   }
-  const harm = localRetentionProblem(configs) ?? harmProblem(configs)
-  if (harm !== null) return harm
-  const narrow = perBroker ? [] : names.filter((name) => modeOf(name) === 'per-broker')
-  if (narrow.length > 0) return `Cannot update these configs at default cluster level, broker id must be specified: ${shown(narrow)}`
+  const unsafe = localRetentionProblem(configs) ?? unsafeValueProblem(configs)
+  if (unsafe !== null) return unsafe
+  const perBrokerOnly = perBroker ? [] : names.filter((name) => modeOf(name) === 'per-broker')
+  if (perBrokerOnly.length > 0)
+    return `Cannot update these configs at default cluster level, broker id must be specified: ${formatNames(perBrokerOnly)}`
   return null
 }
 
@@ -171,7 +178,7 @@ function modeOf(name: string): ConfigKey['mode'] {
   return plain?.mode ?? 'read-only'
 }
 
-function shown(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   return `[${names.join(', ')}]`
 }
 

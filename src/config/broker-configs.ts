@@ -5,7 +5,7 @@ import { groupsRows } from './tables/groups.ts'
 import { networkRows } from './tables/network.ts'
 import { nodeRows } from './tables/node.ts'
 import { oauthRows } from './tables/oauth.ts'
-import { ownRows } from './tables/own.ts'
+import { odradekRows } from './tables/odradek.ts'
 import { quorumRows } from './tables/quorum.ts'
 import { quotasAndMetricsRows } from './tables/quotas-and-metrics.ts'
 import { remoteStorageRows } from './tables/remote-storage.ts'
@@ -32,7 +32,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...remoteStorageRows,
   ...quotasAndMetricsRows,
   ...zookeeperRows,
-  ...ownRows,
+  ...odradekRows,
 ])
 
 /** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */

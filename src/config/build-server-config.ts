@@ -10,7 +10,7 @@ import { zookeeperOf } from './zookeeper-configs.ts'
 
 /** Builds the typed configuration from validated values. */
 export function buildServerConfig(
-  given: ConfigLayer,
+  staticConfig: ConfigLayer,
   values: ServerValues,
   roles: readonly Role[],
   nodeId: NodeId,
@@ -18,7 +18,7 @@ export function buildServerConfig(
 ): ServerConfig {
   const logDirs = values.list('log.dirs').length > 0 ? values.list('log.dirs') : values.list('log.dir')
   return {
-    given: withNodeId(given, nodeId),
+    given: withNodeId(staticConfig, nodeId),
     processRoles: roles,
     nodeId,
     brokerRack: values.text('broker.rack'),
@@ -90,9 +90,9 @@ export function buildServerConfig(
 }
 
 /** Kafka's DescribeConfigs returns both `node.id` and `broker.id`, whichever was set. */
-function withNodeId(given: ConfigLayer, nodeId: NodeId): ConfigLayer {
+function withNodeId(staticConfig: ConfigLayer, nodeId: NodeId): ConfigLayer {
   const id = String(nodeId)
-  return new Map(given).set('node.id', id).set('broker.id', id)
+  return new Map(staticConfig).set('node.id', id).set('broker.id', id)
 }
 
 function overridesOf(values: ServerValues): ReadonlyMap<string, number> {

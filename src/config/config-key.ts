@@ -52,13 +52,13 @@ type Default = string | number | boolean | null | undefined
 function row(type: ConfigType) {
   return (name: string, kafkaDefault: Default, importance: Importance, options: RowOptions = {}): ConfigKey => {
     const { mode = 'read-only', valid, internal = false, does = '', because } = options
-    const theirs = text(kafkaDefault)
-    const ours = 'ours' in options ? text(options.ours) : theirs
+    const kafkaText = text(kafkaDefault)
+    const ours = 'ours' in options ? text(options.ours) : kafkaText
     return {
       name,
       type,
       default: ours,
-      kafkaDefault: theirs,
+      kafkaDefault: kafkaText,
       importance,
       mode,
       validator: valid,

@@ -28,6 +28,6 @@ describe('config rules for the controller', () => {
     assert.equal(problem(ResourceType.GROUP, 'g', { nope: '1' }), 'INVALID_CONFIG')
     assert.equal(problem(ResourceType.CLIENT_METRICS, '', {}), 'INVALID_REQUEST')
     assert.equal(problem(3, 'x', {}), 'INVALID_REQUEST')
-    assert.ok('problem' in rules.altered(ResourceType.TOPIC, 'cleanup.policy', undefined, 9, 'x'))
+    assert.ok('problem' in rules.applyAlterOp(ResourceType.TOPIC, 'cleanup.policy', undefined, 9, 'x'))
   })
 })

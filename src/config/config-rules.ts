@@ -1,5 +1,5 @@
 import {
-  altered,
+  applyAlterOp,
   isAlterOp,
   isResourceType,
   ResourceType,
@@ -28,10 +28,10 @@ const invalidRequest = (message: string | null): Problem | null => (message === 
  */
 export function configRules(given: ConfigLayer) {
   return {
-    altered(type: number, name: string, current: string | undefined, operation: number, operand: string | null) {
+    applyAlterOp(type: number, name: string, current: string | undefined, operation: number, operand: string | null) {
       if (!isResourceType(type)) return { problem: `Unknown resource type ${type}.` }
       if (!isAlterOp(operation)) return { problem: `Unknown operation ${operation}.` }
-      return altered(type, name, current, operation, operand)
+      return applyAlterOp(type, name, current, operation, operand)
     },
 
     problem(resource: { readonly type: number; readonly name: string }, values: ConfigLayer): Problem | null {
@@ -52,14 +52,14 @@ export function configRules(given: ConfigLayer) {
       }
     },
 
-    topicValue(name: string, ofTopic: ConfigLayer, ofAllBrokers: ConfigLayer): string {
-      const broker = merged({ given, dynamicDefault: ofAllBrokers, dynamicBroker: noLayer })
-      const value = topicValue(ofTopic, broker, name)
+    topicValue(name: string, topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer): string {
+      const broker = merged({ given, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
+      const value = topicValue(topicOverrides, broker, name)
       return value === null ? '' : canonical(value, keyOf(topicConfigs, name).type)
     },
 
-    topicConfigs(ofTopic: ConfigLayer, ofAllBrokers: ConfigLayer) {
-      return describeTopic(ofTopic, { given, dynamicDefault: ofAllBrokers, dynamicBroker: noLayer })
+    topicConfigs(topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer) {
+      return describeTopic(topicOverrides, { given, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
     },
   }
 }

@@ -1,4 +1,4 @@
-import type { Complain } from './addresses.ts'
+import type { ReportProblem } from './addresses.ts'
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem } from './listeners.ts'
 import type { ServerValues } from './server-values.ts'
@@ -6,76 +6,73 @@ import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
 
 /** Checks constraints between keys (KafkaConfig.validateValues), and rejects unsupported settings that are unsafe to ignore. */
-export function crossCheck(values: ServerValues, complain: Complain): void {
-  checkTimes(values, complain)
-  checkReplication(values, complain)
-  checkLimits(values, complain)
-  checkGroups(values, complain)
-  checkZooKeeper(values, complain)
-  refuseMissing(values, complain)
+export function crossCheck(values: ServerValues, report: ReportProblem): void {
+  checkTimes(values, report)
+  checkReplication(values, report)
+  checkLimits(values, report)
+  checkGroups(values, report)
+  checkZooKeeper(values, report)
+  rejectUnsupported(values, report)
 }
 
-function checkTimes(values: ServerValues, complain: Complain): void {
-  atLeast(values, ['log.roll.ms', 'log.roll.hours'], 1, complain)
-  atLeast(values, ['log.roll.jitter.ms', 'log.roll.jitter.hours'], 0, complain)
+function checkTimes(values: ServerValues, report: ReportProblem): void {
+  atLeast(values, ['log.roll.ms', 'log.roll.hours'], 1, report)
+  atLeast(values, ['log.roll.jitter.ms', 'log.roll.jitter.hours'], 0, report)
   const retention = values.first(['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'])
   if (retention !== undefined) {
     const time = asNumber(retention.value)
-    if (time !== -1 && time < 1) complain(retention.name, `is ${time}; it must be -1 (unlimited) or at least 1`)
+    if (time !== -1 && time < 1) report(retention.name, `is ${time}; it must be -1 (unlimited) or at least 1`)
   }
   if (values.number('log.cleaner.min.compaction.lag.ms') > values.number('log.cleaner.max.compaction.lag.ms')) {
-    complain('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
+    report('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
   }
 }
 
-function atLeast(values: ServerValues, names: readonly string[], min: number, complain: Complain): void {
+function atLeast(values: ServerValues, names: readonly string[], min: number, report: ReportProblem): void {
   const found = values.first(names)
-  if (found !== undefined && asNumber(found.value) < min) complain(found.name, `must be at least ${min}`)
+  if (found !== undefined && asNumber(found.value) < min) report(found.name, `must be at least ${min}`)
 }
 
-function checkReplication(values: ServerValues, complain: Complain): void {
+function checkReplication(values: ServerValues, report: ReportProblem): void {
   const waitMax = values.number('replica.fetch.wait.max.ms')
   if (values.number('replica.socket.timeout.ms') < waitMax) {
-    complain('replica.socket.timeout.ms', `must be at least replica.fetch.wait.max.ms (${waitMax}) to prevent unnecessary socket timeouts`)
+    report('replica.socket.timeout.ms', `must be at least replica.fetch.wait.max.ms (${waitMax}) to prevent unnecessary socket timeouts`)
   }
   if (waitMax > values.number('replica.lag.time.max.ms')) {
-    complain('replica.fetch.wait.max.ms', 'must not be greater than replica.lag.time.max.ms, or idle followers drop out of the ISR')
+    report('replica.fetch.wait.max.ms', 'must not be greater than replica.lag.time.max.ms, or idle followers drop out of the ISR')
   }
   const session = values.number('broker.session.timeout.ms')
   if (values.number('broker.heartbeat.interval.ms') * 2 > session) {
-    complain(
-      'broker.heartbeat.interval.ms',
-      `must be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`,
-    )
+    report('broker.heartbeat.interval.ms', `must be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`)
   }
 }
 
-function checkLimits(values: ServerValues, complain: Complain): void {
+function checkLimits(values: ServerValues, report: ReportProblem): void {
   const queued = values.number('queued.max.request.bytes')
   const request = values.number('socket.request.max.bytes')
   if (queued > 0 && queued < request)
-    complain('queued.max.request.bytes', `must be at least socket.request.max.bytes (${request}), or -1 for no limit`)
+    report('queued.max.request.bytes', `must be at least socket.request.max.bytes (${request}), or -1 for no limit`)
   const problem = connectionsProblem(values.number('max.connections.per.ip'), values.text('max.connections.per.ip.overrides') ?? '')
-  if (problem !== null) complain(...problem)
+  if (problem !== null) report(...problem)
   if (values.list('log.dirs').length === 0 && values.list('log.dir').length === 0)
-    complain('log.dirs', 'is empty; list at least one directory')
+    report('log.dirs', 'is empty; list at least one directory')
 }
 
 /** An operator would rely on these settings for security or data retention, so the node refuses to start instead of ignoring them. */
-function refuseMissing(values: ServerValues, complain: Complain): void {
+function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
   if (values.text('authorizer.class.name') !== null) {
-    complain(
+    report(
       'authorizer.class.name',
       'authorizers are not supported, so every client would have full access; remove this setting to run without access control',
     )
   }
   if (values.boolean('remote.log.storage.system.enable'))
-    complain('remote.log.storage.system.enable', 'tiered storage is not supported; set it to false')
+    report('remote.log.storage.system.enable', 'tiered storage is not supported; set it to false')
   for (const name of ['log.local.retention.ms', 'log.local.retention.bytes'])
-    if (values.number(name) !== -2) complain(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
+    if (values.number(name) !== -2) report(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
   if (values.text('replica.selector.class') !== null)
-    complain('replica.selector.class', 'fetching from followers is not supported; remove this setting')
+    report('replica.selector.class', 'fetching from followers is not supported; remove this setting')
   if (values.boolean('controller.quorum.auto.join.enable')) {
-    complain('controller.quorum.auto.join.enable', 'dynamic quorums are not supported; set it to false')
+    report('controller.quorum.auto.join.enable', 'dynamic quorums are not supported; set it to false')
   }
 }

@@ -7,20 +7,20 @@ import { logSettings, topicConfigOf } from './topic-config.ts'
 type Pairs = Readonly<Record<string, string>>
 const layer = (pairs: Pairs) => new Map(Object.entries(pairs))
 
-function layers(parts: { readonly given?: Pairs; readonly dynamicDefault?: Pairs; readonly dynamicBroker?: Pairs }): BrokerLayers {
+function layers(parts: { readonly staticConfig?: Pairs; readonly dynamicDefault?: Pairs; readonly dynamicBroker?: Pairs }): BrokerLayers {
   return {
-    given: layer(parts.given ?? {}),
+    given: layer(parts.staticConfig ?? {}),
     dynamicDefault: layer(parts.dynamicDefault ?? {}),
     dynamicBroker: layer(parts.dynamicBroker ?? {}),
   }
 }
 
-const nothing = layers({})
+const noLayers = layers({})
 
 describe('effective configuration', () => {
   test('a topic config lists a synonym for each layer that sets it, highest precedence first', () => {
     const broker = layers({
-      given: { 'log.retention.hours': '1' },
+      staticConfig: { 'log.retention.hours': '1' },
       dynamicDefault: { 'log.retention.ms': '2' },
       dynamicBroker: { 'log.retention.ms': '3' },
     })
@@ -37,18 +37,18 @@ describe('effective configuration', () => {
   })
 
   test('no synonyms are listed if only a lower-precedence synonym has a default', () => {
-    const entry = describeTopic(noLayer, nothing).find((it) => it.name === 'retention.ms')
+    const entry = describeTopic(noLayer, noLayers).find((it) => it.name === 'retention.ms')
     assert.deepEqual([entry?.value, entry?.configSource, entry?.synonyms], ['604800000', ConfigSource.DEFAULT_CONFIG, []])
   })
 
   test('internal topic configs are described only when set', () => {
-    const has = (topic: Pairs) => describeTopic(layer(topic), nothing).some((it) => it.name === 'internal.segment.bytes')
+    const has = (topic: Pairs) => describeTopic(layer(topic), noLayers).some((it) => it.name === 'internal.segment.bytes')
     assert.deepEqual([has({}), has({ 'internal.segment.bytes': '100' })], [false, true])
   })
 
   test('a broker config reports its value, its source and whether it is read-only', () => {
     const all = describeBroker(
-      layers({ given: { 'node.id': '1', 'log.segment.bytes': '2000000' }, dynamicBroker: { 'log.segment.bytes': '3000000' } }),
+      layers({ staticConfig: { 'node.id': '1', 'log.segment.bytes': '2000000' }, dynamicBroker: { 'log.segment.bytes': '3000000' } }),
     )
     const segment = all.find((it) => it.name === 'log.segment.bytes')
     assert.deepEqual([segment?.value, segment?.configSource, segment?.readOnly], ['3000000', ConfigSource.DYNAMIC_BROKER_CONFIG, false])
@@ -59,8 +59,8 @@ describe('effective configuration', () => {
 
   test('the values of passwords and unknown keys are hidden', () => {
     const secrets = { 'ssl.key.password': 'a', 'listener.name.x.ssl.key.password': 'b', 'some.plugin.secret': 'c' }
-    const told = JSON.stringify(describeBroker(layers({ given: secrets, dynamicDefault: secrets, dynamicBroker: secrets })))
-    assert.doesNotMatch(told, /"value":"[abc]"/)
+    const described = JSON.stringify(describeBroker(layers({ staticConfig: secrets, dynamicDefault: secrets, dynamicBroker: secrets })))
+    assert.doesNotMatch(described, /"value":"[abc]"/)
     assert.doesNotMatch(JSON.stringify(describeDefaultBroker(layer(secrets))), /"value":"[abc]"/)
   })
 
@@ -73,11 +73,11 @@ describe('effective configuration', () => {
   })
 
   test('a group takes its defaults from the broker', () => {
-    const entry = describeGroup(noLayer, layers({ given: { 'group.consumer.session.timeout.ms': '50000' } })).find(
+    const entry = describeGroup(noLayer, layers({ staticConfig: { 'group.consumer.session.timeout.ms': '50000' } })).find(
       (it) => it.name === 'consumer.session.timeout.ms',
     )
     assert.deepEqual([entry?.value, entry?.configSource], ['50000', ConfigSource.STATIC_BROKER_CONFIG])
-    const own = describeGroup(layer({ 'share.isolation.level': 'read_committed' }), nothing).find(
+    const own = describeGroup(layer({ 'share.isolation.level': 'read_committed' }), noLayers).find(
       (it) => it.name === 'share.isolation.level',
     )
     assert.equal(own?.configSource, ConfigSource.GROUP_CONFIG)
@@ -89,14 +89,14 @@ describe('effective configuration', () => {
 
   test('a dynamic value removes its synonyms from lower layers', () => {
     assert.deepEqual(
-      [...merged(layers({ given: { 'log.retention.minutes': '5' }, dynamicDefault: { 'log.retention.ms': '6' } }))],
+      [...merged(layers({ staticConfig: { 'log.retention.minutes': '5' }, dynamicDefault: { 'log.retention.ms': '6' } }))],
       [['log.retention.ms', '6']],
     )
   })
 
   test('precedence of a typed topic config: topic, dynamic broker, dynamic default, static, default', () => {
     const broker = layers({
-      given: {
+      staticConfig: {
         'min.insync.replicas': '2',
         'log.cleanup.policy': 'compact',
         'log.segment.bytes': '2000000',

@@ -66,7 +66,7 @@ export function describeTopic(topic: ConfigLayer, layers: BrokerLayers): readonl
     const text = value === null ? null : canonical(value, key.type)
     const server = serverSynonym(key.name)
     const inherited = server === undefined ? [] : brokerLayerSynonyms(server, layers)
-    return described(key.name, key, text, false, withOwn(topic, key, text, ConfigSource.TOPIC_CONFIG, inherited))
+    return described(key.name, key, text, false, withOverride(topic, key, text, ConfigSource.TOPIC_CONFIG, inherited))
   })
 }
 
@@ -99,14 +99,14 @@ export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonl
     const fallback = server === undefined ? (key.default ?? null) : brokerText(broker, server)
     const text = currentText(key, group.get(key.name) ?? fallback)
     const inherited = server === undefined ? defaultSynonym(key.name, key) : brokerLayerSynonyms(server, layers)
-    return described(key.name, key, text, false, withOwn(group, key, text, ConfigSource.GROUP_CONFIG, inherited))
+    return described(key.name, key, text, false, withOverride(group, key, text, ConfigSource.GROUP_CONFIG, inherited))
   })
 }
 
 export function describeClientMetrics(subscription: ConfigLayer): readonly DescribedConfig[] {
   return [...clientMetricsConfigs.values()].map((key) => {
     const text = currentText(key, subscription.get(key.name) ?? key.default ?? null)
-    return described(key.name, key, text, false, withOwn(subscription, key, text, ConfigSource.CLIENT_METRICS_CONFIG, []))
+    return described(key.name, key, text, false, withOverride(subscription, key, text, ConfigSource.CLIENT_METRICS_CONFIG, []))
   })
 }
 
@@ -135,7 +135,7 @@ function isHidden(key: ConfigKey | undefined): boolean {
   return key === undefined || isSensitive(key)
 }
 
-function withOwn(
+function withOverride(
   layer: ConfigLayer,
   key: ConfigKey,
   text: string | null,

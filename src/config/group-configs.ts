@@ -1,5 +1,5 @@
 import type { Millis } from '../base/units.ts'
-import type { Complain } from './addresses.ts'
+import type { ReportProblem } from './addresses.ts'
 import type { ServerValues } from './server-values.ts'
 
 export type GroupMigrationPolicy = 'disabled' | 'downgrade' | 'upgrade' | 'bidirectional'
@@ -107,42 +107,39 @@ function migrationPolicyOf(text: string | null): GroupMigrationPolicy {
 const codecMax = 4
 
 /** Checks constraints between group keys, as the constructor of GroupCoordinatorConfig does, and rejects unsupported values. */
-export function checkGroups(values: ServerValues, complain: Complain): void {
-  for (const setting of ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']) checkRange(values, setting, complain)
+export function checkGroups(values: ServerValues, report: ReportProblem): void {
+  for (const setting of ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']) checkRange(values, setting, report)
   const heartbeat = values.number('group.consumer.heartbeat.interval.ms')
   if (heartbeat >= values.number('group.consumer.session.timeout.ms')) {
-    complain(
-      'group.consumer.heartbeat.interval.ms',
-      "must be less than group.consumer.session.timeout.ms, or every member's session expires",
-    )
+    report('group.consumer.heartbeat.interval.ms', "must be less than group.consumer.session.timeout.ms, or every member's session expires")
   }
   if (values.number('group.min.session.timeout.ms') > values.number('group.max.session.timeout.ms')) {
-    complain('group.min.session.timeout.ms', 'must not be greater than group.max.session.timeout.ms, or no member can join a group')
+    report('group.min.session.timeout.ms', 'must not be greater than group.max.session.timeout.ms, or no member can join a group')
   }
   if (!values.list('group.coordinator.rebalance.protocols').includes('classic')) {
-    complain('group.coordinator.rebalance.protocols', 'must contain classic, which cannot be disabled; add it, or remove this setting')
+    report('group.coordinator.rebalance.protocols', 'must contain classic, which cannot be disabled; add it, or remove this setting')
   }
   const codec = values.number('offsets.topic.compression.codec')
   if (codec < 0 || codec > codecMax)
-    complain('offsets.topic.compression.codec', `is ${codec}; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
-  checkAssignors(values, complain)
+    report('offsets.topic.compression.codec', `is ${codec}; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
+  checkAssignors(values, report)
 }
 
-function checkRange(values: ServerValues, setting: string, complain: Complain): void {
+function checkRange(values: ServerValues, setting: string, report: ReportProblem): void {
   const [name, minName, maxName] = [`group.consumer.${setting}`, `group.consumer.min.${setting}`, `group.consumer.max.${setting}`]
   const [value, min, max] = [values.number(name), values.number(minName), values.number(maxName)]
-  if (max < min) complain(maxName, `must be at least ${minName} (${min})`)
-  if (value < min) complain(name, `must be at least ${minName} (${min})`)
-  if (value > max) complain(name, `must not be greater than ${maxName} (${max})`)
+  if (max < min) report(maxName, `must be at least ${minName} (${min})`)
+  if (value < min) report(name, `must be at least ${minName} (${min})`)
+  if (value > max) report(name, `must not be greater than ${maxName} (${max})`)
 }
 
-function checkAssignors(values: ServerValues, complain: Complain): void {
+function checkAssignors(values: ServerValues, report: ReportProblem): void {
   const assignors = values.list('group.consumer.assignors')
   const unknown = assignors.filter((it) => assignorOf(it) === undefined)
   if (unknown.length > 0)
-    complain(
+    report(
       'group.consumer.assignors',
       `lists ${unknown.join(', ')}, but custom assignor classes are not supported; use uniform, range or both`,
     )
-  else if (assignors.length === 0) complain('group.consumer.assignors', 'is empty; use uniform, range or both')
+  else if (assignors.length === 0) report('group.consumer.assignors', 'is empty; use uniform, range or both')
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { ownNumber, validateGroupConfigs } from './group-rules.ts'
+import { groupOverride, validateGroupConfigs } from './group-rules.ts'
 import { noLayer } from './layers.ts'
 
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
@@ -45,8 +45,8 @@ describe('group configs', () => {
   })
 
   test('an unparsable override counts as not set', () => {
-    assert.equal(ownNumber(layer({ 'consumer.session.timeout.ms': 'x' }), 'consumer.session.timeout.ms'), undefined)
-    assert.equal(ownNumber(layer({ 'consumer.session.timeout.ms': '7' }), 'consumer.session.timeout.ms'), 7)
-    assert.equal(ownNumber(noLayer, 'consumer.session.timeout.ms'), undefined)
+    assert.equal(groupOverride(layer({ 'consumer.session.timeout.ms': 'x' }), 'consumer.session.timeout.ms'), undefined)
+    assert.equal(groupOverride(layer({ 'consumer.session.timeout.ms': '7' }), 'consumer.session.timeout.ms'), 7)
+    assert.equal(groupOverride(noLayer, 'consumer.session.timeout.ms'), undefined)
   })
 })

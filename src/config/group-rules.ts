@@ -28,7 +28,7 @@ export function validateGroupConfigs(configs: ConfigLayer, broker: ConfigLayer):
 }
 
 function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string): string | null {
-  const value = ownNumber(configs, name)
+  const value = groupOverride(configs, name)
   if (value === undefined) return null
   const { min, max } = boundsOf(name)
   const lowest = brokerNumber(broker, min)
@@ -50,8 +50,8 @@ function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | nul
   for (const type of groupTypes) {
     const [session, heartbeat] = [`${type}.session.timeout.ms`, `${type}.heartbeat.interval.ms`]
     if (!configs.has(session) && !configs.has(heartbeat)) continue
-    const sessionMs = ownNumber(configs, session) ?? brokerNumber(broker, `group.${session}`)
-    const heartbeatMs = ownNumber(configs, heartbeat) ?? brokerNumber(broker, `group.${heartbeat}`)
+    const sessionMs = groupOverride(configs, session) ?? brokerNumber(broker, `group.${session}`)
+    const heartbeatMs = groupOverride(configs, heartbeat) ?? brokerNumber(broker, `group.${heartbeat}`)
     if (sessionMs !== undefined && heartbeatMs !== undefined && sessionMs <= heartbeatMs)
       return `${session} must be greater than ${heartbeat}`
   }
@@ -59,7 +59,7 @@ function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | nul
 }
 
 /** A group's integer override, or undefined if it is not set or cannot be parsed. */
-export function ownNumber(configs: ConfigLayer, name: string): number | undefined {
+export function groupOverride(configs: ConfigLayer, name: string): number | undefined {
   const key = groupConfigs.get(name)
   const text = configs.get(name)
   if (key === undefined || text === undefined || key.type !== 'int') return undefined

@@ -48,13 +48,13 @@ export function topicText(topic: ConfigLayer, broker: ConfigLayer, name: string)
   if (own !== undefined) return own
   const key = keyOf(topicConfigs, name)
   for (const synonym of topicSynonyms.get(name) ?? []) {
-    const value = readable(brokerText(broker, synonym.name), keyOf(brokerConfigs, synonym.name))
+    const value = canonicalOrDefault(brokerText(broker, synonym.name), keyOf(brokerConfigs, synonym.name))
     if (value !== null) return fromSynonym(synonym, value)
   }
   return key.default ?? null
 }
 
-function readable(text: string | null, key: ConfigKey): string | null {
+function canonicalOrDefault(text: string | null, key: ConfigKey): string | null {
   if (text === null) return null
   const parsed = parseValue(key, text)
   return 'value' in parsed ? canonical(parsed.value, key.type) : (key.default ?? null)

@@ -1,4 +1,4 @@
-import { type Addresses, type Complain, readAddresses } from './addresses.ts'
+import { type Addresses, type ReportProblem, readAddresses } from './addresses.ts'
 import { brokerConfigs, isPluginConfig } from './broker-configs.ts'
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, merged, noLayer } from './layers.ts'
@@ -16,14 +16,14 @@ export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServ
   const lines = new Map<string, number>()
   const problems: ConfigProblem[] = []
   const warnings: ConfigProblem[] = []
-  const given = collect(entries, lines, problems, warnings)
-  const complain: Complain = (name, message) => problems.push({ line: lines.get(name) ?? 0, name, message })
-  const values = new ServerValues(given)
-  const roles = readRoles(values, complain)
-  const nodeId = readNodeId(values, complain)
-  const addresses = readAddresses(values, roles, nodeId, complain)
-  crossCheck(values, complain)
-  if (!given.has('log.dirs') && !given.has('log.dir')) {
+  const staticConfig = collect(entries, lines, problems, warnings)
+  const report: ReportProblem = (name, message) => problems.push({ line: lines.get(name) ?? 0, name, message })
+  const values = new ServerValues(staticConfig)
+  const roles = readRoles(values, report)
+  const nodeId = readNodeId(values, report)
+  const addresses = readAddresses(values, roles, nodeId, report)
+  crossCheck(values, report)
+  if (!staticConfig.has('log.dirs') && !staticConfig.has('log.dir')) {
     warnings.push({
       line: 0,
       name: 'log.dirs',
@@ -31,12 +31,16 @@ export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServ
     })
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
-  return { config: buildServerConfig(given, values, roles, nodeId, addresses), warnings }
+  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses), warnings }
 }
 
 /** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
 export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, dynamicBroker: ConfigLayer): ServerConfig {
-  const layers: BrokerLayers = { given: config.given, dynamicDefault: changeable(dynamicDefault), dynamicBroker: changeable(dynamicBroker) }
+  const layers: BrokerLayers = {
+    given: config.given,
+    dynamicDefault: dynamicallyUpdatable(dynamicDefault),
+    dynamicBroker: dynamicallyUpdatable(dynamicBroker),
+  }
   const addresses: Addresses = {
     voters: config.controllerQuorumVoters,
     listeners: config.listeners,
@@ -48,7 +52,7 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
   return buildServerConfig(config.given, new ServerValues(merged(layers)), config.processRoles, config.nodeId, addresses)
 }
 
-function changeable(layer: ConfigLayer): ConfigLayer {
+function dynamicallyUpdatable(layer: ConfigLayer): ConfigLayer {
   if (layer.size === 0) return noLayer
   return new Map(
     [...layer].filter(([name, value]) => {
@@ -64,21 +68,21 @@ function collect(
   problems: ConfigProblem[],
   warnings: ConfigProblem[],
 ): ConfigLayer {
-  const given = new Map<string, string>()
+  const staticConfig = new Map<string, string>()
   for (const { name, value, line } of entries) {
     const earlier = lines.get(name)
     if (earlier !== undefined) {
       warnings.push({ line, name, message: `is set twice; this line overrides line ${earlier}` })
     }
     lines.set(name, line)
-    given.set(name, value)
+    staticConfig.set(name, value)
   }
-  for (const [name, value] of given) judge({ name, value, line: lines.get(name) ?? 0 }, given, problems, warnings)
-  return given
+  for (const [name, value] of staticConfig) checkEntry({ name, value, line: lines.get(name) ?? 0 }, staticConfig, problems, warnings)
+  return staticConfig
 }
 
 /** Validates one entry. An invalid value is removed from the layer, so that later checks do not report follow-on problems. */
-function judge(entry: PropertyEntry, given: Map<string, string>, problems: ConfigProblem[], warnings: ConfigProblem[]): void {
+function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, problems: ConfigProblem[], warnings: ConfigProblem[]): void {
   const { name, value, line } = entry
   const key = brokerKey(name)
   if (key === undefined) {
@@ -92,33 +96,33 @@ function judge(entry: PropertyEntry, given: Map<string, string>, problems: Confi
   }
   const problem = validateValue(key, value)
   if (problem !== null) {
-    given.delete(name)
+    staticConfig.delete(name)
     problems.push({ line, name, message: problem })
     return
   }
   if (!key.acted || !brokerConfigs.has(name)) warnings.push({ line, name, message: 'is known from Kafka but has no effect here' })
 }
 
-function readRoles(values: ServerValues, complain: Complain): readonly Role[] {
+function readRoles(values: ServerValues, report: ReportProblem): readonly Role[] {
   const roles = values.list('process.roles').filter((it): it is Role => it === 'broker' || it === 'controller')
   if (values.text('zookeeper.connect') !== null) {
     if (roles.length > 0)
-      complain(
+      report(
         'process.roles',
         'cannot be combined with zookeeper.connect, which makes every node both broker and controller; remove one of them',
       )
     return ['broker', 'controller']
   }
-  if (roles.length === 0) complain('process.roles', 'is required: broker, controller, or broker,controller')
+  if (roles.length === 0) report('process.roles', 'is required: broker, controller, or broker,controller')
   return roles
 }
 
-function readNodeId(values: ServerValues, complain: Complain): number {
+function readNodeId(values: ServerValues, report: ReportProblem): number {
   const node = values.has('node.id') ? values.number('node.id') : undefined
   const broker = values.has('broker.id') ? values.number('broker.id') : undefined
   if (node !== undefined && broker !== undefined && broker !== node)
-    complain('broker.id', `is ${broker}, but node.id is ${node}; remove broker.id`)
+    report('broker.id', `is ${broker}, but node.id is ${node}; remove broker.id`)
   const id = node ?? broker ?? -1
-  if (id < 0) complain('node.id', 'is required: a non-negative integer that is unique in the cluster')
+  if (id < 0) report('node.id', 'is required: a non-negative integer that is unique in the cluster')
   return id
 }

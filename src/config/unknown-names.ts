@@ -8,7 +8,7 @@ export interface Advice {
 }
 
 /** Keys removed in Kafka 4.0. Older files may still contain them, and they are safe to ignore. */
-const retired: ReadonlySet<string> = new Set([
+const removedKeys: ReadonlySet<string> = new Set([
   'auto.include.jmx.reporter',
   'broker.id.generation.enable',
   'control.plane.listener.name',
@@ -33,18 +33,18 @@ const retired: ReadonlySet<string> = new Set([
   'reserved.broker.max.id',
 ])
 
-const retiredOfZooKeeper: ReadonlySet<string> = new Set(['zookeeper.max.in.flight.requests', 'zookeeper.sync.time.ms'])
+const ignoredZooKeeperKeys: ReadonlySet<string> = new Set(['zookeeper.max.in.flight.requests', 'zookeeper.sync.time.ms'])
 
 /** The message for an unknown key. */
 export function adviceFor(name: string): Advice {
   if (name.startsWith('zookeeper.')) {
-    if (retiredOfZooKeeper.has(name)) return { harmless: true, message: 'has no effect; remove it' }
+    if (ignoredZooKeeperKeys.has(name)) return { harmless: true, message: 'has no effect; remove it' }
     return {
       harmless: false,
       message: 'is not supported (ZooKeeper SASL, cipher suites and revocation lists are not implemented); remove it',
     }
   }
-  if (retired.has(name)) return { harmless: true, message: 'was removed in Kafka 4.0 and has no effect; remove it' }
+  if (removedKeys.has(name)) return { harmless: true, message: 'was removed in Kafka 4.0 and has no effect; remove it' }
   if (topicConfigs.has(name)) {
     const server = serverSynonym(name)
     const instead = server === undefined ? 'set it on each topic' : `the default for all topics is ${server}`

@@ -23,8 +23,8 @@ describe('values', () => {
   })
 
   test('doubles are formatted as in Java', () => {
-    const told = [0, 1, 0.5, 0.001, 0.0001, 9_999_999, 10_000_000, 1.7976931348623157e308].map(javaDouble)
-    assert.deepEqual(told, ['0.0', '1.0', '0.5', '0.001', '1.0E-4', '9999999.0', '1.0E7', '1.7976931348623157E308'])
+    const formatted = [0, 1, 0.5, 0.001, 0.0001, 9_999_999, 10_000_000, 1.7976931348623157e308].map(javaDouble)
+    assert.deepEqual(formatted, ['0.0', '1.0', '0.5', '0.001', '1.0E-4', '9999999.0', '1.0E7', '1.7976931348623157E308'])
   })
 
   test('a problem never contains a password', () => {

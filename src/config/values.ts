@@ -13,12 +13,12 @@ export type Parsed = { readonly value: ConfigValue } | { readonly problem: strin
 export function parseValue(key: ConfigKey, text: string): Parsed {
   const parsed = parseType(key.type, text)
   if ('expected' in parsed) {
-    return { problem: `Invalid value ${shown(key, text)} for configuration ${key.name}: ${parsed.expected}` }
+    return { problem: `Invalid value ${displayValue(key, text)} for configuration ${key.name}: ${parsed.expected}` }
   }
   const validator = key.validator
   if (validator === undefined) return { value: parsed.value }
   const value = validator.kind === 'list' || validator.kind === 'listOf' ? asList(parsed.value) : parsed.value
-  return verdict(key, validator, value) ?? { value }
+  return checkValidator(key, validator, value) ?? { value }
 }
 
 /** Returns null if the value is valid. */
@@ -27,7 +27,7 @@ export function validateValue(key: ConfigKey, text: string): string | null {
   return 'problem' in parsed ? parsed.problem : null
 }
 
-function shown(key: ConfigKey, text: string): string {
+function displayValue(key: ConfigKey, text: string): string {
   return key.type === 'password' ? '[hidden]' : text
 }
 
@@ -39,11 +39,11 @@ function parseType(type: ConfigType, text: string): Typed {
     case 'boolean':
       return parseBoolean(trimmed)
     case 'int':
-      return parseWhole(trimmed, 'INT', 32n)
+      return parseInteger(trimmed, 'INT', 32n)
     case 'short':
-      return parseWhole(trimmed, 'SHORT', 16n)
+      return parseInteger(trimmed, 'SHORT', 16n)
     case 'long':
-      return parseWhole(trimmed, 'LONG', 64n)
+      return parseInteger(trimmed, 'LONG', 64n)
     case 'double':
       return parseDouble(trimmed)
     case 'list':
@@ -67,7 +67,7 @@ function parseBoolean(text: string): Typed {
 
 const digitsMax = 40
 
-function parseWhole(text: string, type: 'INT' | 'SHORT' | 'LONG', bits: bigint): Typed {
+function parseInteger(text: string, type: 'INT' | 'SHORT' | 'LONG', bits: bigint): Typed {
   const expected = `Not a number of type ${type}`
   if (!/^[+-]?\d+$/.test(text) || text.length > digitsMax) return { expected }
   const value = BigInt(text.startsWith('+') ? text.slice(1) : text)
@@ -84,53 +84,53 @@ function parseDouble(text: string): Typed {
 
 type Problem = { readonly problem: string } | undefined
 
-function verdict(key: ConfigKey, validator: Validator, value: ConfigValue): Problem {
+function checkValidator(key: ConfigKey, validator: Validator, value: ConfigValue): Problem {
   switch (validator.kind) {
     case 'range':
-      return rangeVerdict(key, validator, value)
+      return checkRange(key, validator, value)
     case 'gzipLevel':
       if (value === -1 || (typeof value === 'number' && value >= 1 && value <= 9)) return undefined
-      return wrong(key, value, 'Value must be between 1 and 9 or equal to -1')
+      return invalidValue(key, value, 'Value must be between 1 and 9 or equal to -1')
     case 'oneOf':
-      return oneOfVerdict(key, validator, String(value))
+      return checkOneOf(key, validator, String(value))
     case 'list':
     case 'listOf':
-      return listVerdict(key, validator, asList(value))
+      return checkList(key, validator, asList(value))
     case 'nonEmpty':
-      return String(value) === '' ? wrong(key, value, 'String must be non-empty') : undefined
+      return String(value) === '' ? invalidValue(key, value, 'String must be non-empty') : undefined
     case 'throttledReplicas':
-      return throttledReplicasVerdict(key, Array.isArray(value) ? value : [])
+      return checkThrottledReplicas(key, Array.isArray(value) ? value : [])
     case 'offsetReset':
-      return offsetResetVerdict(key, String(value))
+      return checkOffsetReset(key, String(value))
     default:
       return unreachable(validator)
   }
 }
 
-function wrong(key: ConfigKey, value: ConfigValue, why: string): { readonly problem: string } {
-  const shown = Array.isArray(value) ? `[${value.join(', ')}]` : canonical(value, key.type)
-  return { problem: `Invalid value ${shown} for configuration ${key.name}: ${why}` }
+function invalidValue(key: ConfigKey, value: ConfigValue, why: string): { readonly problem: string } {
+  const displayValue = Array.isArray(value) ? `[${value.join(', ')}]` : canonical(value, key.type)
+  return { problem: `Invalid value ${displayValue} for configuration ${key.name}: ${why}` }
 }
 
-function rangeVerdict(key: ConfigKey, range: { readonly min?: number; readonly max?: number }, value: ConfigValue): Problem {
+function checkRange(key: ConfigKey, range: { readonly min?: number; readonly max?: number }, value: ConfigValue): Problem {
   if (typeof value !== 'number' && typeof value !== 'bigint') return undefined
-  if (range.min !== undefined && value < range.min) return wrong(key, value, `Value must be at least ${range.min}`)
-  if (range.max !== undefined && value > range.max) return wrong(key, value, `Value must be no more than ${range.max}`)
+  if (range.min !== undefined && value < range.min) return invalidValue(key, value, `Value must be at least ${range.min}`)
+  if (range.max !== undefined && value > range.max) return invalidValue(key, value, `Value must be no more than ${range.max}`)
   return undefined
 }
 
-function oneOfVerdict(key: ConfigKey, validator: { readonly values: readonly string[]; readonly anyCase?: true }, value: string): Problem {
+function checkOneOf(key: ConfigKey, validator: { readonly values: readonly string[]; readonly anyCase?: true }, value: string): Problem {
   const { values, anyCase } = validator
   if (values.includes(value)) return undefined
   if (anyCase === true) {
     const upper = value.toUpperCase()
     if (values.some((it) => it.toUpperCase() === upper)) return undefined
-    return wrong(key, value, `String must be one of (case insensitive): ${values.join(', ')}`)
+    return invalidValue(key, value, `String must be one of (case insensitive): ${values.join(', ')}`)
   }
-  return wrong(key, value, `String must be one of: ${values.join(', ')}`)
+  return invalidValue(key, value, `String must be one of: ${values.join(', ')}`)
 }
 
-function listVerdict(
+function checkList(
   key: ConfigKey,
   validator: { readonly kind: 'list' | 'listOf'; readonly values?: readonly string[]; readonly empty: boolean },
   items: readonly string[],
@@ -140,24 +140,24 @@ function listVerdict(
     return validator.empty ? undefined : { problem: `Configuration '${key.name}' must not be empty. Valid values include: ${values}` }
   }
   const { values } = validator
-  const stranger = items.find((item) => item === '' || values?.includes(item) === false)
-  if (stranger === undefined) return undefined
-  if (stranger === '') return { problem: `Configuration '${key.name}' values must not be empty.` }
-  return wrong(key, stranger, `String must be one of: ${values?.join(', ') ?? ''}`)
+  const unexpected = items.find((item) => item === '' || values?.includes(item) === false)
+  if (unexpected === undefined) return undefined
+  if (unexpected === '') return { problem: `Configuration '${key.name}' values must not be empty.` }
+  return invalidValue(key, unexpected, `String must be one of: ${values?.join(', ') ?? ''}`)
 }
 
-function throttledReplicasVerdict(key: ConfigKey, items: readonly string[]): Problem {
+function checkThrottledReplicas(key: ConfigKey, items: readonly string[]): Problem {
   if (items.every((item) => /^\d+:\d+$/.test(item)) || (items.length === 1 && items[0] === '*')) return undefined
   const form = `the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...`
-  return wrong(key, items, `${key.name} must be ${form}`)
+  return invalidValue(key, items, `${key.name} must be ${form}`)
 }
 
 const duration = /^by_duration:[+]?P(?!$)(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?$/
 
-function offsetResetVerdict(key: ConfigKey, value: string): Problem {
+function checkOffsetReset(key: ConfigKey, value: string): Problem {
   if (value === 'latest' || value === 'earliest' || duration.test(value)) return undefined
   const form = `The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.`
-  return wrong(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
+  return invalidValue(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
 }
 
 /** Formats a value as Kafka returns it (ConfigDef.convertToString). */

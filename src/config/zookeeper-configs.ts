@@ -1,4 +1,4 @@
-import type { Complain } from './addresses.ts'
+import type { ReportProblem } from './addresses.ts'
 import type { TlsStore, ZooKeeperConfig, ZooKeeperTls } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
@@ -7,7 +7,7 @@ const enable = 'zookeeper.ssl.client.enable'
 const socketName = 'zookeeper.clientCnxnSocket'
 const plainSocket = 'org.apache.zookeeper.ClientCnxnSocketNIO'
 const names = zookeeperRows.map((it) => it.name).filter((name) => name !== 'zookeeper.connect')
-const typesByEnding: ReadonlyMap<string, string> = new Map([
+const typesByExtension: ReadonlyMap<string, string> = new Map([
   ['pem', 'PEM'],
   ['p12', 'PKCS12'],
   ['pfx', 'PKCS12'],
@@ -48,7 +48,7 @@ function storeOf(values: ServerValues, kind: 'keystore' | 'truststore'): TlsStor
 
 /** Without an explicit type, the file extension decides, as in ZooKeeper's KeyStoreFileType. */
 function typeOf(values: ServerValues, kind: 'keystore' | 'truststore', location: string): string | undefined {
-  return values.text(`zookeeper.ssl.${kind}.type`)?.toUpperCase() ?? typesByEnding.get(location.split('.').at(-1)?.toLowerCase() ?? '')
+  return values.text(`zookeeper.ssl.${kind}.type`)?.toUpperCase() ?? typesByExtension.get(location.split('.').at(-1)?.toLowerCase() ?? '')
 }
 
 /** Falls back to `zookeeper.ssl.protocol`, as Kafka does. */
@@ -57,45 +57,45 @@ function protocolsOf(values: ServerValues): readonly string[] {
   return listed.length > 0 ? listed : [values.text('zookeeper.ssl.protocol') ?? '']
 }
 
-export function checkZooKeeper(values: ServerValues, complain: Complain): void {
+export function checkZooKeeper(values: ServerValues, report: ReportProblem): void {
   if (values.text('zookeeper.connect') === null) {
     const given = names.find((name) => values.has(name))
-    if (given !== undefined) complain(given, 'requires zookeeper.connect, which is not set')
+    if (given !== undefined) report(given, 'requires zookeeper.connect, which is not set')
     return
   }
   const [user, password] = ['odradek.zookeeper.digest.username', 'odradek.zookeeper.digest.password'] as const
-  if ((values.text(user) === null) !== (values.text(password) === null)) complain(user, `and ${password} must be set together`)
+  if ((values.text(user) === null) !== (values.text(password) === null)) report(user, `and ${password} must be set together`)
   if ((values.text(user) !== null) !== values.boolean('zookeeper.set.acl')) {
-    complain('zookeeper.set.acl', `must be true if ${user} is set, and false otherwise`)
+    report('zookeeper.set.acl', `must be true if ${user} is set, and false otherwise`)
   }
-  if (values.boolean(enable)) checkTls(values, complain)
+  if (values.boolean(enable)) checkTls(values, report)
   else {
     const given = names.find((name) => name.startsWith('zookeeper.ssl.') && name !== enable && values.has(name))
-    if (given !== undefined) complain(given, `would have no effect: ${enable} is false, so ZooKeeper traffic is not encrypted`)
+    if (given !== undefined) report(given, `would have no effect: ${enable} is false, so ZooKeeper traffic is not encrypted`)
   }
 }
 
-function checkTls(values: ServerValues, complain: Complain): void {
-  if (values.text(socketName) === plainSocket) complain(socketName, `selects the socket without TLS, but ${enable} is true; remove it`)
-  checkStore(values, 'keystore', complain)
-  checkStore(values, 'truststore', complain)
+function checkTls(values: ServerValues, report: ReportProblem): void {
+  if (values.text(socketName) === plainSocket) report(socketName, `selects the socket without TLS, but ${enable} is true; remove it`)
+  checkStore(values, 'keystore', report)
+  checkStore(values, 'truststore', report)
   const unknown = protocolsOf(values).find((it) => it !== 'TLSv1.2' && it !== 'TLSv1.3')
   if (unknown !== undefined) {
     const name = values.list('zookeeper.ssl.enabled.protocols').length > 0 ? 'zookeeper.ssl.enabled.protocols' : 'zookeeper.ssl.protocol'
-    complain(name, `contains ${unknown || 'an empty value'}; only TLSv1.2 and TLSv1.3 are supported`)
+    report(name, `contains ${unknown || 'an empty value'}; only TLSv1.2 and TLSv1.3 are supported`)
   }
 }
 
-function checkStore(values: ServerValues, kind: 'keystore' | 'truststore', complain: Complain): void {
+function checkStore(values: ServerValues, kind: 'keystore' | 'truststore', report: ReportProblem): void {
   const location = values.text(`zookeeper.ssl.${kind}.location`)
   if (location === null) return
   const name = `zookeeper.ssl.${kind}.type`
   const type = typeOf(values, kind, location)
   if (type === 'PEM' || (type === 'PKCS12' && kind === 'keystore')) return
-  if (type === undefined) return complain(name, `is not set and cannot be inferred from the extension of ${location}; set it to PEM`)
+  if (type === undefined) return report(name, `is not set and cannot be inferred from the extension of ${location}; set it to PEM`)
   if (kind === 'keystore') {
     const convert = `keytool -importkeystore -srckeystore ${location} -destkeystore keystore.p12 -deststoretype PKCS12`
-    return complain(name, `is ${type}, which only Java can read; convert the keystore to PEM or PKCS12 (${convert})`)
+    return report(name, `is ${type}, which only Java can read; convert the keystore to PEM or PKCS12 (${convert})`)
   }
-  complain(name, `is ${type}; only PEM is supported (keytool -exportcert -rfc -keystore ${location} -alias … > truststore.pem)`)
+  report(name, `is ${type}; only PEM is supported (keytool -exportcert -rfc -keystore ${location} -alias … > truststore.pem)`)
 }

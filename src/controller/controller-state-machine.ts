@@ -84,7 +84,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
 
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     const out = this.newBatch()
-    const reply = isInternal(command) ? this.internal(now, command, out) : answer(this.state, now, command, out)
+    const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
     return { records: out.records, answers: [{ to: ticket, reply }] }
   }
 
@@ -92,13 +92,13 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
    * Responds to an active broker's routine heartbeat during a large decision. Otherwise broker and controller would each consider the other
    * dead.
    */
-  meanwhile(now: Millis, command: ControllerCommand, pending: readonly MetadataRecord[]): ControllerReply | null {
+  respondWhileBusy(now: Millis, command: ControllerCommand, pending: readonly MetadataRecord[]): ControllerReply | null {
     if (command.api !== 'brokerHeartbeat' || pending.some(({ type }) => brokerRecords.has(type))) return null
     const { brokerId, wantFence, wantShutDown } = command.request
     const broker = this.image.brokers.byId(brokerId)
     if (broker === undefined || !isActive(broker) || wantFence || wantShutDown) return null
     const out = this.newBatch()
-    const reply = answer(this.state, now, command, out)
+    const reply = handle(this.state, now, command, out)
     return out.size === 0 ? reply : null
   }
 
@@ -106,9 +106,9 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
    * A broker sends its next heartbeat only after this response. A response that keeps it unfenced must therefore not wait for unrelated
    * records on a slow disk.
    */
-  restsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
+  dependsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
     if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || reply.response.isFenced !== false) return null
-    return this.state.sessions.decidedTo(command.request.brokerId)
+    return this.state.sessions.heartbeatRecordsEnd(command.request.brokerId)
   }
 
   private newBatch(): RecordBatch {
@@ -171,7 +171,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
     const expired = this.nextExpiry()
     if (expired !== null && expired.at <= now) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
-      if (late > lateWakeMsMin) sessions.forgive(late + 2 * settings.heartbeatIntervalMs)
+      if (late > lateWakeMsMin) sessions.extendAll(late + 2 * settings.heartbeatIntervalMs)
       else this.fenceSilent(expired.id, out)
     } else if (this.nextRebalance <= now) {
       const more = rebalanceLeaders(this.state, out)
@@ -194,7 +194,7 @@ function isInternal(command: ControllerCommand): command is InternalCommand {
   return command.api === 'activate' || command.api === 'fence' || command.api === 'brokerConnectionLost'
 }
 
-function answer(state: ControllerState, now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
+function handle(state: ControllerState, now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
   const { api } = command
   switch (api) {
     case 'brokerRegistration':
@@ -212,7 +212,7 @@ function answer(state: ControllerState, now: Millis, command: ApiCommand, out: R
     case 'controllerRegistration':
       return { api, response: registerController(state, command.request, out) }
     default:
-      return answerAdmin(state, command, out)
+      return handleAdmin(state, command, out)
   }
 }
 
@@ -225,7 +225,7 @@ type NodeApi =
   | 'controllerRegistration'
   | 'assignReplicasToDirs'
 
-function answerAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
+function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
   const { api } = command
   switch (api) {
     case 'createTopics':

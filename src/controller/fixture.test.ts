@@ -65,7 +65,7 @@ export class TestController {
   }
 
   lead(features: readonly string[] | null = null): void {
-    this.host.lead({ nextOffset: () => this.log.length, append: (facts) => this.append(facts) })
+    this.host.lead({ nextOffset: () => this.log.length, append: (records) => this.append(records) })
     const bootstrap = features?.map((name) => {
       const featureLevel = name === METADATA_VERSION ? METADATA_VERSION_LATEST : 1
       return newRecord('featureLevel', METADATA_VERSION_LATEST, { name, featureLevel })
@@ -73,10 +73,10 @@ export class TestController {
     this.internal({ api: 'activate', bootstrap: bootstrap ?? null })
   }
 
-  private append(facts: readonly MetadataRecord[]): number {
-    for (const fact of facts) {
-      const read = decodeRecord(encodeRecord(fact))
-      assert.deepEqual(JSON.stringify(read), JSON.stringify(fact), 'a record must survive encoding unchanged')
+  private append(records: readonly MetadataRecord[]): number {
+    for (const record of records) {
+      const read = decodeRecord(encodeRecord(record))
+      assert.deepEqual(JSON.stringify(read), JSON.stringify(record), 'a record must survive encoding unchanged')
       this.log.push(read)
       this.follower.apply(read)
     }
@@ -106,8 +106,8 @@ export class TestController {
     const message = decode(schema, version, encode(schema, version, request as Draft<Schema>))
     const reply = this.submit({ api, request: message, context: { version, listener: 'CONTROLLER' } } as unknown as ControllerCommand)
     assert.equal(reply.api, api)
-    const answer: Schema = apis[api].response
-    return decode(answer, version, encode(answer, version, reply.response as Draft<Schema>)) as unknown as Response<K>
+    const responseSchema: Schema = apis[api].response
+    return decode(responseSchema, version, encode(responseSchema, version, reply.response as Draft<Schema>)) as unknown as Response<K>
   }
 
   pass(ms: number): void {
@@ -121,7 +121,7 @@ export class TestController {
   }
 
   /** Advances time while the listed brokers send heartbeats. */
-  passHearing(ms: number, ...ids: readonly number[]): void {
+  passWithHeartbeats(ms: number, ...ids: readonly number[]): void {
     for (const until = this.now + ms; this.now < until; this.pass(Math.min(until - this.now, this.settings.heartbeatIntervalMs)))
       for (const id of ids) this.heartbeat(id)
   }
@@ -260,7 +260,7 @@ export function directory(broker: number, at = 0): string {
 }
 
 /** Formats a partition as `leader/epoch [isr] {elr} (replicas) +adding -removing`. An empty ELR is omitted. */
-export function shown(partition: PartitionImage): string {
+export function formatPartition(partition: PartitionImage): string {
   const { leader, leaderEpoch, isr, replicas, addingReplicas: adding, removingReplicas: removing, eligibleLeaderReplicas } = partition
   const elr = eligibleLeaderReplicas.length === 0 ? '' : ` {${[...eligibleLeaderReplicas].sort((a, b) => a - b).join(',')}}`
   const moving = adding.length + removing.length === 0 ? '' : ` +${adding.join(',')} -${removing.join(',')}`

@@ -5,7 +5,7 @@ import { isActive } from '../metadata/brokers-image.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import { DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, type PartitionImage } from '../metadata/partition-image.ts'
 import { BothWays, canonical } from '../znodes/fixture.test.ts'
-import { directory, shown, TestController } from './fixture.test.ts'
+import { directory, formatPartition, TestController } from './fixture.test.ts'
 
 /**
  * A random, seeded sequence of controller commands. Brokers register, go silent and return. Topics are created, expanded, reassigned and
@@ -14,18 +14,18 @@ import { directory, shown, TestController } from './fixture.test.ts'
  * Partition invariants are checked after every command. Periodically the image is compared with a replay of the log, its own snapshot and
  * its znodes. Half of the runs enable ELR, and also check that ISR and ELR members have all acknowledged records.
  */
-class Life {
+class RandomRun {
   readonly controller: TestController
   readonly prng: Prng
   /** As of the previous check. */
   private before = new Map<string, PartitionImage>()
   private readonly elr: boolean
-  private readonly copies = new Copies()
+  private readonly copies = new AcknowledgedCopies()
   private readonly znodes = new BothWays()
   private inZnodes = 0
   private mayAddTo = false
   private uncleanAsked = false
-  private topicsMade = 0
+  private topicsCreated = 0
   readonly counts = new Map<string, number>()
 
   constructor(seed: number) {
@@ -103,13 +103,13 @@ class Life {
     const id = this.broker()
     const disk = this.prng.chance(0.1) ? this.prng.between(1, 9) : 0
     const known = this.controller.image.brokers.byId(id)
-    const keepsAll = disk === 0 && this.prng.chance(0.5)
-    const answer = this.controller.register(id, {
+    const keepsData = disk === 0 && this.prng.chance(0.5)
+    const response = this.controller.register(id, {
       rack: this.prng.pick(['a', 'b']),
       dirs: [directory(id, disk)],
-      previousEpoch: keepsAll ? (known?.epoch ?? -1) : -1,
+      previousEpoch: keepsData ? (known?.epoch ?? -1) : -1,
     })
-    if (answer.errorCode === 0 && !keepsAll) this.copies.lostBy(id)
+    if (response.errorCode === 0 && !keepsData) this.copies.lostBy(id)
   }
 
   private connectionLost(): void {
@@ -124,10 +124,10 @@ class Life {
 
   private create(): void {
     const named = this.prng.pick(['t', 'u', '__proto__', 'a.b', 'a_b'])
-    const name = this.prng.chance(0.5) ? named : `t${(this.topicsMade += 1) % 6}`
+    const name = this.prng.chance(0.5) ? named : `t${(this.topicsCreated += 1) % 6}`
     const configs = this.prng.chance(0.2) ? [{ name: 'unclean.leader.election.enable', value: 'true' }] : []
-    const asked = { name, numPartitions: this.prng.between(1, 3), replicationFactor: this.prng.between(1, 4), assignments: [], configs }
-    this.controller.call('createTopics', { topics: [asked] })
+    const requested = { name, numPartitions: this.prng.between(1, 3), replicationFactor: this.prng.between(1, 4), assignments: [], configs }
+    this.controller.call('createTopics', { topics: [requested] })
   }
 
   private grow(): void {
@@ -164,7 +164,7 @@ class Life {
     const isr = this.prng.chance(0.5)
       ? partition.replicas
       : partition.replicas.filter((id) => id === partition.leader || this.prng.chance(0.5))
-    const answer = this.controller.alterIsr(name, isr, {
+    const response = this.controller.alterIsr(name, isr, {
       partition: partition.partition,
       leader: this.prng.chance(0.9) ? partition.leader : this.broker(),
       ...(stale
@@ -175,10 +175,10 @@ class Life {
         : {}),
       recovery: this.prng.chance(0.8) ? 0 : partition.leaderRecoveryState,
     })
-    if (answer.errorCode !== 0) return
+    if (response.errorCode !== 0) return
     const now = this.controller.partition(name, partition.partition)
     assert.deepEqual(
-      [answer.isr, answer.partitionEpoch, answer.leaderEpoch],
+      [response.isr, response.partitionEpoch, response.leaderEpoch],
       [now.isr, now.partitionEpoch, now.leaderEpoch],
       'the response matches the image',
     )
@@ -236,7 +236,7 @@ class Life {
         assert.ok(partition !== undefined, 'no holes')
         const key = `${topic.id}:${partition.partition}`
         const before = this.before.get(key)
-        const why = `${action}: ${topic.name}-${partition.partition} ${before === undefined ? 'new' : shown(before)} -> ${shown(partition)}`
+        const why = `${action}: ${topic.name}-${partition.partition} ${before === undefined ? 'new' : formatPartition(before)} -> ${formatPartition(partition)}`
         this.checkState(partition, why)
         if (before !== undefined && before !== partition) this.checkChange(before, partition, unclean, why)
         if (this.elr) this.copies.check(key, partition, this.minIsr(topic.name), this.mayAddTo || unclean, why)
@@ -259,10 +259,10 @@ class Life {
       return dirs.includes(where) || where === DIRECTORY_UNASSIGNED || where === DIRECTORY_MIGRATING
     }
     assert.ok(leader === -1 || hasReplica(leader), `${why}: the leader's directory is online`)
-    const trusted = [...isr, ...partition.eligibleLeaderReplicas]
-    assert.ok(leader !== -1 || !trusted.some((id) => active(id) && hasReplica(id)), `${why}: leaderless although a replica can lead`)
+    const isrAndElr = [...isr, ...partition.eligibleLeaderReplicas]
+    assert.ok(leader !== -1 || !isrAndElr.some((id) => active(id) && hasReplica(id)), `${why}: leaderless although a replica can lead`)
     assert.ok(
-      new Set(trusted).size === trusted.length && trusted.every((id) => replicas.includes(id)),
+      new Set(isrAndElr).size === isrAndElr.length && isrAndElr.every((id) => replicas.includes(id)),
       `${why}: ISR and ELR are disjoint subsets of the replicas`,
     )
     assert.ok([...adding, ...removing].every((id) => replicas.includes(id)) && !adding.some((id) => removing.includes(id)), why)
@@ -277,22 +277,22 @@ class Life {
     if (gone) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: removing a replica bumps the epoch`)
     // Advancing time can cause several changes, and one may be an unclean election.
     if (unclean || after.leaderRecoveryState === 1) return
-    const trusted = [...before.isr, ...before.eligibleLeaderReplicas]
-    const allowed = this.mayAddTo ? after.replicas : trusted
+    const isrAndElr = [...before.isr, ...before.eligibleLeaderReplicas]
+    const allowed = this.mayAddTo ? after.replicas : isrAndElr
     assert.ok(
       after.isr.every((id) => allowed.includes(id)),
       `${why}: only a leader's proposal adds to an ISR`,
     )
     if (after.leader !== -1 && after.leader !== before.leader && !this.mayAddTo)
-      assert.ok(trusted.includes(after.leader), `${why}: a clean election`)
+      assert.ok(isrAndElr.includes(after.leader), `${why}: a clean election`)
     if (!this.mayAddTo && gone)
       assert.ok(
-        [...after.isr, ...after.eligibleLeaderReplicas].some((id) => trusted.includes(id)) || trusted.length === 0,
+        [...after.isr, ...after.eligibleLeaderReplicas].some((id) => isrAndElr.includes(id)) || isrAndElr.length === 0,
         `${why}: a replica with the acknowledged records remains`,
       )
   }
 
-  checkFold(): void {
+  checkReplay(): void {
     const { image, follower } = this.controller
     const records = JSON.stringify([...image.toRecords()])
     assert.equal(JSON.stringify([...follower.toRecords()]), records, "a standby's image equals the active controller's")
@@ -310,7 +310,7 @@ class Life {
  * Models which replicas have all acknowledged records. It assumes that a leader acknowledges a write whenever the ISR reaches min ISR.
  * Replicas outside the ISR then lack that write until the leader adds them.
  */
-class Copies {
+class AcknowledgedCopies {
   private readonly holders = new Map<string, Set<number>>()
 
   lostBy(broker: number): void {
@@ -336,26 +336,26 @@ const steps = 250
 test(`${seeds} random runs violate no invariant`, () => {
   const counts = new Map<string, number>()
   for (let seed = 1; seed <= seeds; seed += 1) {
-    const life = new Life(seed)
+    const run = new RandomRun(seed)
     for (let at = 0; at < steps; at += 1) {
       try {
-        life.step()
-        if (at % 25 === 0) life.checkFold()
+        run.step()
+        if (at % 25 === 0) run.checkReplay()
       } catch (error) {
         throw new Error(`seed ${seed}, step ${at}: ${String(error)}`, { cause: error })
       }
     }
-    life.checkFold()
-    for (const [name, count] of life.counts) counts.set(name, (counts.get(name) ?? 0) + count)
+    run.checkReplay()
+    for (const [name, count] of run.counts) counts.set(name, (counts.get(name) ?? 0) + count)
   }
   for (const [name, count] of counts) assert.ok(count > seeds, `${name} was tried ${count} times`)
 })
 
 test('the same seed produces the same log', () => {
-  const story = (): string => {
-    const life = new Life(4711)
-    for (let at = 0; at < 100; at += 1) life.step()
-    return JSON.stringify(life.controller.log)
+  const logOfRun = (): string => {
+    const run = new RandomRun(4711)
+    for (let at = 0; at < 100; at += 1) run.step()
+    return JSON.stringify(run.controller.log)
   }
-  assert.equal(story(), story())
+  assert.equal(logOfRun(), logOfRun())
 })

@@ -8,7 +8,7 @@ import { ELR_VERSION } from '../metadata/supported-features.ts'
 import type { TopicImage } from '../metadata/topics-image.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
-import type { ChangeSetting } from './partitions/partition-change.ts'
+import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
 
@@ -54,12 +54,12 @@ export class RecordBatch {
 }
 
 /** Builds the context for `partitionChange`. Pass `isActive` to override which brokers may lead. */
-export function changeSetting(
+export function changeContext(
   state: ControllerState,
   topic: TopicImage,
   partition: PartitionImage,
   isActive: (broker: NodeId) => boolean = (broker) => state.image.brokers.isActive(broker),
-): ChangeSetting {
+): ChangeContext {
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,

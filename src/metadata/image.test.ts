@@ -128,14 +128,14 @@ test('deleting a topic removes its partitions and configs', () => {
 
 test('takeChanges returns the first and last states, once', () => {
   const image = imageOf(version, topic, partition(0), broker(1))
-  const made = image.takeChanges()
-  assert.deepEqual([...made.topicsCreated.keys()], [topicId])
+  const initial = image.takeChanges()
+  assert.deepEqual([...initial.topicsCreated.keys()], [topicId])
   assert.deepEqual(
-    [...changedPartitions(made)].map((change) => [change.partition, change.before]),
+    [...changedPartitions(initial)].map((change) => [change.partition, change.before]),
     [[0, undefined]],
   )
-  assert.deepEqual([...made.brokers.keys()], [1])
-  assert.equal(made.featuresChanged, true)
+  assert.deepEqual([...initial.brokers.keys()], [1])
+  assert.equal(initial.featuresChanged, true)
   assert.deepEqual([...changedPartitions(image.takeChanges())], [])
   image.apply(record('partitionChange', { partitionId: 0, topicId, leader: 2 }))
   image.apply(record('partitionChange', { partitionId: 0, topicId, leader: 3 }))

@@ -129,7 +129,7 @@ export class ClusterImage {
         this.configs.set(record.message, this.changes)
         return
       default:
-        this.applyToRest(record)
+        this.applyToOther(record)
     }
   }
 
@@ -159,7 +159,7 @@ export class ClusterImage {
     }
   }
 
-  private applyToRest(record: MetadataRecord): void {
+  private applyToOther(record: MetadataRecord): void {
     switch (record.type) {
       case 'featureLevel':
         this.features.set(record.message)

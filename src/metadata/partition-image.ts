@@ -45,38 +45,38 @@ export function isReservedDirectory(id: Uuid): boolean {
 type Ids = readonly (number | string)[]
 
 /** A trie node: the list that ends here, and the children by next id. */
-interface Branch {
+interface TrieNode {
   ids: Ids | null
-  longer: Map<number | string, Branch> | null
+  children: Map<number | string, TrieNode> | null
 }
 
-const newBranch = (): Branch => ({ ids: null, longer: null })
+const newTrieNode = (): TrieNode => ({ ids: null, children: null })
 
 /**
  * Thousands of partitions share a few replica lists, so the lists are interned. The table is reset at this size; lists that are already
  * shared stay shared.
  */
 const internedListsMax = 10_000
-let interned = newBranch()
+let interned = newTrieNode()
 let internedLists = 0
 /** Four of a partition's seven lists are nearly always empty. */
-const nobody: Ids = []
+const emptyList: Ids = []
 
 export function intern<T extends Ids>(ids: T): T {
-  if (ids.length === 0) return nobody as T
+  if (ids.length === 0) return emptyList as T
   if (internedLists >= internedListsMax) {
-    interned = newBranch()
+    interned = newTrieNode()
     internedLists = 0
   }
-  let branch = interned
+  let node = interned
   for (let at = 0; at < ids.length; at += 1) {
     const id = ids[at] as number | string
-    let next = (branch.longer ??= new Map<number | string, Branch>()).get(id)
-    if (next === undefined) branch.longer.set(id, (next = newBranch()))
-    branch = next
+    let next = (node.children ??= new Map<number | string, TrieNode>()).get(id)
+    if (next === undefined) node.children.set(id, (next = newTrieNode()))
+    node = next
   }
-  if (branch.ids === null) internedLists += 1
-  return (branch.ids ??= ids) as T
+  if (node.ids === null) internedLists += 1
+  return (node.ids ??= ids) as T
 }
 
 /** `topicId` equals the record's. The caller passes its own string so that a topic's partitions share one copy. */

@@ -17,17 +17,17 @@ function newSum(): HostedLedger<number, number, Reply> {
   }
 }
 
-for (const [step, recordsPerTurn] of [
+for (const [step, recordsPerSlice] of [
   ['append', Infinity],
   ['append', 1],
   ['prepare', 1],
 ] as const) {
-  test(`a command whose ${step} throws fails alone (${recordsPerTurn === 1 ? 'in slices' : 'at once'})`, () => {
+  test(`a command whose ${step} throws fails alone (${recordsPerSlice === 1 ? 'in slices' : 'at once'})`, () => {
     const host = new StateMachineHost<number, number, Reply>({
       make: () => newSum(),
       refuse: () => 'refused',
       onCommandError: () => 'failed',
-      recordsPerTurn,
+      recordsPerTurn: recordsPerSlice,
     })
     let failures = 1
     let nextOffset = 0

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NEVER } from '../base/units.ts'
-import { type HostedLedger, StateMachineHost } from './state-machine-host.ts'
+import { type HostedLedger, type StandbySlicing, StateMachineHost } from './state-machine-host.ts'
 
 type Command = { readonly add: number } | { readonly read: true } | { readonly park: true } | { readonly releaseParked: true }
 type Reply = number | 'refused' | 'late'
@@ -26,8 +26,8 @@ class Sum implements HostedLedger<Command, number, Reply> {
     const answers = [...this.parked.splice(0), ticket].map((to) => ({ to, reply: this.sum }))
     return { records: [], answers }
   }
-  replay(fact: number): void {
-    this.sum += fact
+  replay(record: number): void {
+    this.sum += record
     this.alarm = NEVER
   }
   wakeAt(): number {
@@ -40,25 +40,25 @@ class Sum implements HostedLedger<Command, number, Reply> {
 }
 
 function setUp(options: { readonly commitTimeoutMs?: number } = {}) {
-  const ledgers: Sum[] = []
+  const stateMachines: Sum[] = []
   const host = new StateMachineHost<Command, number, Reply>({
     make: () => {
-      const ledger = new Sum()
-      ledgers.push(ledger)
-      return ledger
+      const stateMachine = new Sum()
+      stateMachines.push(stateMachine)
+      return stateMachine
     },
     refuse: () => 'refused',
     ...(options.commitTimeoutMs === undefined ? {} : { commitTimeout: { afterMs: options.commitTimeoutMs, answer: () => 'late' } }),
   })
   const log: number[] = []
-  let leads = true
+  let isLeader = true
   const end = {
     nextOffset: () => log.length,
-    append: (facts: readonly number[]) => (leads ? log.push(...facts) - 1 : null),
+    append: (records: readonly number[]) => (isLeader ? log.push(...records) - 1 : null),
   }
   const replies: Reply[] = []
   const submit = (command: Command): void => host.submit(0, command, (reply) => replies.push(reply))
-  return { host, log, end, replies, submit, ledgers, current: () => host.ledger as Sum, depose: () => (leads = false) }
+  return { host, log, end, replies, submit, stateMachines, current: () => host.ledger as Sum, depose: () => (isLeader = false) }
 }
 
 test('a standby refuses commands and replays what is committed', () => {
@@ -77,7 +77,7 @@ test('only the command that wrote a rejected batch gets the rejection', () => {
   submit({ add: 5 })
   submit({ read: true })
   submit({ add: 1 })
-  assert.deepEqual(host.resign({ endOffset: 1, answer: () => -1 }), { mustRefold: true })
+  assert.equal(host.resign({ endOffset: 1, answer: () => -1 }).mustRefold, true)
   assert.deepEqual(replies, [-1, 'refused', 'refused'])
 })
 
@@ -117,14 +117,14 @@ test('a decision can respond to no command or to several', () => {
 })
 
 test('resigning with uncommitted records resets the state machine and refuses all pending commands', () => {
-  const { host, end, submit, replies, current, ledgers } = setUp()
+  const { host, end, submit, replies, current, stateMachines } = setUp()
   host.onCommitted(0, 0, () => [10])
-  host.lead({ ...end, nextOffset: () => 1, append: (facts) => facts.length })
+  host.lead({ ...end, nextOffset: () => 1, append: (records) => records.length })
   submit({ add: 5 })
   submit({ park: true })
-  assert.deepEqual(host.resign(), { mustRefold: true })
+  assert.equal(host.resign().mustRefold, true)
   assert.deepEqual(replies, ['refused', 'refused'])
-  assert.equal(ledgers.length, 2)
+  assert.equal(stateMachines.length, 2)
   host.onSnapshot(0, [])
   host.onCommitted(0, 0, () => [10])
   host.onCommitted(1, 1, () => [7])
@@ -132,12 +132,12 @@ test('resigning with uncommitted records resets the state machine and refuses al
 })
 
 test('resigning with everything committed keeps the state machine', () => {
-  const { host, end, submit, current, ledgers } = setUp()
+  const { host, end, submit, current, stateMachines } = setUp()
   host.lead(end)
   submit({ add: 5 })
   host.onCommitted(0, 0, () => [])
-  assert.deepEqual(host.resign(), { mustRefold: false })
-  assert.equal(ledgers.length, 1)
+  assert.equal(host.resign().mustRefold, false)
+  assert.equal(stateMachines.length, 1)
   host.onCommitted(1, 1, () => [2])
   assert.equal(current().sum, 7)
 })
@@ -149,7 +149,7 @@ test('nothing is replayed when the append fails', () => {
   submit({ add: 5 })
   assert.equal(current().sum, 0)
   assert.deepEqual(replies, ['refused'])
-  assert.deepEqual(host.resign(), { mustRefold: false })
+  assert.equal(host.resign().mustRefold, false)
 })
 
 test('nothing is replayed when the records cannot be written', () => {
@@ -194,7 +194,7 @@ test('resigning before the loaded tail is committed resets the state machine', (
   log.push(3)
   host.onTail(0, 0, [3])
   host.lead(end)
-  assert.deepEqual(host.resign(), { mustRefold: true })
+  assert.equal(host.resign().mustRefold, true)
 })
 
 test('a command times out if its records commit too slowly, without delaying later responses', () => {
@@ -205,7 +205,7 @@ test('a command times out if its records commit too slowly, without delaying lat
   assert.equal(host.wakeAt(), 10)
   host.wake(9)
   assert.deepEqual(replies, [])
-  host.giveUp(10)
+  host.expireCommands(10)
   assert.deepEqual(replies, ['late'])
   assert.equal(host.wakeAt(), 15)
   host.commitTo(1)
@@ -271,8 +271,8 @@ function setUpLong() {
   const prepared: number[] = []
   const end = {
     nextOffset: () => log.length,
-    prepare: (facts: readonly number[]) => void prepared.push(...facts),
-    append: (facts: readonly number[]) => log.push(...facts) - 1,
+    prepare: (records: readonly number[]) => void prepared.push(...records),
+    append: (records: readonly number[]) => log.push(...records) - 1,
   }
   const replies: Reply[] = []
   const submit = (command: Command): void => host.submit(0, command, (reply) => replies.push(reply))
@@ -287,12 +287,12 @@ test('a large decision takes several slices, is appended atomically, and delays 
   submit({ read: true })
   assert.deepEqual([prepared.length, log.length, sum()], [2, 0, 0])
   assert.equal(host.wakeAt(), 0, 'due at once')
-  let turns = 0
-  for (; host.wakeAt() === 0; turns += 1) {
+  let slices = 0
+  for (; host.wakeAt() === 0; slices += 1) {
     host.wake(0)
     assert.ok(log.length === 0 || log.length >= 5, 'the append is atomic')
   }
-  assert.ok(turns >= 5, `${turns} slices`)
+  assert.ok(slices >= 5, `${slices} slices`)
   assert.deepEqual(log, [10, 10, 10, 10, 10, 1])
   assert.equal(sum(), 51)
   assert.equal(host.appliedOffset, 6)
@@ -338,7 +338,7 @@ test('a standby replays a large batch in slices, in order, and finishes before i
 })
 
 test('a standby pauses once during a large batch, unless the next batch is waiting', () => {
-  const standby = { recordsPerTurn: 2, restMs: 20 }
+  const standby: StandbySlicing = { recordsPerTurn: 2, restMs: 20 }
   const host = new StateMachineHost<Command, number, Reply>({
     make: () => new Sum(),
     refuse: () => 'refused',

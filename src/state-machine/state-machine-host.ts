@@ -2,30 +2,30 @@ import { assert } from '../base/assert.ts'
 import type { Decision, StateMachine, Ticket } from '../base/machine.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import { type Millis, NEVER, type Offset } from '../base/units.ts'
-import { LongWork } from './long-work.ts'
+import { SlicedWork } from './sliced-work.ts'
 
 /** A state machine that can use the log offsets of its records. Offsets are never reused, so they make good epochs. */
-export interface HostedLedger<Command, Fact, Reply> extends StateMachine<Command, Fact, Reply> {
+export interface HostedLedger<Command, Rec, Reply> extends StateMachine<Command, Rec, Reply> {
   /** Called before each `decide` and `wake` with the offset that the decision's first record will get. */
   expectOffset(next: Offset): void
   /**
    * Responds to a command while a large decision, with the records `pending`, is in progress. The command must write no records and be
    * unaffected by `pending`. Returns null if the command has to wait.
    */
-  meanwhile?(now: Millis, command: Command, pending: readonly Fact[]): Reply | null
+  respondWhileBusy?(now: Millis, command: Command, pending: readonly Rec[]): Reply | null
   /** The exclusive end offset of the records that this response depends on. Null if it may depend on any replayed record. */
-  restsOn?(command: Command, reply: Reply): Offset | null
+  dependsOn?(command: Command, reply: Reply): Offset | null
 }
 
 /** The log that the active node appends to. */
-export interface LedgerLog<Fact> {
+export interface LedgerLog<Rec> {
   /** The offset of the next record. */
   nextOffset(): Offset
   /**
    * Appends the records atomically, as one batch. Returns the last offset, or null if this node has lost leadership. If a record cannot be
    * written, this must throw before appending anything.
    */
-  append(facts: readonly Fact[]): Offset | null
+  append(records: readonly Rec[]): Offset | null
   /**
    * False if this node has lost leadership and the host has not been notified yet. Commands that write no records never reach `append`, and
    * a deposed leader must not respond to them either.
@@ -35,12 +35,12 @@ export interface LedgerLog<Fact> {
    * Receives the records of a large decision in order, one slice at a time, before `append`. This spreads the preparation over several
    * slices.
    */
-  prepare?(facts: readonly Fact[]): void
+  prepare?(records: readonly Rec[]): void
 }
 
-export interface LedgerHostOptions<Command, Fact, Reply> {
+export interface StateMachineHostOptions<Command, Rec, Reply> {
   /** Creates an empty state machine. */
-  readonly make: () => HostedLedger<Command, Fact, Reply>
+  readonly make: () => HostedLedger<Command, Rec, Reply>
   /** Builds the response to a command that is rejected, or whose outcome is unknown, because this node is not the leader. */
   readonly refuse: (command: Command) => Reply
   /**
@@ -56,14 +56,14 @@ export interface LedgerHostOptions<Command, Fact, Reply> {
    */
   readonly recordsPerTurn?: number
   /** Overrides the slicing on a standby. */
-  readonly standby?: StandbyPace
+  readonly standby?: StandbySlicing
 }
 
 /**
  * No client waits for a standby, and it competes for CPU with the nodes that act on the same records. It therefore pauses once after its
  * first slice, unless the next batch has already arrived.
  */
-export interface StandbyPace {
+export interface StandbySlicing {
   readonly recordsPerTurn: number
   readonly restMs: Millis
 }
@@ -82,14 +82,14 @@ export interface RejectedBatch<Command, Reply> {
 }
 
 /** The maximum number of decisions per `wake`. The rest wait for the next call. */
-const wakesPerTurnMax = 64
+const decisionsPerWakeMax = 64
 
 interface Parked<Command, Reply> {
   readonly command: Command
-  readonly answer: (reply: Reply) => void
+  readonly respond: (reply: Reply) => void
 }
 
-interface Answered<Command, Reply> extends Parked<Command, Reply> {
+interface PendingResponse<Command, Reply> extends Parked<Command, Reply> {
   /** The response is sent when all offsets below this one are committed. */
   readonly after: Offset
   /** The time at which the command times out. */
@@ -117,11 +117,11 @@ interface Answered<Command, Reply> extends Parked<Command, Reply> {
  *  5. A node that resigns after replaying uncommitted records discards the state machine, and the driver reloads the snapshot and log.
  *     On every resignation, all pending commands are refused; their outcome is unknown.
  */
-export class StateMachineHost<Command, Fact, Reply> {
-  private readonly options: LedgerHostOptions<Command, Fact, Reply>
-  private current: HostedLedger<Command, Fact, Reply>
+export class StateMachineHost<Command, Rec, Reply> {
+  private readonly options: StateMachineHostOptions<Command, Rec, Reply>
+  private current: HostedLedger<Command, Rec, Reply>
   /** null on a standby. */
-  private log: LedgerLog<Fact> | null = null
+  private log: LedgerLog<Rec> | null = null
   /** Exclusive: all records below it have been replayed. */
   private appliedEnd: Offset = 0
   /** Exclusive: all records below it are known to be committed. */
@@ -130,24 +130,24 @@ export class StateMachineHost<Command, Fact, Reply> {
   /** Commands for which the state machine has not produced a response. */
   private readonly parked = new TurnoverMap<Ticket, Parked<Command, Reply>>()
   /** Responses that wait for the commit, ordered by `after`. */
-  private answered: Answered<Command, Reply>[] = []
-  private readonly recordsPerTurn: number
-  private readonly standby: StandbyPace
+  private pendingResponses: PendingResponse<Command, Reply>[] = []
+  private readonly recordsPerSlice: number
+  private readonly standby: StandbySlicing
   /** The end of a standby's pause in a large batch; null until the first `wake` for that batch. */
-  private restsUntil: Millis | null = null
-  private readonly long = new LongWork()
+  private pausedUntil: Millis | null = null
+  private readonly sliced = new SlicedWork()
   /** The records of the large decision in progress. */
-  private pending: readonly Fact[] = []
+  private pending: readonly Rec[] = []
 
-  constructor(options: LedgerHostOptions<Command, Fact, Reply>) {
+  constructor(options: StateMachineHostOptions<Command, Rec, Reply>) {
     this.options = options
     this.current = options.make()
-    this.recordsPerTurn = options.recordsPerTurn ?? Infinity
-    this.standby = options.standby ?? { recordsPerTurn: this.recordsPerTurn, restMs: 0 }
+    this.recordsPerSlice = options.recordsPerTurn ?? Infinity
+    this.standby = options.standby ?? { recordsPerTurn: this.recordsPerSlice, restMs: 0 }
   }
 
   /** The current state machine. A snapshot or a resignation can replace it. */
-  get ledger(): HostedLedger<Command, Fact, Reply> {
+  get ledger(): HostedLedger<Command, Rec, Reply> {
     return this.current
   }
 
@@ -157,7 +157,7 @@ export class StateMachineHost<Command, Fact, Reply> {
 
   /** False during a large decision or batch, when the state also includes some records beyond `appliedOffset`. */
   get isWhole(): boolean {
-    return !this.long.isUnderWay
+    return !this.sliced.isRunning
   }
 
   /** The exclusive end offset of the replayed records. */
@@ -172,17 +172,17 @@ export class StateMachineHost<Command, Fact, Reply> {
 
   /** The number of parked commands and unsent responses. */
   get waiting(): number {
-    return this.parked.size + this.answered.length
+    return this.parked.size + this.pendingResponses.length
   }
 
-  private *replayInParts(facts: Iterable<Fact>, perTurn: number): Generator<void, void> {
-    let left = perTurn
-    for (const fact of facts) {
-      this.current.replay(fact)
+  private *replayInSlices(records: Iterable<Rec>, perSlice: number): Generator<void, void> {
+    let left = perSlice
+    for (const record of records) {
+      this.current.replay(record)
       left -= 1
       if (left > 0) continue
       yield
-      left = perTurn
+      left = perSlice
     }
   }
 
@@ -190,28 +190,28 @@ export class StateMachineHost<Command, Fact, Reply> {
    * Reports that the records from `baseOffset` to `lastOffset` are committed. `records` is called only if they have not been replayed, and
    * yields nothing for a control batch.
    */
-  onCommitted(baseOffset: Offset, lastOffset: Offset, facts: () => Iterable<Fact>): void {
-    if (this.long.isUnderWay && this.log === null) return this.long.later(() => this.onCommitted(baseOffset, lastOffset, facts))
+  onCommitted(baseOffset: Offset, lastOffset: Offset, records: () => Iterable<Rec>): void {
+    if (this.sliced.isRunning && this.log === null) return this.sliced.enqueue(() => this.onCommitted(baseOffset, lastOffset, records))
     // If the active node is busy, it wrote these records itself and is already replaying them.
-    if (!this.long.isUnderWay && lastOffset >= this.appliedEnd) {
+    if (!this.sliced.isRunning && lastOffset >= this.appliedEnd) {
       assert(baseOffset >= this.appliedEnd, `committed from ${baseOffset} to ${lastOffset}, replayed up to ${this.appliedEnd}`)
-      if (lastOffset - baseOffset >= this.standby.recordsPerTurn) return this.long.start(this.follow(lastOffset, facts()))
-      this.replayCommitted(facts())
+      if (lastOffset - baseOffset >= this.standby.recordsPerTurn) return this.sliced.start(this.follow(lastOffset, records()))
+      this.replayCommitted(records())
       this.appliedEnd = lastOffset + 1
     }
     this.commitTo(lastOffset + 1)
   }
 
-  private replayCommitted(facts: Iterable<Fact>): void {
-    for (const fact of facts) {
+  private replayCommitted(records: Iterable<Rec>): void {
+    for (const record of records) {
       assert(this.log === null, 'a committed record that the active node did not write')
-      this.current.replay(fact)
+      this.current.replay(record)
     }
   }
 
-  private *follow(lastOffset: Offset, facts: Iterable<Fact>): Generator<void, void> {
-    this.restsUntil = null
-    yield* this.replayInParts(facts, this.standby.recordsPerTurn)
+  private *follow(lastOffset: Offset, records: Iterable<Rec>): Generator<void, void> {
+    this.pausedUntil = null
+    yield* this.replayInSlices(records, this.standby.recordsPerTurn)
     this.appliedEnd = lastOffset + 1
     this.commitTo(this.appliedEnd)
   }
@@ -220,11 +220,11 @@ export class StateMachineHost<Command, Fact, Reply> {
    * Replays possibly uncommitted records from the log of a node that is about to lead. They will commit unless it loses leadership, and
    * responses that depend on them wait for the commit. Call only on a standby, before `lead`.
    */
-  onTail(baseOffset: Offset, lastOffset: Offset, facts: readonly Fact[]): void {
+  onTail(baseOffset: Offset, lastOffset: Offset, records: readonly Rec[]): void {
     assert(this.log === null, 'the active node has written the tail itself')
-    this.long.finish()
+    this.sliced.finish()
     assert(baseOffset >= this.appliedEnd, `a tail from ${baseOffset}, replayed up to ${this.appliedEnd}`)
-    for (const fact of facts) this.current.replay(fact)
+    for (const record of records) this.current.replay(record)
     this.appliedEnd = lastOffset + 1
   }
 
@@ -236,24 +236,24 @@ export class StateMachineHost<Command, Fact, Reply> {
   }
 
   /** Replaces the state with a snapshot of all records below `endOffset`. Call only on a standby. */
-  onSnapshot(endOffset: Offset, facts: Iterable<Fact>): void {
+  onSnapshot(endOffset: Offset, records: Iterable<Rec>): void {
     assert(this.log === null, 'the active node cannot load a snapshot')
-    this.long.drop()
+    this.sliced.drop()
     this.current = this.options.make()
-    for (const fact of facts) this.current.replay(fact)
+    for (const record of records) this.current.replay(record)
     this.appliedEnd = endOffset
     this.committedEnd = endOffset
   }
 
   /** Synchronously finishes the large decision or batch in progress and everything queued behind it. */
   workThrough(): void {
-    this.long.finish()
+    this.sliced.finish()
   }
 
   /** Makes this node active. All previously committed records must have been replayed. */
-  lead(log: LedgerLog<Fact>): void {
+  lead(log: LedgerLog<Rec>): void {
     assert(this.log === null, 'the host is already active')
-    this.long.finish()
+    this.sliced.finish()
     assert(this.appliedEnd <= log.nextOffset(), `replayed up to ${this.appliedEnd}, the log ends at ${log.nextOffset()}`)
     this.log = log
   }
@@ -265,7 +265,7 @@ export class StateMachineHost<Command, Fact, Reply> {
   resign(rejected?: RejectedBatch<Command, Reply>): { readonly mustRefold: boolean } {
     if (this.log === null) return { mustRefold: false }
     this.log = null
-    this.long.finish()
+    this.sliced.finish()
     const mustRefold = this.appliedEnd > this.committedEnd
     if (mustRefold) {
       this.current = this.options.make()
@@ -277,39 +277,39 @@ export class StateMachineHost<Command, Fact, Reply> {
   }
 
   private refuseAll(rejected: RejectedBatch<Command, Reply> | undefined): void {
-    const author = this.answered.find((it) => it.hasRecords && it.after === rejected?.endOffset)
-    const waiting: Parked<Command, Reply>[] = [...this.answered, ...this.parked.values()]
-    this.answered = []
+    const author = this.pendingResponses.find((it) => it.hasRecords && it.after === rejected?.endOffset)
+    const waiting: Parked<Command, Reply>[] = [...this.pendingResponses, ...this.parked.values()]
+    this.pendingResponses = []
     this.parked.clear()
     for (const it of waiting)
-      it.answer(rejected !== undefined && it === author ? rejected.answer(it.command) : this.options.refuse(it.command))
+      it.respond(rejected !== undefined && it === author ? rejected.answer(it.command) : this.options.refuse(it.command))
   }
 
   /** Calls `respond` exactly once, synchronously if there is nothing to wait for. */
-  submit(now: Millis, command: Command, answer: (reply: Reply) => void): void {
+  submit(now: Millis, command: Command, respond: (reply: Reply) => void): void {
     const log = this.log
     if (log === null || log.leads?.() === false) {
-      answer(this.options.refuse(command))
+      respond(this.options.refuse(command))
       return
     }
-    if (this.long.isUnderWay) {
-      const reply = this.current.meanwhile?.(now, command, this.pending) ?? null
-      if (reply === null) return this.long.later(() => this.submit(now, command, answer))
-      this.keep(now, { command, answer }, reply, false)
+    if (this.sliced.isRunning) {
+      const reply = this.current.respondWhileBusy?.(now, command, this.pending) ?? null
+      if (reply === null) return this.sliced.enqueue(() => this.submit(now, command, respond))
+      this.holdResponse(now, { command, respond }, reply, false)
       this.release()
       return
     }
     const ticket = this.nextTicket
     this.nextTicket += 1
-    this.parked.set(ticket, { command, answer })
+    this.parked.set(ticket, { command, respond })
     this.current.expectOffset(log.nextOffset())
-    let decision: Decision<Fact, Reply>
+    let decision: Decision<Rec, Reply>
     try {
       decision = this.current.decide(now, ticket, command)
     } catch (error) {
       return this.failCommands([{ to: ticket }], error)
     }
-    this.carryOut(log, now, decision)
+    this.execute(log, now, decision)
   }
 
   private failCommands(commands: readonly { readonly to: Ticket }[], error: unknown): void {
@@ -318,12 +318,12 @@ export class StateMachineHost<Command, Fact, Reply> {
     for (const { to } of commands) {
       const parked = this.parked.get(to)
       this.parked.delete(to)
-      parked?.answer(onCommandError(parked.command, error))
+      parked?.respond(onCommandError(parked.command, error))
     }
   }
 
   /** Returns the last offset, or null if nothing was appended; the commands of the decision have their responses in that case. */
-  private append(log: LedgerLog<Fact>, decision: Decision<Fact, Reply>): Offset | null {
+  private append(log: LedgerLog<Rec>, decision: Decision<Rec, Reply>): Offset | null {
     let last: Offset | null
     try {
       last = this.log === log ? log.append(decision.records) : null
@@ -331,29 +331,29 @@ export class StateMachineHost<Command, Fact, Reply> {
       this.failCommands(decision.answers, error)
       return null
     }
-    if (last === null) this.refuseAnswers(decision)
+    if (last === null) this.refuseCommands(decision)
     return last
   }
 
   /** The next deadline: a slice, the state machine's own deadline, or a commit timeout. */
   wakeAt(): Millis {
-    if (this.long.isUnderWay) return this.log === null && !this.long.isAwaited ? (this.restsUntil ?? 0) : 0
-    return this.log === null ? NEVER : Math.min(this.current.wakeAt(), this.answered[0]?.deadline ?? NEVER)
+    if (this.sliced.isRunning) return this.log === null && !this.sliced.hasQueued ? (this.pausedUntil ?? 0) : 0
+    return this.log === null ? NEVER : Math.min(this.current.wakeAt(), this.pendingResponses[0]?.deadline ?? NEVER)
   }
 
   /** Runs the work that is due. Each decision sees the state left by the previous one. */
   wake(now: Millis): void {
-    this.giveUp(now)
-    if (this.long.isUnderWay) {
-      this.restsUntil ??= now + this.standby.restMs
-      if (now >= this.wakeAt()) this.long.goOn()
+    this.expireCommands(now)
+    if (this.sliced.isRunning) {
+      this.pausedUntil ??= now + this.standby.restMs
+      if (now >= this.wakeAt()) this.sliced.runNextSlice()
       return
     }
-    for (let count = 0; count < wakesPerTurnMax; count += 1) {
+    for (let count = 0; count < decisionsPerWakeMax; count += 1) {
       const log = this.log
       if (log === null || now < this.current.wakeAt()) return
       this.current.expectOffset(log.nextOffset())
-      if (!this.carryOut(log, now, this.current.wake(now)) || this.long.isUnderWay) return
+      if (!this.execute(log, now, this.current.wake(now)) || this.sliced.isRunning) return
     }
   }
 
@@ -361,36 +361,36 @@ export class StateMachineHost<Command, Fact, Reply> {
    * Times out commands whose records have not committed. `wake` includes this; a driver that must not write at the moment calls it
    * directly.
    */
-  giveUp(now: Millis): void {
+  expireCommands(now: Millis): void {
     const timeout = this.options.commitTimeout
     if (timeout === undefined) return
     let late = 0
-    while (late < this.answered.length && (this.answered[late]?.deadline ?? NEVER) <= now) late += 1
-    for (const { command, answer } of this.answered.splice(0, late)) answer(timeout.answer(command))
+    while (late < this.pendingResponses.length && (this.pendingResponses[late]?.deadline ?? NEVER) <= now) late += 1
+    for (const { command, respond } of this.pendingResponses.splice(0, late)) respond(timeout.answer(command))
   }
 
   /** Returns false if the records could not be appended. */
-  private carryOut(log: LedgerLog<Fact>, now: Millis, decision: Decision<Fact, Reply>): boolean {
-    if (decision.records.length > this.recordsPerTurn) {
-      this.long.start(this.carryOutInParts(log, now, decision))
+  private execute(log: LedgerLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): boolean {
+    if (decision.records.length > this.recordsPerSlice) {
+      this.sliced.start(this.executeInSlices(log, now, decision))
       return true
     }
     if (decision.records.length > 0) {
       const last = this.append(log, decision)
       if (last === null) return false
-      for (const fact of decision.records) this.current.replay(fact)
+      for (const record of decision.records) this.current.replay(record)
       this.replayedTo(last, decision.records.length)
     }
-    this.answerOnceCommitted(now, decision)
+    this.respondOnceCommitted(now, decision)
     return true
   }
 
-  private *carryOutInParts(log: LedgerLog<Fact>, now: Millis, decision: Decision<Fact, Reply>): Generator<void, void> {
+  private *executeInSlices(log: LedgerLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): Generator<void, void> {
     const { records } = decision
     this.pending = records
-    for (let at = 0; at < records.length && this.log === log; at += this.recordsPerTurn) {
+    for (let at = 0; at < records.length && this.log === log; at += this.recordsPerSlice) {
       try {
-        log.prepare?.(records.slice(at, at + this.recordsPerTurn))
+        log.prepare?.(records.slice(at, at + this.recordsPerSlice))
       } catch (error) {
         this.pending = []
         return this.failCommands(decision.answers, error)
@@ -400,11 +400,11 @@ export class StateMachineHost<Command, Fact, Reply> {
     const last = this.append(log, decision)
     if (last !== null) {
       yield
-      yield* this.replayInParts(records, this.recordsPerTurn)
+      yield* this.replayInSlices(records, this.recordsPerSlice)
       this.replayedTo(last, records.length)
     }
     this.pending = []
-    if (last !== null) this.answerOnceCommitted(now, decision)
+    if (last !== null) this.respondOnceCommitted(now, decision)
   }
 
   /** Advances the applied offset past `count` records that this node appended, ending at `last`. */
@@ -413,38 +413,38 @@ export class StateMachineHost<Command, Fact, Reply> {
     this.appliedEnd = last + 1
   }
 
-  private answerOnceCommitted(now: Millis, decision: Decision<Fact, Reply>): void {
+  private respondOnceCommitted(now: Millis, decision: Decision<Rec, Reply>): void {
     for (const { to, reply } of decision.answers) {
       const parked = this.parked.get(to)
       assert(parked !== undefined, `a response to unknown ticket ${to}`)
       this.parked.delete(to)
-      this.keep(now, parked, reply, decision.records.length > 0)
+      this.holdResponse(now, parked, reply, decision.records.length > 0)
     }
     this.release()
   }
 
   /** Holds a response until all records that it may depend on are committed. */
-  private keep(now: Millis, parked: Parked<Command, Reply>, reply: Reply, hasRecords: boolean): void {
+  private holdResponse(now: Millis, parked: Parked<Command, Reply>, reply: Reply, hasRecords: boolean): void {
     const deadline = now + (this.options.commitTimeout?.afterMs ?? NEVER)
-    const restsOn = this.current.restsOn?.(parked.command, reply) ?? Infinity
-    if (restsOn <= this.committedEnd) this.answered.unshift({ ...parked, after: restsOn, deadline, reply, hasRecords: false })
-    else this.answered.push({ ...parked, after: this.appliedEnd, deadline, reply, hasRecords })
+    const dependsOn = this.current.dependsOn?.(parked.command, reply) ?? Infinity
+    if (dependsOn <= this.committedEnd) this.pendingResponses.unshift({ ...parked, after: dependsOn, deadline, reply, hasRecords: false })
+    else this.pendingResponses.push({ ...parked, after: this.appliedEnd, deadline, reply, hasRecords })
   }
 
   /** Refuses the commands of a decision that was not appended because leadership was lost. The driver will call `resign`. */
-  private refuseAnswers(decision: Decision<Fact, Reply>): void {
+  private refuseCommands(decision: Decision<Rec, Reply>): void {
     for (const { to } of decision.answers) {
       const parked = this.parked.get(to)
       this.parked.delete(to)
-      parked?.answer(this.options.refuse(parked.command))
+      parked?.respond(this.options.refuse(parked.command))
     }
   }
 
   private release(): void {
     let ready = 0
-    while (ready < this.answered.length && (this.answered[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1
+    while (ready < this.pendingResponses.length && (this.pendingResponses[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1
     if (ready === 0) return
     // Remove the entries first, because a callback may submit the next command.
-    for (const { answer, reply } of this.answered.splice(0, ready)) answer(reply)
+    for (const { respond, reply } of this.pendingResponses.splice(0, ready)) respond(reply)
   }
 }

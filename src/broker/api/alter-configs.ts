@@ -1,4 +1,4 @@
-import { altered, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
+import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
@@ -8,7 +8,7 @@ import { brokerNameProblem } from './describe-configs.ts'
 import { forward } from './forwarding.ts'
 
 type Refusal = { readonly error: ErrorCode; readonly message: string }
-type Answer = NonNullable<ResponseDraftOf<'incrementalAlterConfigs'>['responses']>[number]
+type Result = NonNullable<ResponseDraftOf<'incrementalAlterConfigs'>['responses']>[number]
 interface Resource {
   readonly resourceType: number
   readonly resourceName: string
@@ -23,32 +23,32 @@ export function incrementalAlterConfigsHandler(broker: BrokerContext): Handler<'
   return async (request, context) => {
     const refusals = refusalsOf(request.resources, (resource) => incrementalRefusal(broker, resource))
     const resources = request.resources.filter((resource) => !refusals.has(resource))
-    const answers: readonly Answer[] =
+    const results: readonly Result[] =
       resources.length === 0
         ? []
-        : answersOf(await forward(broker, apis.incrementalAlterConfigs, { ...request, resources }, context), resources)
-    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, answers) }
+        : resultsOf(await forward(broker, apis.incrementalAlterConfigs, { ...request, resources }, context), resources)
+    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, results) }
   }
 }
 
 export function alterConfigsHandler(broker: BrokerContext): Handler<'alterConfigs'> {
   return async (request, context) => {
-    const refusals = refusalsOf(request.resources, (resource) => wholeRefusal(broker, resource))
+    const refusals = refusalsOf(request.resources, (resource) => legacyRefusal(broker, resource))
     const resources = request.resources.filter((resource) => !refusals.has(resource))
-    const answers: readonly Answer[] =
-      resources.length === 0 ? [] : answersOf(await forward(broker, apis.alterConfigs, { ...request, resources }, context), resources)
-    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, answers) }
+    const results: readonly Result[] =
+      resources.length === 0 ? [] : resultsOf(await forward(broker, apis.alterConfigs, { ...request, resources }, context), resources)
+    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, results) }
   }
 }
 
-type Outcome = { readonly response: { readonly responses: readonly Answer[] } } | { readonly error: ErrorCode }
+type Outcome = { readonly response: { readonly responses: readonly Result[] } } | { readonly error: ErrorCode }
 
-function answersOf(outcome: Outcome, resources: readonly Resource[]): readonly Answer[] {
+function resultsOf(outcome: Outcome, resources: readonly Resource[]): readonly Result[] {
   if ('response' in outcome) return outcome.response.responses
-  return resources.map((resource) => answer(resource, { error: outcome.error, message: failureMessage(outcome.error) }))
+  return resources.map((resource) => errorResult(resource, { error: outcome.error, message: failureMessage(outcome.error) }))
 }
 
-function answer(resource: Resource, refusal: Refusal): Answer {
+function errorResult(resource: Resource, refusal: Refusal): Result {
   const { resourceType, resourceName } = resource
   return { errorCode: refusal.error, errorMessage: refusal.message, resourceType, resourceName }
 }
@@ -57,13 +57,16 @@ function keyOf(resource: { readonly resourceType: number; readonly resourceName:
   return `${resource.resourceType}:${resource.resourceName}`
 }
 
-function refusalsOf<R extends Resource>(resources: readonly R[], judge: (resource: R) => Refusal | null): ReadonlyMap<Resource, Refusal> {
+function refusalsOf<R extends Resource>(
+  resources: readonly R[],
+  validate: (resource: R) => Refusal | null,
+): ReadonlyMap<Resource, Refusal> {
   const counts = new Map<string, number>()
   for (const resource of resources) counts.set(keyOf(resource), (counts.get(keyOf(resource)) ?? 0) + 1)
   const refusals = new Map<Resource, Refusal>()
   for (const resource of resources) {
     const twice = (counts.get(keyOf(resource)) ?? 0) > 1
-    const refusal = twice ? invalidRequest('Each resource must appear at most once.') : judge(resource)
+    const refusal = twice ? invalidRequest('Each resource must appear at most once.') : validate(resource)
     if (refusal !== null) refusals.set(resource, refusal)
   }
   return refusals
@@ -72,15 +75,16 @@ function refusalsOf<R extends Resource>(resources: readonly R[], judge: (resourc
 function assembled(
   resources: readonly Resource[],
   refusals: ReadonlyMap<Resource, Refusal>,
-  answers: readonly Answer[],
-): readonly Answer[] {
-  const byKey = new Map(answers.map((it) => [keyOf(it), it]))
+  results: readonly Result[],
+): readonly Result[] {
+  const byKey = new Map(results.map((it) => [keyOf(it), it]))
   return resources.map((resource) => {
     const refusal = refusals.get(resource)
-    if (refusal !== undefined) return answer(resource, refusal)
+    if (refusal !== undefined) return errorResult(resource, refusal)
     const given = byKey.get(keyOf(resource))
     return (
-      given ?? answer(resource, { error: ErrorCode.UNKNOWN_SERVER_ERROR, message: 'The controller returned no result for this resource.' })
+      given ??
+      errorResult(resource, { error: ErrorCode.UNKNOWN_SERVER_ERROR, message: 'The controller returned no result for this resource.' })
     )
   })
 }
@@ -113,7 +117,7 @@ function incrementalRefusal(broker: BrokerContext, resource: IncrementalResource
   const after = new Map(broker.image.configs.of(resourceType, resourceName))
   for (const { name, value, configOperation } of configs) {
     if (!isAlterOp(configOperation)) continue
-    const change = altered(ResourceType.BROKER, name, after.get(name), configOperation, value)
+    const change = applyAlterOp(ResourceType.BROKER, name, after.get(name), configOperation, value)
     if ('problem' in change) return { error: ErrorCode.INVALID_CONFIG, message: change.problem }
     if (change.value === null) after.delete(name)
     else after.set(name, change.value)
@@ -122,7 +126,7 @@ function incrementalRefusal(broker: BrokerContext, resource: IncrementalResource
 }
 
 /** AlterConfigs replaces all configs of a resource, so the request alone is validated. */
-function wholeRefusal(broker: BrokerContext, resource: Resource): Refusal | null {
+function legacyRefusal(broker: BrokerContext, resource: Resource): Refusal | null {
   const shape = shapeRefusal(broker, resource, () => false)
   if (shape !== null || resource.resourceType !== ResourceType.BROKER) return shape
   return brokerRefusal(new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource.resourceName)

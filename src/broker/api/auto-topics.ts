@@ -1,52 +1,52 @@
 import type { Millis } from '../../base/units.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { RequestContext } from '../../server/handlers.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
 import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
-import { creatableTopic } from './creatable-topic.ts'
 import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
 
 /** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
 const topicsPerRequestMax = 100
-const topicsBeingMadeMax = 1000
+const topicsInFlightMax = 1000
 const clusterMetadataTopic = '__cluster_metadata'
 /** Every starting consumer triggers creation of the offsets topic, so retries and warnings after a failure are rate-limited. */
 const offsetsTopicRetryMs: Millis = 250
-const offsetsTopicComplaintMs: Millis = 30_000
+const offsetsTopicWarningIntervalMs: Millis = 30_000
 
 /**
  * Auto-creates missing topics (DefaultAutoTopicCreationManager). It forwards a CreateTopics request with this broker's `num.partitions` and
  * `default.replication.factor`, or `offsets.topic.…` for `__consumer_offsets`. Each topic has at most one request in flight.
  */
-export class TopicMaker {
+export class AutoTopicCreator {
   private readonly broker: BrokerContext
-  private readonly beingMade = new Set<string>()
+  private readonly inFlight = new Set<string>()
   private offsetsTopicRetryAt: Millis = -Infinity
-  private complaint: { readonly text: string; readonly until: Millis } | null = null
+  private lastWarning: { readonly text: string; readonly until: Millis } | null = null
 
   constructor(broker: BrokerContext) {
     this.broker = broker
   }
 
   /** Starts creating the topics and returns immediately. Skips invalid names, and internal topics other than `__consumer_offsets`. */
-  make(names: readonly string[], context: RequestContext): void {
-    const room = Math.min(topicsPerRequestMax, topicsBeingMadeMax - this.beingMade.size)
-    const wanted = names.filter((name) => this.isMakeable(name)).slice(0, Math.max(0, room))
+  createMissing(names: readonly string[], context: RequestContext): void {
+    const capacity = Math.min(topicsPerRequestMax, topicsInFlightMax - this.inFlight.size)
+    const wanted = names.filter((name) => this.isCreatable(name)).slice(0, Math.max(0, capacity))
     if (wanted.length === 0) return
-    for (const name of wanted) this.beingMade.add(name)
+    for (const name of wanted) this.inFlight.add(name)
     this.create(wanted, context).then(
       () => this.forget(wanted),
       (error: unknown) => {
         this.forget(wanted)
-        for (const name of wanted) this.complain(name, String(error))
+        for (const name of wanted) this.warn(name, String(error))
       },
     )
   }
 
-  private isMakeable(name: string): boolean {
-    if (this.beingMade.has(name)) return false
+  private isCreatable(name: string): boolean {
+    if (this.inFlight.has(name)) return false
     if (name === OFFSETS_TOPIC) return this.broker.clock.mono() >= this.offsetsTopicRetryAt
     return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
   }
@@ -57,14 +57,14 @@ export class TopicMaker {
     const request = { topics, timeoutMs: config.requestTimeoutMs, validateOnly: false }
     const outcome = await forward(this.broker, apis.createTopics, request, { ...context, apiVersion: apis.createTopics.versionMax })
     if ('error' in outcome) throw new Error(errorName(outcome.error))
-    for (const topic of outcome.response.topics) this.tell(topic.name, topic.errorCode, topic.errorMessage)
+    for (const topic of outcome.response.topics) this.onResult(topic.name, topic.errorCode, topic.errorMessage)
   }
 
   /** TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first. */
-  private tell(name: string, error: number, message: string | null): void {
+  private onResult(name: string, error: number, message: string | null): void {
     if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
     const advice = name === OFFSETS_TOPIC && error === ErrorCode.INVALID_REPLICATION_FACTOR ? `; ${this.advice()}` : ''
-    this.complain(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
+    this.warn(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
   }
 
   private advice(): string {
@@ -72,21 +72,51 @@ export class TopicMaker {
     return `consumer groups are unavailable until ${offsetsTopicReplicationFactor} brokers are running or offsets.topic.replication.factor is lowered`
   }
 
-  private complain(name: string, why: string): void {
+  private warn(name: string, why: string): void {
     const text = `${name}: ${why}`
-    if (name === OFFSETS_TOPIC && this.holdsBack(text)) return
+    if (name === OFFSETS_TOPIC && this.throttleWarning(text)) return
     this.broker.log.write('warn', 'auto-create-failed', `Auto topic creation failed for ${text}`)
   }
 
-  private holdsBack(text: string): boolean {
+  private throttleWarning(text: string): boolean {
     const now = this.broker.clock.mono()
     this.offsetsTopicRetryAt = now + offsetsTopicRetryMs
-    if (this.complaint?.text === text && now < this.complaint.until) return true
-    this.complaint = { text, until: now + offsetsTopicComplaintMs }
+    if (this.lastWarning?.text === text && now < this.lastWarning.until) return true
+    this.lastWarning = { text, until: now + offsetsTopicWarningIntervalMs }
     return false
   }
 
   private forget(names: readonly string[]): void {
-    for (const name of names) this.beingMade.delete(name)
+    for (const name of names) this.inFlight.delete(name)
+  }
+}
+
+/** One topic of a CreateTopics request. */
+interface CreatableTopic {
+  readonly name: string
+  readonly numPartitions: number
+  readonly replicationFactor: number
+  readonly assignments: readonly []
+  readonly configs: readonly { readonly name: string; readonly value: string }[]
+}
+
+/**
+ * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
+ * GroupCoordinatorService.groupMetadataTopicConfigs; other topics get this broker's defaults.
+ */
+function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
+  if (name !== OFFSETS_TOPIC) {
+    return { name, numPartitions: config.numPartitions, replicationFactor: config.defaultReplicationFactor, assignments: [], configs: [] }
+  }
+  return {
+    name,
+    numPartitions: config.offsetsTopicNumPartitions,
+    replicationFactor: config.offsetsTopicReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'compression.type', value: 'producer' },
+      { name: 'segment.bytes', value: String(config.offsetsTopicSegmentBytes) },
+    ],
   }
 }

@@ -1,23 +1,41 @@
 import type { DiskError, Ports } from '../../base/ports.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
 import type { FetchSessions } from '../../replication/fetch-sessions.ts'
-import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
-import type { ControllerChannel } from '../metadata/controller-channel.ts'
+import { apiVersionsHandler } from '../../server/api-versions.ts'
+import { type Handlers, type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
-import { fetchHandler } from './fetch/fetch.ts'
 import type { Gate } from '../gate.ts'
-import { brokerHandlers } from './broker-handlers.ts'
-import type { ServedDirectory } from './context.ts'
-import type { GroupHandlersContext } from './groups/context.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
+import type { ControllerChannel } from '../metadata/controller-channel.ts'
 import type { BrokerLifecycle } from '../metadata/lifecycle.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
-import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
-import type { LongAppendOptions } from './produce/long-appends.ts'
-import { produceHandler } from './produce/produce.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { SettingsOfTopics } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
+import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
+import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
+import { AutoTopicCreator } from './auto-topics.ts'
+import type { ServedDirectory } from './context.ts'
+import { controllerRequests } from './controller-requests.ts'
+import { deleteRecordsHandler } from './delete-records.ts'
+import { describeClusterHandler } from './describe-cluster.ts'
+import { describeConfigsHandler } from './describe-configs.ts'
+import { describeLogDirsHandler } from './describe-log-dirs.ts'
+import { describeProducersHandler } from './describe-producers.ts'
+import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
+import { featureVersions } from './features.ts'
+import { fetchHandler } from './fetch/fetch.ts'
+import type { GroupHandlersContext } from './groups/context.ts'
+import { groupHandlers } from './groups/group-handlers.ts'
+import { initProducerIdHandler } from './init-producer-id.ts'
+import { listConfigResourcesHandler } from './list-config-resources.ts'
+import { listOffsetsHandler } from './list-offsets.ts'
+import { metadataHandler } from './metadata.ts'
+import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
+import type { LongAppendOptions } from './produce/long-appends.ts'
+import { produceHandler } from './produce/produce.ts'
+import { ProducerIds } from './producer-ids.ts'
 
 /** The parts of the broker that its handlers use. */
 export interface BrokerParts {
@@ -103,5 +121,29 @@ function contextOf({
     directories,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
+  }
+}
+
+/** All broker handlers except Produce and Fetch. `table` lazily returns the complete handler table, which ApiVersions advertises. */
+export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable): Handlers {
+  const topicCreator = new AutoTopicCreator(broker)
+  return {
+    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker)),
+    ...controllerRequests(broker),
+    ...groupHandlers(broker, topicCreator),
+    metadata: metadataHandler(broker, topicCreator),
+    describeCluster: describeClusterHandler(broker),
+    describeTopicPartitions: describeTopicPartitionsHandler(broker),
+    describeConfigs: describeConfigsHandler(broker),
+    listConfigResources: listConfigResourcesHandler(broker),
+    alterConfigs: alterConfigsHandler(broker),
+    incrementalAlterConfigs: incrementalAlterConfigsHandler(broker),
+    alterReplicaLogDirs: alterReplicaLogDirsHandler(broker),
+    describeLogDirs: describeLogDirsHandler(broker),
+    describeProducers: describeProducersHandler(broker),
+    deleteRecords: deleteRecordsHandler(broker),
+    listOffsets: listOffsetsHandler(broker),
+    offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
+    initProducerId: initProducerIdHandler(broker, new ProducerIds(broker)),
   }
 }

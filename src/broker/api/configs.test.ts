@@ -30,8 +30,8 @@ function describeOne(fake: FakeBroker, resourceType: number, resourceName: strin
     includeSynonyms: true,
     includeDocumentation: true,
   }
-  const answer = sent(apis.describeConfigs, version, describeConfigsHandler(fake)(request, contextOf(version)))
-  const result = answer.results[0]
+  const response = sent(apis.describeConfigs, version, describeConfigsHandler(fake)(request, contextOf(version)))
+  const result = response.results[0]
   assert.ok(result !== undefined)
   return result
 }
@@ -95,8 +95,8 @@ describe('DescribeConfigs', () => {
 
 describe('ListConfigResources', () => {
   const list = (version: number, resourceTypes: readonly number[]) => {
-    const answer = sent(apis.listConfigResources, version, listConfigResourcesHandler(setUp())({ resourceTypes }, contextOf(version)))
-    return answer.errorCode === 0 ? answer.configResources.map((it) => `${it.resourceType}:${it.resourceName}`) : answer.errorCode
+    const response = sent(apis.listConfigResources, version, listConfigResourcesHandler(setUp())({ resourceTypes }, contextOf(version)))
+    return response.errorCode === 0 ? response.configResources.map((it) => `${it.resourceType}:${it.resourceName}`) : response.errorCode
   }
 
   test('version 0 lists client metrics, and version 1 the requested types', () => {
@@ -114,8 +114,8 @@ function resource(resourceType: number, resourceName: string, ...configs: readon
 }
 
 async function alter(fake: FakeBroker, ...resources: readonly Resource[]) {
-  const answer = await incrementalAlterConfigsHandler(fake)({ resources, validateOnly: false }, contextOf(1))
-  return sent(apis.incrementalAlterConfigs, 1, answer).responses.map((it) => [
+  const response = await incrementalAlterConfigsHandler(fake)({ resources, validateOnly: false }, contextOf(1))
+  return sent(apis.incrementalAlterConfigs, 1, response).responses.map((it) => [
     it.resourceType,
     it.resourceName,
     it.errorCode,
@@ -124,7 +124,7 @@ async function alter(fake: FakeBroker, ...resources: readonly Resource[]) {
 }
 
 /** Stubs a controller that accepts every resource and responds in reverse order. */
-function agreeable(fake: FakeBroker): void {
+function stubAcceptingController(fake: FakeBroker): void {
   fake.stub = (_api, _version, request) => {
     const { resources } = request as unknown as RequestOf<'incrementalAlterConfigs'>
     const responses = resources.map(({ resourceType, resourceName }) => ({ errorCode: 0, errorMessage: null, resourceType, resourceName }))
@@ -135,24 +135,24 @@ function agreeable(fake: FakeBroker): void {
 describe('IncrementalAlterConfigs', () => {
   test('local and forwarded results are merged in request order', async () => {
     const fake = setUp()
-    agreeable(fake)
-    const answers = await alter(
+    stubAcceptingController(fake)
+    const responses = await alter(
       fake,
       resource(topic, 't', ['retention.ms', 0, '6']),
       resource(broker, '2', ['message.max.bytes', 0, '6']),
       resource(broker, '', ['message.max.bytes', 0, '6']),
     )
     assert.deepEqual(
-      answers.map((it) => it.slice(0, 3)),
+      responses.map((it) => it.slice(0, 3)),
       [
         [topic, 't', 0],
         [broker, '2', ErrorCode.INVALID_REQUEST],
         [broker, '', 0],
       ],
     )
-    const passedOn = fake.seen[0]?.request as RequestOf<'incrementalAlterConfigs'>
+    const forwarded = fake.seen[0]?.request as RequestOf<'incrementalAlterConfigs'>
     assert.deepEqual(
-      passedOn.resources.map((it) => it.resourceName),
+      forwarded.resources.map((it) => it.resourceName),
       ['t', ''],
     )
   })
@@ -168,7 +168,7 @@ describe('IncrementalAlterConfigs', () => {
       resource(logger, '1', ['root', 0, 'DEBUG']),
       resource(99, 'x'),
     ]
-    for (const answer of await alter(fake, ...refused)) assert.equal(answer[2], ErrorCode.INVALID_REQUEST, String(answer[1]))
+    for (const response of await alter(fake, ...refused)) assert.equal(response[2], ErrorCode.INVALID_REQUEST, String(response[1]))
     assert.equal((await alter(fake, resource(broker, '', ['message.max.bytes', 2, '5'])))[0]?.[2], ErrorCode.INVALID_CONFIG)
     const same = resource(topic, 't', ['retention.ms', 0, '6'])
     assert.deepEqual(
@@ -179,24 +179,24 @@ describe('IncrementalAlterConfigs', () => {
   })
 
   test('without a controller, each resource gets REQUEST_TIMED_OUT', async () => {
-    const answers = await alter(setUp(), resource(topic, 't', ['retention.ms', 1, null]))
+    const responses = await alter(setUp(), resource(topic, 't', ['retention.ms', 1, null]))
     assert.deepEqual(
-      answers.map((it) => it[2]),
+      responses.map((it) => it[2]),
       [ErrorCode.REQUEST_TIMED_OUT],
     )
   })
 
   test('AlterConfigs is validated and forwarded in the same way', async () => {
     const fake = setUp()
-    agreeable(fake)
+    stubAcceptingController(fake)
     const configs = [{ name: 'message.max.bytes', value: '7' }]
     const resources = [
       { resourceType: broker, resourceName: '1', configs },
       { resourceType: broker, resourceName: '', configs: [{ name: 'node.id', value: '7' }] },
     ]
-    const answer = sent(apis.alterConfigs, 2, await alterConfigsHandler(fake)({ resources, validateOnly: true }, contextOf(2)))
+    const response = sent(apis.alterConfigs, 2, await alterConfigsHandler(fake)({ resources, validateOnly: true }, contextOf(2)))
     assert.deepEqual(
-      answer.responses.map((it) => it.errorCode),
+      response.responses.map((it) => it.errorCode),
       [0, ErrorCode.INVALID_REQUEST],
     )
   })

@@ -38,11 +38,11 @@ export interface ServedPartition {
   /** Advances the log start offset for DeleteRecords. @throws DiskError */
   moveLogStart(offset: Offset): void
   /** Calls the listener when the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
-  watchLowWatermark(look: () => void): () => void
+  watchLowWatermark(listener: () => void): () => void
 }
 
 /** A future replica: the copy that a move between log directories is building. */
-export interface ServedFuture {
+export interface FutureReplica {
   readonly topic: string
   readonly partition: number
   readonly sizeBytes: number
@@ -58,7 +58,7 @@ export interface ServedDirectory {
   readonly offline: boolean
   readonly partitions: Iterable<ServedPartition>
   /** The future replicas being copied into this directory. */
-  futures(): Iterable<ServedFuture>
+  futures(): Iterable<FutureReplica>
   /** Free and total bytes of the file system, or null if unknown. */
   space(): { readonly free: number; readonly total: number } | null
 }

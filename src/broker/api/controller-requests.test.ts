@@ -8,7 +8,7 @@ import { apiVersionsFor } from '../../server/api-versions.ts'
 import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from './address-bytes.ts'
-import { brokerHandlers } from './broker-handlers.ts'
+import { brokerHandlers } from './broker-table.ts'
 import { contextOf, FakeBroker, sent } from '../../sim/broker/fake-broker.ts'
 import { initProducerIdHandler } from './init-producer-id.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -28,9 +28,9 @@ describe('requests forwarded to the controller', () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: ErrorCode.TOPIC_ALREADY_EXISTS, errorMessage: 'there' }] })
     for (const version of [2, 4, 5, 7]) {
-      const answer = sent(apis.createTopics, version, await handlers.createTopics?.(createTopics, contextOf(version)))
+      const response = sent(apis.createTopics, version, await handlers.createTopics?.(createTopics, contextOf(version)))
       assert.deepEqual(
-        answer.topics.map((it) => [it.name, it.errorCode, it.errorMessage]),
+        response.topics.map((it) => [it.name, it.errorCode, it.errorMessage]),
         [['new', ErrorCode.TOPIC_ALREADY_EXISTS, 'there']],
       )
     }
@@ -68,8 +68,8 @@ describe('requests forwarded to the controller', () => {
       for (let version = api.versionMin; version <= api.versionMax; version += 1) {
         const body = name === 'deleteTopics' && version < 6 ? { ...request, topics: [], topicNames: ['t'] } : request
         const plain = name === 'electLeaders' && version === 0 ? { ...body, electionType: 0 } : body
-        const answer = JSON.stringify(sent(api, version, await handler(plain, contextOf(version))))
-        assert.match(answer, new RegExp(`:${ErrorCode.REQUEST_TIMED_OUT}[,}]`), `${name} ${version}: ${answer}`)
+        const response = JSON.stringify(sent(api, version, await handler(plain, contextOf(version))))
+        assert.match(response, new RegExp(`:${ErrorCode.REQUEST_TIMED_OUT}[,}]`), `${name} ${version}: ${response}`)
       }
     }
   })
@@ -77,8 +77,8 @@ describe('requests forwarded to the controller', () => {
   test('a rejected envelope gives UNKNOWN_SERVER_ERROR, and an unsupported version closes the connection', async () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-    const answer = sent(apis.createTopics, 7, await handlers.createTopics?.(createTopics, contextOf(7)))
-    assert.equal(answer.topics[0]?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
+    const response = sent(apis.createTopics, 7, await handlers.createTopics?.(createTopics, contextOf(7)))
+    assert.equal(response.topics[0]?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
     broker.stub = () => ErrorCode.UNSUPPORTED_VERSION
     await assert.rejects(async () => handlers.createTopics?.(createTopics, contextOf(7)), MalformedError)
   })
@@ -102,16 +102,16 @@ describe('ApiVersions', () => {
   test("advertises every API that has a handler, and the cluster's features", async () => {
     const { handlers, table } = setUp()
     const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
-    const answer = sent(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
+    const response = sent(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
     assert.deepEqual(
-      answer.apiKeys.map((it) => it.apiKey),
+      response.apiKeys.map((it) => it.apiKey),
       apiVersionsFor('broker', table).map((it) => it.apiKey),
     )
     assert.deepEqual(
-      answer.supportedFeatures.map((it) => it.name),
+      response.supportedFeatures.map((it) => it.name),
       ['metadata.version', 'group.version', 'eligible.leader.replicas.version'],
     )
-    assert.equal(answer.finalizedFeaturesEpoch, 41)
+    assert.equal(response.finalizedFeaturesEpoch, 41)
   })
 })
 
@@ -156,8 +156,8 @@ describe('InitProducerId', () => {
     broker.stub = () => null
     const late = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
     await clock.advance(30_000)
-    const answer = sent(apis.initProducerId, 5, await late)
-    assert.deepEqual([answer.errorCode, answer.producerId], [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1])
+    const response = sent(apis.initProducerId, 5, await late)
+    assert.deepEqual([response.errorCode, response.producerId], [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1])
     broker.stub = good
     const next = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
     await clock.advance(100)

@@ -12,19 +12,19 @@ import { forward } from './forwarding.ts'
  */
 export function controllerRequests(broker: BrokerContext): Handlers {
   return {
-    createTopics: passingOn(broker, apis.createTopics, createTopicsFailed),
-    deleteTopics: passingOn(broker, apis.deleteTopics, deleteTopicsFailed),
-    createPartitions: passingOn(broker, apis.createPartitions, createPartitionsFailed),
-    electLeaders: passingOn(broker, apis.electLeaders, electLeadersFailed),
-    alterPartitionReassignments: passingOn(broker, apis.alterPartitionReassignments, alterReassignmentsFailed),
-    listPartitionReassignments: passingOn(broker, apis.listPartitionReassignments, (_, errorCode) => failedWhole(errorCode)),
-    describeQuorum: passingOn(broker, apis.describeQuorum, (_, errorCode) => failedWhole(errorCode)),
-    updateFeatures: passingOn(broker, apis.updateFeatures, (_, errorCode) => failedWhole(errorCode)),
-    unregisterBroker: passingOn(broker, apis.unregisterBroker, (_, errorCode) => failedWhole(errorCode)),
+    createTopics: forwardingHandler(broker, apis.createTopics, createTopicsFailed),
+    deleteTopics: forwardingHandler(broker, apis.deleteTopics, deleteTopicsFailed),
+    createPartitions: forwardingHandler(broker, apis.createPartitions, createPartitionsFailed),
+    electLeaders: forwardingHandler(broker, apis.electLeaders, electLeadersFailed),
+    alterPartitionReassignments: forwardingHandler(broker, apis.alterPartitionReassignments, alterReassignmentsFailed),
+    listPartitionReassignments: forwardingHandler(broker, apis.listPartitionReassignments, (_, errorCode) => topLevelError(errorCode)),
+    describeQuorum: forwardingHandler(broker, apis.describeQuorum, (_, errorCode) => topLevelError(errorCode)),
+    updateFeatures: forwardingHandler(broker, apis.updateFeatures, (_, errorCode) => topLevelError(errorCode)),
+    unregisterBroker: forwardingHandler(broker, apis.unregisterBroker, (_, errorCode) => topLevelError(errorCode)),
   }
 }
 
-function passingOn<Req extends Schema, Res extends Schema>(
+function forwardingHandler<Req extends Schema, Res extends Schema>(
   broker: BrokerContext,
   api: Api<Req, Res>,
   failed: (request: Message<Req>, error: ErrorCode, version: number) => Draft<Res>,
@@ -42,7 +42,7 @@ export function failureMessage(error: ErrorCode): string {
     : 'The controller rejected the forwarded request.'
 }
 
-function failedWhole(errorCode: ErrorCode) {
+function topLevelError(errorCode: ErrorCode) {
   return { throttleTimeMs: 0, errorCode, errorMessage: failureMessage(errorCode), topics: [] }
 }
 

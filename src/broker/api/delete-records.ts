@@ -3,7 +3,7 @@ import type { Millis, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
-import { ledPartition } from './partition-access.ts'
+import { leaderPartition } from './partition-access.ts'
 import { isInternalTopic } from './topic-entries.ts'
 
 type PartitionRequest = RequestOf<'deleteRecords'>['topics'][number]['partitions'][number]
@@ -34,7 +34,7 @@ function failed(request: PartitionRequest, errorCode: ErrorCode): Result {
 
 function deleteFrom(broker: BrokerContext, topic: string, request: PartitionRequest, deadline: Millis): Result | Promise<Result> {
   if (isInternalTopic(topic)) return failed(request, ErrorCode.INVALID_TOPIC_EXCEPTION)
-  const access = ledPartition(broker, topic, request.partitionIndex, -1)
+  const access = leaderPartition(broker, topic, request.partitionIndex, -1)
   if ('error' in access) return failed(request, access.error)
   const { partition } = access
   const { cleanupCompact, cleanupDelete } = partition.log.config
@@ -63,11 +63,11 @@ function lowWatermarkReached(
     lowWatermark: partition.isLeader ? partition.replica.lowWatermark : noWatermark,
     errorCode,
   })
-  const settled = (): Result | undefined => {
+  const tryComplete = (): Result | undefined => {
     if (!partition.isLeader) return result(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     return partition.replica.lowWatermark >= target ? result(ErrorCode.NONE) : undefined
   }
-  const atOnce = settled()
+  const atOnce = tryComplete()
   if (atOnce !== undefined) return atOnce
   return new Promise((resolve) => {
     const finish = (final: Result): void => {
@@ -77,7 +77,7 @@ function lowWatermarkReached(
     }
     const timer = broker.clock.after(Math.max(0, deadline - broker.clock.mono()), () => finish(result(ErrorCode.REQUEST_TIMED_OUT)))
     const unwatch = partition.watchLowWatermark(() => {
-      const now = settled()
+      const now = tryComplete()
       if (now !== undefined) finish(now)
     })
   })

@@ -1,10 +1,10 @@
 import { addTo } from '../../base/grouped.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import type { BrokerContext, ServedDirectory, ServedFuture, ServedPartition } from './context.ts'
+import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
-type Told = NonNullable<NonNullable<Result['topics']>[number]['partitions']>[number]
+type PartitionEntry = NonNullable<NonNullable<Result['topics']>[number]['partitions']>[number]
 type Wanted = (partition: Pick<ServedPartition, 'topic' | 'partition'>) => boolean
 
 const unknownBytes = -1
@@ -29,7 +29,7 @@ function wantedOf(request: RequestOf<'describeLogDirs'>): Wanted {
 function resultOf(directory: ServedDirectory, wanted: Wanted): Result {
   const logDir = directory.path
   if (directory.offline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
-  const byTopic = new Map<string, Told[]>()
+  const byTopic = new Map<string, PartitionEntry[]>()
   for (const partition of directory.partitions) if (wanted(partition)) addTo(byTopic, partition.topic, sizeOf(partition))
   for (const future of directory.futures()) if (wanted(future)) addTo(byTopic, future.topic, futureOf(future))
   const space = directory.space()
@@ -43,11 +43,11 @@ function resultOf(directory: ServedDirectory, wanted: Wanted): Result {
 }
 
 /** A future replica's lag is measured against the current replica (ReplicaManager.getLogEndOffsetLag). */
-function futureOf({ partition, sizeBytes, lag }: ServedFuture): Told {
+function futureOf({ partition, sizeBytes, lag }: FutureReplica): PartitionEntry {
   return { partitionIndex: partition, partitionSize: sizeBytes, offsetLag: lag, isFutureKey: true }
 }
 
-function sizeOf(partition: ServedPartition): Told {
+function sizeOf(partition: ServedPartition): PartitionEntry {
   const { log, replica } = partition
   return {
     partitionIndex: partition.partition,

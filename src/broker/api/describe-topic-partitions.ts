@@ -3,7 +3,7 @@ import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext } from './context.ts'
-import { absentTopicError, isInternalTopic, operationsNotAsked, partitionEntry, topicOperations } from './topic-entries.ts'
+import { absentTopicError, isInternalTopic, operationsOmitted, partitionEntry, topicOperations } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'describeTopicPartitions'>['topics']>[number]
 type Cursor = { readonly topicName: string; readonly partitionIndex: number }
@@ -85,7 +85,7 @@ class Page {
   }
 
   private partition(state: PartitionImage): NonNullable<TopicEntry['partitions']>[number] {
-    const entry = partitionEntry(this.broker.image, state, { listener: this.listener, onlyReachable: false, namesMissingListeners: true })
+    const entry = partitionEntry(this.broker.image, state, { listener: this.listener, onlyReachable: false, reportsMissingListener: true })
     return { ...entry, eligibleLeaderReplicas: state.eligibleLeaderReplicas, lastKnownElr: state.lastKnownElr }
   }
 }
@@ -97,6 +97,6 @@ function absentEntry(name: string, errorCode: ErrorCode): TopicEntry {
     topicId: NO_UUID,
     isInternal: isInternalTopic(name),
     partitions: [],
-    topicAuthorizedOperations: operationsNotAsked,
+    topicAuthorizedOperations: operationsOmitted,
   }
 }

@@ -58,19 +58,19 @@ export async function forward<Req extends Schema, Res extends Schema>(
   }
   try {
     const options = { timeoutMs: broker.config.requestTimeoutMs, errorOf: (response: { readonly errorCode: number }) => response.errorCode }
-    const answer = await broker.controller.request(apis.envelope, apis.envelope.versionMax, envelope, options)
-    if (answer.errorCode === ErrorCode.UNSUPPORTED_VERSION)
+    const envelopeResponse = await broker.controller.request(apis.envelope, apis.envelope.versionMax, envelope, options)
+    if (envelopeResponse.errorCode === ErrorCode.UNSUPPORTED_VERSION)
       throw new MalformedError(`the controller does not support ${api.name} version ${version}`)
-    if (answer.errorCode !== ErrorCode.NONE || answer.responseData === null) {
+    if (envelopeResponse.errorCode !== ErrorCode.NONE || envelopeResponse.responseData === null) {
       broker.log.write(
         'warn',
         'forwarding-refused',
-        `The controller rejected the forwarded ${api.name} request with error ${answer.errorCode}`,
+        `The controller rejected the forwarded ${api.name} request with error ${envelopeResponse.errorCode}`,
       )
       return { error: ErrorCode.UNKNOWN_SERVER_ERROR }
     }
-    const response = readResponse(api, version, answer.responseData).body
-    const committedOffset = committedOffsetOf(answer)
+    const response = readResponse(api, version, envelopeResponse.responseData).body
+    const committedOffset = committedOffsetOf(envelopeResponse)
     // DescribeQuorum changes nothing, and operators use it to diagnose a broker that lags.
     if (committedOffset !== null && api.key !== apis.describeQuorum.key) await catchUp(broker, api.name, committedOffset, clientDeadline)
     return { response }

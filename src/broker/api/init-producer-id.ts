@@ -15,12 +15,12 @@ export function initProducerIdHandler(broker: BrokerContext, ids: ProducerIds): 
     if (request.transactionalId !== null) return failed(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     if (request.producerId < 0 !== request.producerEpoch < 0) return failed(ErrorCode.INVALID_REQUEST)
     const id = ids.next(broker.config.requestTimeoutMs)
-    return id instanceof Promise ? id.then(answered) : answered(id)
+    return id instanceof Promise ? id.then(toResponse) : toResponse(id)
   }
 }
 
 /** Clients retry on COORDINATOR_LOAD_IN_PROGRESS (RPCProducerIdManager.generateProducerId). */
-function answered(id: number | null): ResponseDraftOf<'initProducerId'> {
+function toResponse(id: number | null): ResponseDraftOf<'initProducerId'> {
   if (id === null) return failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 }
 }

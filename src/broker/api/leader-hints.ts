@@ -15,7 +15,7 @@ export interface NodeEndpoint {
 }
 
 /** The hints that the response version can encode. Setting others would fail to encode and close an older client's connection. */
-export interface Sayable {
+export interface SupportedHints {
   readonly leaders: boolean
   readonly endpoints: boolean
 }
@@ -26,17 +26,17 @@ const NO_HINT: LeaderHint = { leaderId: -1, leaderEpoch: -1 }
 export class LeaderHints {
   private readonly imageNow: () => ClusterImage
   private readonly listenerName: string
-  private readonly sayable: Sayable
+  private readonly supported: SupportedHints
   private readonly leaders = new Set<NodeId>()
 
-  constructor(imageNow: () => ClusterImage, listenerName: string, sayable: Sayable) {
+  constructor(imageNow: () => ClusterImage, listenerName: string, supported: SupportedHints) {
     this.imageNow = imageNow
     this.listenerName = listenerName
-    this.sayable = sayable
+    this.supported = supported
   }
 
   note(partition: PartitionImage): LeaderHint {
-    if (!this.sayable.leaders) return NO_HINT
+    if (!this.supported.leaders) return NO_HINT
     if (partition.leader >= 0) this.leaders.add(partition.leader)
     return { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch }
   }
@@ -49,7 +49,7 @@ export class LeaderHints {
 
   /** The endpoints of the noted leaders on the request's listener. Leaders without that listener are omitted. */
   endpoints(): readonly NodeEndpoint[] {
-    if (!this.sayable.endpoints) return []
+    if (!this.supported.endpoints) return []
     const found: NodeEndpoint[] = []
     for (const id of this.leaders) {
       const broker = this.imageNow().brokers.byId(id)

@@ -15,8 +15,8 @@ const listable: readonly number[] = [
 /** ListConfigResources (74): version 0 lists client metrics subscriptions (KIP-1000), version 1 any type; no types means all (KIP-1142). */
 export function listConfigResourcesHandler(broker: BrokerContext): Handler<'listConfigResources'> {
   return (request, context) => {
-    const asked = context.apiVersion === 0 ? [ResourceType.CLIENT_METRICS] : [...new Set(request.resourceTypes)]
-    const types = asked.length === 0 ? listable : asked
+    const requested = context.apiVersion === 0 ? [ResourceType.CLIENT_METRICS] : [...new Set(request.resourceTypes)]
+    const types = requested.length === 0 ? listable : requested
     if (types.some((type) => !listable.includes(type))) {
       return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] }
     }

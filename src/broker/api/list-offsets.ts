@@ -6,7 +6,7 @@ import { CorruptLogError, type TimestampedOffset } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
-import { ledPartition } from './partition-access.ts'
+import { leaderPartition } from './partition-access.ts'
 
 type TopicRequest = RequestOf<'listOffsets'>['topics'][number]
 type PartitionRequest = TopicRequest['partitions'][number]
@@ -43,11 +43,11 @@ const offsetNotAvailableSince = 5
  */
 export function listOffsetsHandler(broker: BrokerContext): Handler<'listOffsets'> {
   return async (request, context) => {
-    const look = new OffsetLook(broker, request.replicaId, context.apiVersion)
+    const lookup = new OffsetLookup(broker, request.replicaId, context.apiVersion)
     const topics = request.topics.map(async (topic): Promise<TopicResult> => {
       const repeated = repeatedIndexes(topic)
       const partitions = topic.partitions.map(async (it) =>
-        repeated.has(it.partitionIndex) ? failed(it, ErrorCode.INVALID_REQUEST) : await look.at(topic.name, it),
+        repeated.has(it.partitionIndex) ? failed(it, ErrorCode.INVALID_REQUEST) : await lookup.at(topic.name, it),
       )
       return { name: topic.name, partitions: await Promise.all(partitions) }
     })
@@ -69,7 +69,7 @@ function failed(request: PartitionRequest, errorCode: ErrorCode): Result {
   return { partitionIndex: request.partitionIndex, errorCode, timestamp: -1, offset: -1, leaderEpoch: -1 }
 }
 
-class OffsetLook {
+class OffsetLookup {
   private readonly broker: BrokerContext
   private readonly replicaId: number
   private readonly version: number
@@ -103,7 +103,7 @@ class OffsetLook {
   private access(topic: string, request: PartitionRequest): ServedPartition | ErrorCode {
     const any = this.replicaId === debuggingReplicaId ? this.broker.partition(topic, request.partitionIndex) : undefined
     if (any !== undefined) return any
-    const access = ledPartition(this.broker, topic, request.partitionIndex, request.currentLeaderEpoch)
+    const access = leaderPartition(this.broker, topic, request.partitionIndex, request.currentLeaderEpoch)
     return 'error' in access ? access.error : access.partition
   }
 

@@ -5,12 +5,12 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import type { RequestOf } from '../../server/handlers.ts'
-import { TopicMaker } from './auto-topics.ts'
+import { AutoTopicCreator } from './auto-topics.ts'
 import { describeClusterHandler } from './describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, sent, topicId } from '../../sim/broker/fake-broker.ts'
 import { metadataHandler } from './metadata.ts'
-import { clusterOperations, operationsNotAsked, topicOperations } from './topic-entries.ts'
+import { clusterOperations, operationsOmitted, topicOperations } from './topic-entries.ts'
 
 const other = 'b3RoZXItdG9waWMtaWQtMQ'
 
@@ -18,8 +18,8 @@ function setUp() {
   const clock = new ManualClock()
   const broker = new FakeBroker(clock)
   addTopic(broker.image, 't', { partitions: 2 })
-  const handler = metadataHandler(broker, new TopicMaker(broker))
-  const ask = (version: number, request: Partial<RequestOf<'metadata'>>, listener?: string) => {
+  const handler = metadataHandler(broker, new AutoTopicCreator(broker))
+  const send = (version: number, request: Partial<RequestOf<'metadata'>>, listener?: string) => {
     const whole = {
       topics: null,
       allowAutoTopicCreation: false,
@@ -29,123 +29,126 @@ function setUp() {
     }
     return sent(apis.metadata, version, handler(whole, contextOf(version, listener)))
   }
-  return { clock, broker, ask }
+  return { clock, broker, send }
 }
 
 const named = (...names: readonly string[]) => names.map((name) => ({ name, topicId: NO_UUID }))
 
 describe('Metadata', () => {
   test('every version returns the brokers, one of them as controller, and the partitions', () => {
-    const { ask } = setUp()
+    const { send } = setUp()
     for (let version = 0; version <= 13; version += 1) {
-      const answer = ask(version, { topics: named('t') })
+      const response = send(version, { topics: named('t') })
       assert.deepEqual(
-        answer.brokers.map((it) => [it.nodeId, it.host, it.port]),
+        response.brokers.map((it) => [it.nodeId, it.host, it.port]),
         [
           [1, 'host-1', 9091],
           [2, 'host-2', 9092],
         ],
       )
-      assert.equal(answer.controllerId, version === 0 ? -1 : 2)
-      const partition = answer.topics[0]?.partitions[1]
+      assert.equal(response.controllerId, version === 0 ? -1 : 2)
+      const partition = response.topics[0]?.partitions[1]
       assert.deepEqual([partition?.errorCode, partition?.leaderId, partition?.replicaNodes, partition?.isrNodes], [0, 1, [1, 2], [1, 2]])
       assert.equal(partition?.leaderEpoch, version >= 7 ? 7 : -1)
     }
   })
 
   test('all topics are selected by an empty list in version 0, and by null later', () => {
-    const { ask } = setUp()
+    const { send } = setUp()
     assert.deepEqual(
-      ask(0, { topics: [] }).topics.map((it) => it.name),
+      send(0, { topics: [] }).topics.map((it) => it.name),
       ['t'],
     )
-    assert.deepEqual(ask(1, { topics: [] }).topics, [])
+    assert.deepEqual(send(1, { topics: [] }).topics, [])
     assert.deepEqual(
-      ask(1, { topics: null }).topics.map((it) => it.name),
+      send(1, { topics: null }).topics.map((it) => it.name),
       ['t'],
     )
   })
 
   test('a fenced broker is omitted, and its replicas are offline', () => {
-    const { broker, ask } = setUp()
+    const { broker, send } = setUp()
     addBroker(broker.image, 2, { fenced: true })
-    const answer = ask(9, { topics: named('t') })
+    const response = send(9, { topics: named('t') })
     assert.deepEqual(
-      answer.brokers.map((it) => it.nodeId),
+      response.brokers.map((it) => it.nodeId),
       [1],
     )
-    assert.deepEqual(answer.topics[0]?.partitions[0]?.offlineReplicas, [2])
+    assert.deepEqual(response.topics[0]?.partitions[0]?.offlineReplicas, [2])
   })
 
   test("a leader without the client's listener is reported as unavailable", () => {
-    const { ask } = setUp()
-    const partitionOf = (version: number) => ask(version, { topics: named('t') }, 'OTHER').topics[0]?.partitions[0]
+    const { send } = setUp()
+    const partitionOf = (version: number) => send(version, { topics: named('t') }, 'OTHER').topics[0]?.partitions[0]
     assert.deepEqual([partitionOf(6)?.errorCode, partitionOf(6)?.leaderId], [ErrorCode.LISTENER_NOT_FOUND, -1])
     assert.equal(partitionOf(5)?.errorCode, ErrorCode.LEADER_NOT_AVAILABLE)
     assert.deepEqual(partitionOf(0)?.replicaNodes, [])
   })
 
   test('topics are found by id from version 12; an unknown id is UNKNOWN_TOPIC_ID', () => {
-    const { ask } = setUp()
-    const answer = ask(12, {
+    const { send } = setUp()
+    const response = send(12, {
       topics: [
         { name: null, topicId },
         { name: null, topicId: other },
       ],
     })
     assert.deepEqual(
-      answer.topics.map((it) => [it.name, it.errorCode]),
+      response.topics.map((it) => [it.name, it.errorCode]),
       [
         ['t', 0],
         [null, ErrorCode.UNKNOWN_TOPIC_ID],
       ],
     )
-    assert.equal(ask(10, { topics: [{ name: 't', topicId }] }).topics[0]?.errorCode, ErrorCode.INVALID_REQUEST)
+    assert.equal(send(10, { topics: [{ name: 't', topicId }] }).topics[0]?.errorCode, ErrorCode.INVALID_REQUEST)
   })
 
   test('unknown topics and invalid names get different errors', () => {
-    const { ask } = setUp()
-    const answer = ask(9, { topics: named('absent', '../x', '__proto__', 'constructor', '') })
+    const { send } = setUp()
+    const response = send(9, { topics: named('absent', '../x', '__proto__', 'constructor', '') })
     const invalid = ErrorCode.INVALID_TOPIC_EXCEPTION
     const absent = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     assert.deepEqual(
-      answer.topics.map((it) => it.errorCode),
+      response.topics.map((it) => it.errorCode),
       [absent, invalid, absent, absent, invalid],
     )
   })
 
   test('authorized operations are returned on request', () => {
-    const { ask } = setUp()
-    const asked = ask(8, { topics: named('t'), includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true })
-    assert.deepEqual([asked.topics[0]?.topicAuthorizedOperations, asked.clusterAuthorizedOperations], [topicOperations, clusterOperations])
-    assert.equal(ask(8, { topics: named('t') }).topics[0]?.topicAuthorizedOperations, operationsNotAsked)
+    const { send } = setUp()
+    const requested = send(8, { topics: named('t'), includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true })
+    assert.deepEqual(
+      [requested.topics[0]?.topicAuthorizedOperations, requested.clusterAuthorizedOperations],
+      [topicOperations, clusterOperations],
+    )
+    assert.equal(send(8, { topics: named('t') }).topics[0]?.topicAuthorizedOperations, operationsOmitted)
     assert.deepEqual([topicOperations, clusterOperations], [3576, 8096])
   })
 
   test('a missing topic is auto-created once, while clients get a retriable error', async () => {
-    const { clock, broker, ask } = setUp()
+    const { clock, broker, send } = setUp()
     broker.config = fakeConfig({ 'num.partitions': '3', 'default.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
     const names = ['new', '__consumer_offsets', '__transaction_state', '../x']
     for (let i = 0; i < 2; i += 1) {
-      const answer = ask(9, { topics: named(...names), allowAutoTopicCreation: true })
-      assert.equal(answer.topics[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      const response = send(9, { topics: named(...names), allowAutoTopicCreation: true })
+      assert.equal(response.topics[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     }
     await clock.settle()
     assert.equal(broker.seen.length, 1)
-    const made = broker.seen[0]?.request as RequestOf<'createTopics'>
+    const created = broker.seen[0]?.request as RequestOf<'createTopics'>
     assert.deepEqual(
-      made.topics.map((it) => [it.name, it.numPartitions, it.replicationFactor]),
+      created.topics.map((it) => [it.name, it.numPartitions, it.replicationFactor]),
       [
         ['new', 3, 2],
         ['__consumer_offsets', 50, 3],
       ],
     )
-    ask(9, { topics: named('new'), allowAutoTopicCreation: true })
+    send(9, { topics: named('new'), allowAutoTopicCreation: true })
     await clock.settle()
     assert.equal(broker.seen.length, 2)
     broker.config = fakeConfig({ 'auto.create.topics.enable': 'false' })
-    ask(9, { topics: named('newer'), allowAutoTopicCreation: true })
+    send(9, { topics: named('newer'), allowAutoTopicCreation: true })
     await clock.settle()
     assert.equal(broker.seen.length, 2)
   })
@@ -156,26 +159,26 @@ describe('DescribeCluster', () => {
     const { broker } = setUp()
     addBroker(broker.image, 2, { fenced: true })
     const handler = describeClusterHandler(broker)
-    const ask = (version: number, includeFencedBrokers: boolean, endpointType = 1) =>
+    const send = (version: number, includeFencedBrokers: boolean, endpointType = 1) =>
       sent(
         apis.describeCluster,
         version,
         handler({ includeClusterAuthorizedOperations: true, endpointType, includeFencedBrokers }, contextOf(version)),
       )
     assert.deepEqual(
-      ask(0, false).brokers.map((it) => it.brokerId),
+      send(0, false).brokers.map((it) => it.brokerId),
       [1],
     )
     assert.deepEqual(
-      ask(2, true).brokers.map((it) => [it.brokerId, it.isFenced]),
+      send(2, true).brokers.map((it) => [it.brokerId, it.isFenced]),
       [
         [1, false],
         [2, true],
       ],
     )
-    assert.deepEqual([ask(1, false).clusterId, ask(1, false).clusterAuthorizedOperations], ['fake-cluster', clusterOperations])
-    assert.equal(ask(1, false, 2).errorCode, ErrorCode.MISMATCHED_ENDPOINT_TYPE)
-    assert.equal(ask(1, false, 3).errorCode, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE)
+    assert.deepEqual([send(1, false).clusterId, send(1, false).clusterAuthorizedOperations], ['fake-cluster', clusterOperations])
+    assert.equal(send(1, false, 2).errorCode, ErrorCode.MISMATCHED_ENDPOINT_TYPE)
+    assert.equal(send(1, false, 3).errorCode, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE)
   })
 })
 
@@ -186,9 +189,12 @@ describe('DescribeTopicPartitions', () => {
       responsePartitionLimit: limit,
       cursor: cursor === null ? null : { topicName: cursor[0], partitionIndex: cursor[1] },
     }
-    const answer = sent(apis.describeTopicPartitions, 0, describeTopicPartitionsHandler(broker)(request, contextOf(0)))
-    const topicsTold = answer.topics.map((it) => [it.name, it.errorCode, it.partitions.map((partition) => partition.partitionIndex)])
-    return { topics: topicsTold, next: answer.nextCursor === null ? null : [answer.nextCursor.topicName, answer.nextCursor.partitionIndex] }
+    const response = sent(apis.describeTopicPartitions, 0, describeTopicPartitionsHandler(broker)(request, contextOf(0)))
+    const topicSummaries = response.topics.map((it) => [it.name, it.errorCode, it.partitions.map((partition) => partition.partitionIndex)])
+    return {
+      topics: topicSummaries,
+      next: response.nextCursor === null ? null : [response.nextCursor.topicName, response.nextCursor.partitionIndex],
+    }
   }
 
   test('pages through all topics in name order', () => {

@@ -2,7 +2,7 @@ import { NO_UUID } from '../../base/units.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import type { TopicMaker } from './auto-topics.ts'
+import type { AutoTopicCreator } from './auto-topics.ts'
 import type { BrokerContext } from './context.ts'
 import {
   absentTopicError,
@@ -10,7 +10,7 @@ import {
   brokersOf,
   clusterOperations,
   isInternalTopic,
-  operationsNotAsked,
+  operationsOmitted,
   partitionEntry,
   topicOperations,
 } from './topic-entries.ts'
@@ -22,48 +22,55 @@ type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
  * 12. A missing topic is auto-created if the client and `auto.create.topics.enable` allow it; this response still has
  * UNKNOWN_TOPIC_OR_PARTITION, and the client retries. The reported controller is a random live broker.
  */
-export function metadataHandler(broker: BrokerContext, maker: TopicMaker): Handler<'metadata'> {
+export function metadataHandler(broker: BrokerContext, topicCreator: AutoTopicCreator): Handler<'metadata'> {
   return (request, context) => {
     const version = context.apiVersion
     const listener = context.connection.listenerName
     const alive = brokersOf(broker.image, listener).filter((it) => !it.fenced)
-    const topics = wantedTopics(broker, request, context, maker)
-    const asksForCluster = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
+    const topics = wantedTopics(broker, request, context, topicCreator)
+    const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
     return {
       throttleTimeMs: 0,
       brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),
       clusterId: broker.clusterId,
       controllerId: advertisedController(alive, broker.entropy.uint32()),
       topics,
-      clusterAuthorizedOperations: asksForCluster ? clusterOperations : operationsNotAsked,
+      clusterAuthorizedOperations: includesClusterOperations ? clusterOperations : operationsOmitted,
       errorCode: ErrorCode.NONE,
     }
   }
 }
 
 /** Before version 12, every topic must have a name and no id, or the whole request is rejected (InvalidRequestException in KafkaApis). */
-function isWellNamed(request: RequestOf<'metadata'>, version: number): boolean {
+function hasValidTopicFields(request: RequestOf<'metadata'>, version: number): boolean {
   return version >= 12 || (request.topics ?? []).every((topic) => topic.name !== null && topic.topicId === NO_UUID)
 }
 
-function wantedTopics(broker: BrokerContext, request: RequestOf<'metadata'>, context: RequestContext, maker: TopicMaker): TopicEntry[] {
+function wantedTopics(
+  broker: BrokerContext,
+  request: RequestOf<'metadata'>,
+  context: RequestContext,
+  topicCreator: AutoTopicCreator,
+): TopicEntry[] {
   const version = context.apiVersion
   const { topics: images } = broker.image
-  const told = (topic: TopicImage): TopicEntry => topicEntry(broker, topic, request, context)
-  if (request.topics === null || (version === 0 && request.topics.length === 0)) return [...images.all()].map(told)
-  if (!isWellNamed(request, version)) return request.topics.map((it) => absentEntry(it.name ?? '', it.topicId, ErrorCode.INVALID_REQUEST))
+  const toEntry = (topic: TopicImage): TopicEntry => topicEntry(broker, topic, request, context)
+  if (request.topics === null || (version === 0 && request.topics.length === 0)) return [...images.all()].map(toEntry)
+  if (!hasValidTopicFields(request, version))
+    return request.topics.map((it) => absentEntry(it.name ?? '', it.topicId, ErrorCode.INVALID_REQUEST))
   const ids = new Set(request.topics.map((it) => it.topicId).filter((id) => id !== NO_UUID))
   if (ids.size > 0) {
     return [...ids].map((id) => {
       const topic = images.byId(id)
-      return topic === undefined ? absentEntry(null, id, ErrorCode.UNKNOWN_TOPIC_ID) : told(topic)
+      return topic === undefined ? absentEntry(null, id, ErrorCode.UNKNOWN_TOPIC_ID) : toEntry(topic)
     })
   }
   const names = new Set(request.topics.flatMap((it) => (it.name === null ? [] : [it.name])))
   const found = [...names].map((name) => ({ name, topic: images.byName(name) }))
   const absent = found.filter((it) => it.topic === undefined).map((it) => it.name)
-  if (absent.length > 0 && request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable) maker.make(absent, context)
-  return found.map(({ name, topic }) => (topic === undefined ? absentEntry(name, NO_UUID, absentTopicError(name)) : told(topic)))
+  if (absent.length > 0 && request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable)
+    topicCreator.createMissing(absent, context)
+  return found.map(({ name, topic }) => (topic === undefined ? absentEntry(name, NO_UUID, absentTopicError(name)) : toEntry(topic)))
 }
 
 function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf<'metadata'>, context: RequestContext): TopicEntry {
@@ -71,7 +78,7 @@ function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf
   const options = {
     listener: context.connection.listenerName,
     onlyReachable: context.apiVersion === 0,
-    namesMissingListeners: context.apiVersion >= 6,
+    reportsMissingListener: context.apiVersion >= 6,
   }
   return {
     errorCode: ErrorCode.NONE,
@@ -79,7 +86,7 @@ function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf
     topicId: topic.id,
     isInternal: isInternalTopic(topic.name),
     partitions: topic.partitions.flatMap((partition) => (partition === undefined ? [] : [partitionEntry(image, partition, options)])),
-    topicAuthorizedOperations: context.apiVersion >= 8 && request.includeTopicAuthorizedOperations ? topicOperations : operationsNotAsked,
+    topicAuthorizedOperations: context.apiVersion >= 8 && request.includeTopicAuthorizedOperations ? topicOperations : operationsOmitted,
   }
 }
 
@@ -90,6 +97,6 @@ function absentEntry(name: string | null, topicId: string, errorCode: ErrorCode)
     topicId,
     isInternal: name !== null && isInternalTopic(name),
     partitions: [],
-    topicAuthorizedOperations: operationsNotAsked,
+    topicAuthorizedOperations: operationsOmitted,
   }
 }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext } from './context.ts'
-import { ledPartition } from './partition-access.ts'
+import { leaderPartition } from './partition-access.ts'
 
 type PartitionRequest = RequestOf<'offsetForLeaderEpoch'>['topics'][number]['partitions'][number]
 type TopicResult = NonNullable<ResponseDraftOf<'offsetForLeaderEpoch'>['topics']>[number]
@@ -16,7 +16,7 @@ export function offsetForLeaderEpochHandler(broker: BrokerContext): Handler<'off
 }
 
 function endOf(broker: BrokerContext, topic: string, request: PartitionRequest): Result {
-  const access = ledPartition(broker, topic, request.partition, request.currentLeaderEpoch)
+  const access = leaderPartition(broker, topic, request.partition, request.currentLeaderEpoch)
   if ('error' in access) return { errorCode: access.error, partition: request.partition, leaderEpoch: -1, endOffset: -1 }
   const end = access.partition.log.endOffsetForEpoch(request.leaderEpoch)
   return { errorCode: ErrorCode.NONE, partition: request.partition, leaderEpoch: end.epoch, endOffset: end.endOffset }

@@ -8,7 +8,7 @@ export type Access = { readonly partition: ServedPartition } | { readonly error:
  * Returns the partition if this broker is its leader in the client's epoch (-1 skips the epoch check). Otherwise returns
  * UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH, like Partition.localLogOrException.
  */
-export function ledPartition(broker: BrokerContext, topic: string, index: number, currentLeaderEpoch: Epoch): Access {
+export function leaderPartition(broker: BrokerContext, topic: string, index: number, currentLeaderEpoch: Epoch): Access {
   const partition = broker.partition(topic, index)
   if (partition === undefined) return { error: absenceError(broker, topic, index) }
   const error = partition.replica.epochError(currentLeaderEpoch)

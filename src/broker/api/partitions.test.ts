@@ -21,8 +21,8 @@ function setUp(options: FakePartitionOptions = {}) {
 
 async function offsetOf(broker: FakeBroker, timestamp: number, version = 11, replicaId = -1, index = 0, currentLeaderEpoch = -1) {
   const topics = [{ name: 't', partitions: [{ partitionIndex: index, currentLeaderEpoch, timestamp }] }]
-  const answer = await listOffsetsHandler(broker)({ replicaId, isolationLevel: 0, topics, timeoutMs: 0 }, contextOf(version))
-  const it = sent(apis.listOffsets, version, answer).topics[0]?.partitions[0]
+  const response = await listOffsetsHandler(broker)({ replicaId, isolationLevel: 0, topics, timeoutMs: 0 }, contextOf(version))
+  const it = sent(apis.listOffsets, version, response).topics[0]?.partitions[0]
   return [it?.errorCode, it?.timestamp, it?.offset, it?.leaderEpoch]
 }
 
@@ -65,9 +65,9 @@ describe('ListOffsets', () => {
     assert.equal((await offsetOf(broker, -1, 11, -1, 2))[0], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const twice = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }
     const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: 't', partitions: [twice, twice] }], timeoutMs: 0 }
-    const answer = sent(apis.listOffsets, 11, await listOffsetsHandler(broker)(request, contextOf(11)))
+    const response = sent(apis.listOffsets, 11, await listOffsetsHandler(broker)(request, contextOf(11)))
     assert.deepEqual(
-      answer.topics[0]?.partitions.map((it) => it.errorCode),
+      response.topics[0]?.partitions.map((it) => it.errorCode),
       [ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST],
     )
   })
@@ -76,23 +76,23 @@ describe('ListOffsets', () => {
 describe('OffsetForLeaderEpoch', () => {
   test('returns the end offset of an epoch, or (-1, -1)', () => {
     const { broker } = setUp()
-    const ask = (leaderEpoch: number, currentLeaderEpoch: number) => {
+    const send = (leaderEpoch: number, currentLeaderEpoch: number) => {
       const topics = [{ topic: 't', partitions: [{ partition: 0, currentLeaderEpoch, leaderEpoch }] }]
       const it = sent(apis.offsetForLeaderEpoch, 4, offsetForLeaderEpochHandler(broker)({ replicaId: -1, topics }, contextOf(4))).topics[0]
         ?.partitions[0]
       return [it?.errorCode, it?.leaderEpoch, it?.endOffset]
     }
-    assert.deepEqual(ask(7, 7), [0, 7, 10])
-    assert.deepEqual(ask(3, -1), [0, -1, -1])
-    assert.deepEqual(ask(7, 3), [ErrorCode.FENCED_LEADER_EPOCH, -1, -1])
+    assert.deepEqual(send(7, 7), [0, 7, 10])
+    assert.deepEqual(send(3, -1), [0, -1, -1])
+    assert.deepEqual(send(7, 3), [ErrorCode.FENCED_LEADER_EPOCH, -1, -1])
   })
 })
 
 describe('DeleteRecords', () => {
-  const ask = (broker: FakeBroker, offset: number, name = 't', timeoutMs = 1000) => {
+  const send = (broker: FakeBroker, offset: number, name = 't', timeoutMs = 1000) => {
     const request = { topics: [{ name, partitions: [{ partitionIndex: 0, offset }] }], timeoutMs }
-    const answer = Promise.resolve(deleteRecordsHandler(broker)(request, contextOf(2)))
-    return answer.then((whole) => {
+    const response = Promise.resolve(deleteRecordsHandler(broker)(request, contextOf(2)))
+    return response.then((whole) => {
       const it = sent(apis.deleteRecords, 2, whole).topics[0]?.partitions[0]
       return [it?.errorCode, it?.lowWatermark]
     })
@@ -100,40 +100,40 @@ describe('DeleteRecords', () => {
 
   test('the response waits for the low watermark', async () => {
     const { clock, broker, partition } = setUp()
-    const answer = ask(broker, 5)
+    const response = send(broker, 5)
     await clock.advance(10)
     assert.equal(partition.log.logStartOffset, 5)
     partition.lowWatermarkIs(4)
     partition.lowWatermarkIs(6)
-    assert.deepEqual(await answer, [0, 6])
+    assert.deepEqual(await response, [0, 6])
     assert.equal(partition.watchers.size, 0)
   })
 
   test('-1 deletes up to the high watermark, and higher offsets are out of range', async () => {
     const { broker, partition } = setUp()
-    const all = ask(broker, -1)
+    const all = send(broker, -1)
     partition.lowWatermarkIs(8)
     assert.deepEqual(await all, [0, 8])
-    assert.deepEqual(await ask(broker, 9), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
-    assert.deepEqual(await ask(broker, -2), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
+    assert.deepEqual(await send(broker, 9), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
+    assert.deepEqual(await send(broker, -2), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
   })
 
   test('a timeout or a loss of leadership ends the wait', async () => {
     const { clock, broker, partition } = setUp()
-    const late = ask(broker, 5, 't', 100)
+    const late = send(broker, 5, 't', 100)
     await clock.advance(100)
     assert.deepEqual(await late, [ErrorCode.REQUEST_TIMED_OUT, 0])
-    const deposed = ask(broker, 5)
+    const deposed = send(broker, 5)
     partition.isLeader = false
-    for (const look of partition.watchers) look()
+    for (const listener of partition.watchers) listener()
     assert.deepEqual(await deposed, [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1])
     assert.equal(partition.watchers.size, 0)
   })
 
   test('compacted and internal topics are rejected', async () => {
-    assert.equal((await ask(setUp({ cleanup: ['compact'] }).broker, 5))[0], ErrorCode.POLICY_VIOLATION)
-    assert.equal((await ask(setUp().broker, 5, '__consumer_offsets'))[0], ErrorCode.INVALID_TOPIC_EXCEPTION)
-    assert.equal((await ask(setUp().broker, 5, 'nope'))[0], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    assert.equal((await send(setUp({ cleanup: ['compact'] }).broker, 5))[0], ErrorCode.POLICY_VIOLATION)
+    assert.equal((await send(setUp().broker, 5, '__consumer_offsets'))[0], ErrorCode.INVALID_TOPIC_EXCEPTION)
+    assert.equal((await send(setUp().broker, 5, 'nope'))[0], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 })
 
@@ -141,9 +141,9 @@ describe('DescribeProducers', () => {
   test('returns the producers of a local replica', () => {
     const { broker } = setUp({ isLeader: false })
     const request = { topics: [{ name: 't', partitionIndexes: [0, 1, 2] }] }
-    const answer = sent(apis.describeProducers, 0, describeProducersHandler(broker)(request, contextOf(0)))
-    const told = answer.topics[0]?.partitions.map((it) => [it.errorCode, it.activeProducers.map((producer) => producer.producerId)])
-    assert.deepEqual(told, [
+    const response = sent(apis.describeProducers, 0, describeProducersHandler(broker)(request, contextOf(0)))
+    const returned = response.topics[0]?.partitions.map((it) => [it.errorCode, it.activeProducers.map((producer) => producer.producerId)])
+    assert.deepEqual(returned, [
       [0, [5]],
       [ErrorCode.NOT_LEADER_OR_FOLLOWER, []],
       [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, []],
@@ -166,22 +166,22 @@ describe('DescribeLogDirs', () => {
     const bad = { path: '/b', id: null, offline: true, partitions: [], futures: () => [], space: () => null }
     const handler = describeLogDirsHandler(Object.assign(broker, { directories: [good, bad] }))
     for (let version = 1; version <= 5; version += 1) {
-      const answer = sent(apis.describeLogDirs, version, handler({ topics: null }, contextOf(version)))
+      const response = sent(apis.describeLogDirs, version, handler({ topics: null }, contextOf(version)))
       assert.deepEqual(
-        answer.results.map((it) => [it.logDir, it.errorCode]),
+        response.results.map((it) => [it.logDir, it.errorCode]),
         [
           ['/a', 0],
           ['/b', ErrorCode.KAFKA_STORAGE_ERROR],
         ],
       )
       assert.deepEqual(
-        answer.results[0]?.topics[0]?.partitions.map((it) => [it.partitionIndex, it.partitionSize, it.offsetLag, it.isFutureKey]),
+        response.results[0]?.topics[0]?.partitions.map((it) => [it.partitionIndex, it.partitionSize, it.offsetLag, it.isFutureKey]),
         [
           [0, 1234, 0, false],
           [7, 99, 5, true],
         ],
       )
-      assert.equal(answer.results[0]?.usableBytes, version >= 4 ? 5 : -1)
+      assert.equal(response.results[0]?.usableBytes, version >= 4 ? 5 : -1)
     }
     const others = sent(apis.describeLogDirs, 5, handler({ topics: [{ topic: 't', partitions: [1] }] }, contextOf(5)))
     assert.deepEqual(others.results[0]?.topics, [])

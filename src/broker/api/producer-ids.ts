@@ -109,14 +109,18 @@ export class ProducerIds {
         errorOf: (response: { readonly errorCode: number }) => response.errorCode,
       }
       const api = apis.allocateProducerIds
-      const answer = await broker.controller.request(api, api.versionMax, { brokerId, brokerEpoch }, options)
-      if (answer.errorCode === ErrorCode.NONE && answer.producerIdLen > 0) {
-        return { next: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen, size: answer.producerIdLen }
+      const allocation = await broker.controller.request(api, api.versionMax, { brokerId, brokerEpoch }, options)
+      if (allocation.errorCode === ErrorCode.NONE && allocation.producerIdLen > 0) {
+        return {
+          next: allocation.producerIdStart,
+          end: allocation.producerIdStart + allocation.producerIdLen,
+          size: allocation.producerIdLen,
+        }
       }
       broker.log.write(
         'warn',
         'producer-ids-refused',
-        `Failed to allocate a producer ID block from the controller: ${errorName(answer.errorCode)}`,
+        `Failed to allocate a producer ID block from the controller: ${errorName(allocation.errorCode)}`,
       )
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error

@@ -50,7 +50,7 @@ export const groupOperations = 0b1101_0100_1000
 /** The authorized operations on the cluster. */
 export const clusterOperations = 0b1_1111_1010_0000
 /** The value when the client did not request authorized operations. */
-export const operationsNotAsked = -0x8000_0000
+export const operationsOmitted = -0x8000_0000
 
 export function endpointOf(broker: BrokerImage | undefined, listener: string): EndpointImage | undefined {
   return broker?.endpoints.find((it) => it.name === listener)
@@ -80,7 +80,7 @@ export interface EntryOptions {
   /** Metadata v0: replicas without the listener are omitted, and the partition gets REPLICA_NOT_AVAILABLE. */
   readonly onlyReachable: boolean
   /** From Metadata v6, a leader without the listener gives LISTENER_NOT_FOUND instead of LEADER_NOT_AVAILABLE. */
-  readonly namesMissingListeners: boolean
+  readonly reportsMissingListener: boolean
 }
 
 export function partitionEntry(image: ClusterImage, partition: PartitionImage, options: EntryOptions): PartitionEntry {
@@ -105,7 +105,7 @@ export function partitionEntry(image: ClusterImage, partition: PartitionImage, o
 
 function missingLeaderError(image: ClusterImage, partition: PartitionImage, options: EntryOptions): ErrorCode {
   const exists = image.brokers.byId(partition.leader) !== undefined
-  return exists && options.namesMissingListeners ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
+  return exists && options.reportsMissingListener ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
 }
 
 function isOffline(image: ClusterImage, partition: PartitionImage, id: NodeId, listener: string): boolean {

@@ -25,8 +25,8 @@ async function cluster(seed: number): Promise<ClusterWorld> {
 /** Retries FindCoordinator until it succeeds, as clients do. */
 async function coordinator(world: ClusterWorld, by: NodeId = 1): Promise<NodeId> {
   for (let tries = 0; tries < 100; tries += 1) {
-    const answer = await ask(world, by, apis.findCoordinator, { keyType: 0, coordinatorKeys: [groupId] })
-    const found = answer.coordinators[0]
+    const response = await ask(world, by, apis.findCoordinator, { keyType: 0, coordinatorKeys: [groupId] })
+    const found = response.coordinators[0]
     if (found?.errorCode === ErrorCode.NONE) return found.nodeId
     assert.equal(found?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
     await world.clock.advance(50)
@@ -41,15 +41,15 @@ async function untilCoordinated(world: ClusterWorld): Promise<void> {
 
 async function commit(world: ClusterWorld, node: NodeId, offset: number): Promise<number> {
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: `m${offset}` }] }]
-  const answer = await ask(world, node, apis.offsetCommit, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics }, 9)
-  return answer.topics[0]?.partitions[0]?.errorCode ?? assert.fail('no partition in the response')
+  const response = await ask(world, node, apis.offsetCommit, { groupId, generationIdOrMemberEpoch: -1, memberId: '', topics }, 9)
+  return response.topics[0]?.partitions[0]?.errorCode ?? assert.fail('no partition in the response')
 }
 
 /** The committed offset, or the error code. */
 async function committed(world: ClusterWorld, node: NodeId): Promise<number | { readonly error: number }> {
   const groups = [{ groupId, topics: [{ name: 't', partitionIndexes: [0] }] }]
-  const answer = await ask(world, node, apis.offsetFetch, { groups, requireStable: true }, 9)
-  const group = answer.groups[0] ?? assert.fail('no group in the response')
+  const response = await ask(world, node, apis.offsetFetch, { groups, requireStable: true }, 9)
+  const group = response.groups[0] ?? assert.fail('no group in the response')
   if (group.errorCode !== ErrorCode.NONE) return { error: group.errorCode }
   const partition = group.topics[0]?.partitions[0] ?? assert.fail('no partition in the response')
   return partition.errorCode === ErrorCode.NONE ? partition.committedOffset : { error: partition.errorCode }
@@ -110,18 +110,18 @@ for (const power of [false, true]) {
     for (let offset = 1; offset <= 20; offset += 1) assert.equal(await commitAsMember(world, before, member, offset), ErrorCode.NONE)
     const killedAt = world.clock.mono()
     world.kill(before, power)
-    let goneFor: Millis = -1
-    for (let tries = 0; tries < 200 && goneFor < 0; tries += 1) {
+    let unavailableMs: Millis = -1
+    for (let tries = 0; tries < 200 && unavailableMs < 0; tries += 1) {
       for (const node of others(world, before)) {
         const seen = await committed(world, node)
         if (typeof seen === 'number') {
           assert.equal(seen, 20)
-          goneFor = world.clock.mono() - killedAt
+          unavailableMs = world.clock.mono() - killedAt
         }
       }
       await world.clock.advance(10)
     }
-    assert.ok(goneFor >= 0 && goneFor < 1_500, `offsets were unavailable for ${goneFor} ms`)
+    assert.ok(unavailableMs >= 0 && unavailableMs < 1_500, `offsets were unavailable for ${unavailableMs} ms`)
     const [survivor = before] = others(world, before)
     const after = await coordinator(world, survivor)
     const beat = await ask(world, after, apis.heartbeat, member)
@@ -141,8 +141,8 @@ async function commitAsMember(
 ) {
   const { memberId, generationId } = member
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata: null }] }]
-  const answer = await ask(world, node, apis.offsetCommit, { groupId, generationIdOrMemberEpoch: generationId, memberId, topics }, 9)
-  return answer.topics[0]?.partitions[0]?.errorCode
+  const response = await ask(world, node, apis.offsetCommit, { groupId, generationIdOrMemberEpoch: generationId, memberId, topics }, 9)
+  return response.topics[0]?.partitions[0]?.errorCode
 }
 
 test('a stalled coordinator returns no stale offsets after it has been replaced', async () => {
@@ -155,7 +155,7 @@ test('a stalled coordinator returns no stale offsets after it has been replaced'
   let seen: unknown = null
   const groups = [{ groupId, topics: [{ name: 't', partitionIndexes: [0] }] }]
   peer.request(apis.offsetFetch, 9, { groups, requireStable: true }, { timeoutMs: 60_000 }).then(
-    (answer) => (seen = answer.groups[0]?.errorCode),
+    (response) => (seen = response.groups[0]?.errorCode),
     () => (seen = 'closed'),
   )
   const partition = partitionOfKey(groupId, offsetsPartitions)
@@ -167,8 +167,8 @@ test('a stalled coordinator returns no stale offsets after it has been replaced'
   assert.equal(await commit(world, after, 2), ErrorCode.NONE)
   world.thaw(before)
   await world.until(() => seen !== null, 5_000)
-  const tellsNothing: readonly unknown[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'closed']
-  assert.ok(tellsNothing.includes(seen), `the old coordinator responded with ${String(seen)}`)
+  const acceptableOutcomes: readonly unknown[] = [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, 'closed']
+  assert.ok(acceptableOutcomes.includes(seen), `the old coordinator responded with ${String(seen)}`)
 })
 
 test('a controlled shutdown of the coordinator fails pending joins and moves its groups immediately', async () => {
@@ -180,7 +180,7 @@ test('a controlled shutdown of the coordinator fails pending joins and moves its
   const peer = world.peer(before)
   let parked: number | null = null
   peer.request(apis.joinGroup, apis.joinGroup.versionMax, join(second.memberId), { timeoutMs: 60_000 }).then(
-    (answer) => (parked = answer.errorCode),
+    (response) => (parked = response.errorCode),
     () => (parked = -1),
   )
   await world.clock.advance(50)

@@ -9,8 +9,8 @@ import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { WakeQueue } from '../replicas/wake-queue.ts'
-import { CoordinatedPartition, type LedgerKind } from './coordinated-partition.ts'
-import { batch, StandInReplica } from './fixture.test.ts'
+import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
+import { batch, FakeReplica } from './fixture.test.ts'
 
 type Command = 'begin' | 'read' | 'park' | { readonly add: number }
 type Reply = number | ErrorName
@@ -28,8 +28,8 @@ class Sum implements HostedLedger<Command, number, Reply> {
     const records = typeof command === 'object' ? [command.add] : []
     return { records, answers: [{ to: ticket, reply: this.sum + (records[0] ?? 0) }] }
   }
-  replay(fact: number): void {
-    this.sum += fact
+  replay(record: number): void {
+    this.sum += record
     this.alarm = NEVER
   }
   wakeAt(): number {
@@ -42,19 +42,19 @@ class Sum implements HostedLedger<Command, number, Reply> {
 
 function setUp() {
   const clock = new ManualClock()
-  const replica = new StandInReplica()
+  const replica = new FakeReplica()
   const lines: string[] = []
   const lease = { until: NEVER }
   const limits = { batchBytes: 1_000 }
-  const ledgers: Sum[] = []
+  const stateMachines: Sum[] = []
   const log: Log = { write: (_level, event) => void lines.push(event) }
-  const kind: LedgerKind<Command, number, Reply> = {
-    make: () => {
-      const ledger = new Sum()
-      ledgers.push(ledger)
-      return ledger
+  const kind: CoordinatorKind<Command, number, Reply> = {
+    create: () => {
+      const stateMachine = new Sum()
+      stateMachines.push(stateMachine)
+      return stateMachine
     },
-    facts: (_header: BatchHeader, bytes: Buffer, at: number) =>
+    records: (_header: BatchHeader, bytes: Buffer, at: number) =>
       decodeRecords(bytes, at).map(({ value }) => {
         const number = Number(value?.toString())
         if (Number.isNaN(number)) throw new RangeError('not a number')
@@ -63,7 +63,7 @@ function setUp() {
     batch,
     batchBytesMax: () => limits.batchBytes,
     refuse: (_command, error) => error,
-    mustBeFresh: (command) => command === 'read',
+    needsLease: (command) => command === 'read',
     isRead: (command) => command === 'read' || command === 'begin',
     activate: 'begin',
     postpone: () => 'read',
@@ -80,16 +80,16 @@ function setUp() {
     onDiskError: () => void lines.push('disk-error'),
   })
   const replies: Reply[] = []
-  const ask = (command: Command): void => partition.submit(command, (reply) => replies.push(reply))
+  const submit = (command: Command): void => partition.submit(command, (reply) => replies.push(reply))
   const lead = async (epoch: number): Promise<void> => {
     replica.isLeader = true
     replica.replica.leaderEpoch = epoch
-    partition.look()
+    partition.update()
     await clock.advance(100)
   }
   const commit = (): void => {
     replica.replica.highWatermark = replica.log.logEndOffset
-    partition.look()
+    partition.update()
   }
   return {
     lease,
@@ -99,37 +99,37 @@ function setUp() {
     lines,
     partition,
     replies,
-    ask,
+    submit,
     lead,
     commit,
-    ledger: () => ledgers.at(-1) ?? assert.fail('no state machine'),
+    stateMachine: () => stateMachines.at(-1) ?? assert.fail('no state machine'),
     wakeQueue,
   }
 }
 
 test('a partition returns NOT_COORDINATOR, then COORDINATOR_LOAD_IN_PROGRESS, then the loaded state', async () => {
-  const { replica, ask, replies, lead, commit, partition, ledger } = setUp()
+  const { replica, submit, replies, lead, commit, partition, stateMachine } = setUp()
   replica.holds(1, 2, 3)
-  ask('read')
+  submit('read')
   replica.isLeader = true
-  partition.look()
-  ask('read')
+  partition.update()
+  submit('read')
   assert.deepEqual(replies, ['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS'])
   await lead(0)
-  assert.equal(ledger().begun, true)
+  assert.equal(stateMachine().begun, true)
   commit()
-  ask('read')
+  submit('read')
   assert.deepEqual(replies.slice(2), [6])
 })
 
 for (const method of ['wake', 'wakeAt'] as const) {
   test(`an error in ${method} fails the pending commands once and reloads the partition after a backoff`, async (t) => {
-    const { ask, replies, lead, ledger, clock, partition, wakeQueue, lines } = setUp()
+    const { submit, replies, lead, stateMachine, clock, partition, wakeQueue, lines } = setUp()
     await lead(0)
-    ask('park')
-    ledger().alarm = clock.mono() + 10
+    submit('park')
+    stateMachine().alarm = clock.mono() + 10
     wakeQueue.look(partition)
-    t.mock.method(ledger(), method, () => assert.fail('injected bug'))
+    t.mock.method(stateMachine(), method, () => assert.fail('injected bug'))
     await clock.advance(500)
     assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])
     assert.ok(lines.includes('coordinator-failed'))
@@ -153,30 +153,30 @@ test('a load that fails with a disk error is retried', async (t) => {
 })
 
 test("responses wait until the high watermark passes all replayed records, including the previous leader's tail", async () => {
-  const { replica, ask, replies, lead, commit } = setUp()
+  const { replica, submit, replies, lead, commit } = setUp()
   replica.holds(1, 2)
   replica.replica.highWatermark = 1
   await lead(3)
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, [])
   commit()
   assert.deepEqual(replies, [3])
-  ask({ add: 4 })
+  submit({ add: 4 })
   assert.deepEqual(replies, [3])
   commit()
   assert.deepEqual(replies, [3, 7])
 })
 
 test('a deposed leader rejects new commands immediately, and fails pending ones when it is notified', async () => {
-  const { replica, ask, replies, lead, commit, partition, wakeQueue } = setUp()
+  const { replica, submit, replies, lead, commit, partition, wakeQueue } = setUp()
   await lead(0)
   commit()
-  ask('park')
-  ask({ add: 1 })
+  submit('park')
+  submit({ add: 1 })
   replica.isLeader = false
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, ['NOT_COORDINATOR'])
-  partition.look()
+  partition.update()
   assert.deepEqual(replies, ['NOT_COORDINATOR', 'NOT_COORDINATOR', 'NOT_COORDINATOR'])
   assert.equal(partition.isIdle, true)
   assert.equal(partition.waiting, 0)
@@ -184,68 +184,68 @@ test('a deposed leader rejects new commands immediately, and fails pending ones 
 })
 
 test('after the lease expires, reads are rejected and uncommitted writes are not acknowledged', async () => {
-  const { ask, replies, lead, commit, lease, clock } = setUp()
+  const { submit, replies, lead, commit, lease, clock } = setUp()
   await lead(0)
   commit()
   lease.until = clock.mono() + 10
-  ask('read')
+  submit('read')
   await clock.advance(10)
-  ask('read')
-  ask({ add: 1 })
+  submit('read')
+  submit({ add: 1 })
   assert.deepEqual(replies, [0, 'COORDINATOR_NOT_AVAILABLE'])
 })
 
 test('a long time without a lease gives NOT_COORDINATOR, and a new leader gets time for its first lease', async () => {
-  const { ask, replies, lead, commit, lease, clock } = setUp()
+  const { submit, replies, lead, commit, lease, clock } = setUp()
   lease.until = -Infinity
   await clock.advance(60_000)
   await lead(0)
   commit()
-  ask('read')
+  submit('read')
   await clock.advance(25_000)
   lease.until = clock.mono()
   await clock.advance(25_000)
-  ask('read')
+  submit('read')
   await clock.advance(10_000)
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE', 'NOT_COORDINATOR'])
 })
 
 test('a new leader epoch reloads the log, even with the same leader', async () => {
-  const { replica, ask, replies, lead, commit } = setUp()
+  const { replica, submit, replies, lead, commit } = setUp()
   await lead(0)
   commit()
-  ask({ add: 1 })
+  submit({ add: 1 })
   commit()
   replica.isLeader = false
   replica.holds(10)
   await lead(1)
   commit()
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, [1, 11])
 })
 
 test('an epoch change cancels and restarts a load', async () => {
-  const { replica, ask, replies, lead, commit, partition } = setUp()
+  const { replica, submit, replies, lead, commit, partition } = setUp()
   replica.holds(1, 2, 3)
   replica.isLeader = true
-  partition.look()
+  partition.update()
   await lead(5)
   commit()
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, [6], 'no record was counted twice')
 })
 
 test('below min ISR, writes are rejected, reads are served, and timers wait', async () => {
-  const { replica, ask, replies, lead, commit, ledger, clock, partition } = setUp()
+  const { replica, submit, replies, lead, commit, stateMachine, clock, partition } = setUp()
   replica.holds(1)
   await lead(0)
   commit()
   replica.inSync = false
-  ledger().alarm = clock.mono()
-  ask({ add: 1 })
-  ask('park')
-  ask('read')
+  stateMachine().alarm = clock.mono()
+  submit({ add: 1 })
+  submit('park')
+  submit('read')
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE', 1])
   await clock.advance(1_000)
   assert.equal(replica.log.logEndOffset, 1)
@@ -256,10 +256,10 @@ test('below min ISR, writes are rejected, reads are served, and timers wait', as
 })
 
 test('a command times out if its records are not committed in time', async () => {
-  const { ask, replies, lead, clock, commit } = setUp()
+  const { submit, replies, lead, clock, commit } = setUp()
   await lead(0)
   commit()
-  ask({ add: 1 })
+  submit({ add: 1 })
   await clock.advance(4_999)
   assert.deepEqual(replies, [])
   await clock.advance(2)
@@ -267,10 +267,10 @@ test('a command times out if its records are not committed in time', async () =>
 })
 
 test('an unreadable log makes the coordinator unavailable', async () => {
-  const { replica, ask, replies, lead, lines } = setUp()
+  const { replica, submit, replies, lead, lines } = setUp()
   replica.holds(1, Number.NaN)
   await lead(0)
-  ask('read')
+  submit('read')
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])
   assert.deepEqual(lines, ['coordinator-load-failed'])
 })
@@ -285,78 +285,78 @@ test('a batch with a wrong checksum fails the load', async () => {
 })
 
 test('a disk error fails the command, changes no state and is reported', async () => {
-  const { replica, ask, replies, lead, commit, lines, ledger } = setUp()
+  const { replica, submit, replies, lead, commit, lines, stateMachine } = setUp()
   await lead(0)
   commit()
   replica.disk = new DiskError('ENOSPC', 'groups-0', 'append to')
-  ask({ add: 1 })
+  submit({ add: 1 })
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])
   assert.ok(lines.includes('disk-error'))
-  assert.equal(ledger().sum, 0)
+  assert.equal(stateMachine().sum, 0)
 })
 
 test('a failed write discards the state machine, and the log is reloaded after a delay', async () => {
-  const { replica, ask, replies, lead, commit, ledger, clock, partition } = setUp()
+  const { replica, submit, replies, lead, commit, stateMachine, clock, partition } = setUp()
   replica.holds(3)
   await lead(0)
   commit()
-  const first = ledger()
+  const first = stateMachine()
   replica.disk = new DiskError('EIO', 'groups-0', 'append to')
-  ask({ add: 1 })
-  ask('read')
+  submit({ add: 1 })
+  submit('read')
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
   replica.disk = null
   await clock.advance(1_000)
   assert.ok(partition.isActive)
-  assert.notEqual(ledger(), first)
-  ask('read')
+  assert.notEqual(stateMachine(), first)
+  submit('read')
   assert.deepEqual(replies.slice(2), [3])
 })
 
 test('after a failed write, pending commands get COORDINATOR_NOT_AVAILABLE rather than NOT_COORDINATOR', async () => {
-  const { replica, ask, replies, lead } = setUp()
+  const { replica, submit, replies, lead } = setUp()
   replica.holds(3)
   await lead(0)
-  ask('read')
+  submit('read')
   replica.disk = new DiskError('EIO', 'groups-0', 'append to')
-  ask({ add: 1 })
+  submit({ add: 1 })
   assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
 })
 
 test('a failed write by a timer also reloads the partition', async () => {
-  const { replica, lead, commit, ledger, clock, ask } = setUp()
+  const { replica, lead, commit, stateMachine, clock, submit } = setUp()
   await lead(0)
   commit()
-  const first = ledger()
+  const first = stateMachine()
   first.alarm = clock.mono() + 10
-  ask('read')
+  submit('read')
   replica.disk = new DiskError('ENOSPC', 'groups-0', 'append to')
   await clock.advance(100)
   assert.equal(replica.log.logEndOffset, 0)
   await clock.advance(1_000)
-  assert.notEqual(ledger(), first)
+  assert.notEqual(stateMachine(), first)
 })
 
 test('an oversized batch is rejected as in Kafka, and later writes succeed', async () => {
-  const { ask, replies, lead, commit, limits, replica, lines } = setUp()
+  const { submit, replies, lead, commit, limits, replica, lines } = setUp()
   await lead(0)
   commit()
   limits.batchBytes = 10
-  ask({ add: 1 })
+  submit({ add: 1 })
   assert.deepEqual(replies, ['UNKNOWN_SERVER_ERROR'])
   assert.ok(lines.includes('coordinator-batch-too-large'))
   assert.equal(replica.log.logEndOffset, 0)
   limits.batchBytes = 1_000
-  ask({ add: 1 })
+  submit({ add: 1 })
   replica.isLeader = false
-  ask('read')
+  submit('read')
   assert.deepEqual(replies.slice(1), ['NOT_COORDINATOR'])
 })
 
 test('stop fails all pending commands', async () => {
-  const { ask, replies, lead, partition } = setUp()
+  const { submit, replies, lead, partition } = setUp()
   await lead(0)
-  ask('park')
+  submit('park')
   partition.stop()
   assert.deepEqual(replies, ['NOT_COORDINATOR'])
 })

@@ -11,19 +11,19 @@ import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
 
 /** Adapts one type of coordinator to `CoordinatedPartition`: its state machine, record format and error responses. */
-export interface LedgerKind<Command, Fact, Reply> {
-  make(): HostedLedger<Command, Fact, Reply>
+export interface CoordinatorKind<Command, Rec, Reply> {
+  create(): HostedLedger<Command, Rec, Reply>
   /** Decodes one batch. Throws if the batch is unreadable, which fails the load. */
-  facts(header: BatchHeader, bytes: Buffer, at: number): readonly Fact[]
+  records(header: BatchHeader, bytes: Buffer, at: number): readonly Rec[]
   /** Encodes the records as one batch. */
-  batch(facts: readonly Fact[]): Buffer
+  batch(records: readonly Rec[]): Buffer
   /** `max.message.bytes` of the topic. */
   batchBytesMax(): number
   refuse(command: Command, error: ErrorName): Reply
   /** Whether the command can be served while the ISR is too small for writes. */
   isRead(command: Command): boolean
   /** Whether the command needs the lease: it returns state that clients rely on, and writes nothing that would expose a deposed leader. */
-  mustBeFresh(command: Command): boolean
+  needsLease(command: Command): boolean
   /** The first command after the load. */
   readonly activate: Command
   /**
@@ -64,18 +64,18 @@ export interface CoordinatedPartitionOptions {
 /** The retry interval for due timers while the ISR is too small for writes. */
 const writeRetryMs: Millis = 100
 /** The delay before a reload after a failed write. It limits retries while a disk stays full. */
-const readAnewMs: Millis = 500
+const reloadAfterWriteFailureMs: Millis = 500
 /**
  * After this long without a lease, the broker has probably been replaced, so it returns NOT_COORDINATOR. A shorter gap usually means that
  * the controller is restarting. There is no other coordinator then, and some clients stop retrying once they are sent to find one.
  */
-const cutOffMs: Millis = 30_000
+const isolatedAfterMs: Millis = 30_000
 /** The longest wait before a reload after an error. A partition that stays active for this long starts again with the shortest wait. */
 const reloadBackoffMaxMs: Millis = 30_000
 /** Slower loads are logged at info level instead of debug. */
 const slowLoadMs: Millis = 1_000
 
-type Standing =
+type State =
   | { readonly kind: 'idle' }
   | { readonly kind: 'loading'; readonly epoch: Epoch }
   | { readonly kind: 'active'; readonly epoch: Epoch; readonly since: Millis }
@@ -104,21 +104,21 @@ type Standing =
  *  7. An unexpected error while loading or running discards the state machine of this partition only. Pending commands get
  *     COORDINATOR_NOT_AVAILABLE, and the partition is loaded again after a backoff.
  */
-export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
+export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   private readonly hosted: CoordinatedReplica
-  private readonly kind: LedgerKind<Command, Fact, Reply>
+  private readonly kind: CoordinatorKind<Command, Rec, Reply>
   private readonly options: CoordinatedPartitionOptions
-  private standing: Standing = { kind: 'idle' }
-  private host: StateMachineHost<Command, Fact, Reply>
+  private state: State = { kind: 'idle' }
+  private host: StateMachineHost<Command, Rec, Reply>
   private retryWriteAt: Millis = 0
   /** The time of the first command rejected because the ISR is too small, or null. */
   private refusedSince: Millis | null = null
   private writeFailed = false
   private consecutiveFailures = 0
   /** The error for a command whose records could not be written. */
-  private whyNotWritten: ErrorName = 'NOT_COORDINATOR'
+  private writeError: ErrorName = 'NOT_COORDINATOR'
 
-  constructor(hosted: CoordinatedReplica, kind: LedgerKind<Command, Fact, Reply>, options: CoordinatedPartitionOptions) {
+  constructor(hosted: CoordinatedReplica, kind: CoordinatorKind<Command, Rec, Reply>, options: CoordinatedPartitionOptions) {
     this.hosted = hosted
     this.kind = kind
     this.options = options
@@ -126,15 +126,15 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   get isActive(): boolean {
-    return this.standing.kind === 'active' && this.leadsIn(this.standing.epoch)
+    return this.state.kind === 'active' && this.leadsIn(this.state.epoch)
   }
 
   get isLoading(): boolean {
-    return this.standing.kind === 'loading'
+    return this.state.kind === 'loading'
   }
 
   get isIdle(): boolean {
-    return this.standing.kind === 'idle'
+    return this.state.kind === 'idle'
   }
 
   /** The number of parked commands and unsent responses. */
@@ -142,10 +142,10 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     return this.host.waiting
   }
 
-  private newHost(): StateMachineHost<Command, Fact, Reply> {
-    return new StateMachineHost<Command, Fact, Reply>({
-      make: () => this.kind.make(),
-      refuse: (command) => this.kind.refuse(command, this.whyNotWritten),
+  private newHost(): StateMachineHost<Command, Rec, Reply> {
+    return new StateMachineHost<Command, Rec, Reply>({
+      make: () => this.kind.create(),
+      refuse: (command) => this.kind.refuse(command, this.writeError),
       commitTimeout: {
         afterMs: this.options.commitTimeoutMs,
         answer: (command) => this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'),
@@ -154,13 +154,13 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   /** Call this after any change of leadership, leader epoch or high watermark. */
-  look(): void {
+  update(): void {
     const { replica, isLeader } = this.hosted
     const epoch = isLeader ? replica.leaderEpoch : NO_EPOCH
-    if (this.standing.kind !== 'idle' && this.standing.epoch !== epoch) this.resign()
-    if (epoch !== NO_EPOCH && this.standing.kind === 'idle') void this.load(epoch)
+    if (this.state.kind !== 'idle' && this.state.epoch !== epoch) this.resign()
+    if (epoch !== NO_EPOCH && this.state.kind === 'idle') void this.load(epoch)
     try {
-      if (this.standing.kind === 'active') this.host.commitTo(replica.highWatermark)
+      if (this.state.kind === 'active') this.host.commitTo(replica.highWatermark)
     } catch (error) {
       this.onUnexpectedError(error)
     }
@@ -171,61 +171,61 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   private resign(why: ErrorName = 'NOT_COORDINATOR'): void {
-    const { standing, host } = this
-    this.whyNotWritten = why
-    this.standing = { kind: 'idle' }
+    const { state, host } = this
+    this.writeError = why
+    this.state = { kind: 'idle' }
     this.refusedSince = null
     this.host = this.newHost()
     this.options.wakeQueue.forget(this)
     host.resign()
-    if (standing.kind === 'active') this.say('debug', 'coordinator-unloaded', 'Finished unloading offsets and group metadata')
+    if (state.kind === 'active') this.logEvent('debug', 'coordinator-unloaded', 'Finished unloading offsets and group metadata')
   }
 
   private async load(epoch: Epoch): Promise<void> {
     const { clock, loadChunkBytes } = this.options
     const { host } = this
     const started = clock.mono()
-    this.standing = { kind: 'loading', epoch }
+    this.state = { kind: 'loading', epoch }
     const cancelled = (): boolean => this.host !== host || !this.leadsIn(epoch)
     // Reading and decoding fail on bad data; an error from the state machine is a bug.
     let inStateMachine = false
     try {
       const loaded = await loadLog(this.hosted.log, { clock, chunkBytes: loadChunkBytes, cancelled }, (header, bytes, at) => {
-        const records = this.kind.facts(header, bytes, at)
+        const records = this.kind.records(header, bytes, at)
         inStateMachine = true
         host.onTail(header.baseOffset, header.lastOffset, records)
         inStateMachine = false
       })
-      if (loaded === null || cancelled()) return this.look()
+      if (loaded === null || cancelled()) return this.update()
       inStateMachine = true
       this.activate(epoch)
       const ms = Math.round(clock.mono() - started)
-      this.say(
+      this.logEvent(
         ms < slowLoadMs ? 'debug' : 'info',
         'coordinator-loaded',
         `Finished loading offsets and group metadata in ${ms} ms (${loaded.bytes} bytes)`,
       )
     } catch (error) {
-      if (cancelled()) return this.look()
+      if (cancelled()) return this.update()
       if (inStateMachine || error instanceof AssertionError) this.onUnexpectedError(error)
       else this.fail(epoch, error)
     }
   }
 
   private activate(epoch: Epoch): void {
-    this.standing = { kind: 'active', epoch, since: this.options.clock.mono() }
+    this.state = { kind: 'active', epoch, since: this.options.clock.mono() }
     this.host.lead(this.end(epoch))
     this.host.commitTo(this.hosted.replica.highWatermark)
     this.host.submit(this.options.clock.mono(), this.kind.activate, () => {})
     this.options.wakeQueue.look(this)
-    this.startAnewIfWriteFailed()
+    this.reloadIfWriteFailed()
   }
 
   private fail(epoch: Epoch, error: unknown): void {
-    this.standing = { kind: 'failed', epoch }
+    this.state = { kind: 'failed', epoch }
     if (error instanceof DiskError) this.options.onDiskError(error)
     const why = error instanceof Error ? error.message : String(error)
-    this.say(
+    this.logEvent(
       'error',
       'coordinator-load-failed',
       `Failed to load offsets and group metadata (${why}). Its groups are unavailable on this broker; move leadership to another replica.`,
@@ -244,30 +244,30 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   private nextBackoffMs(): Millis {
-    const { standing } = this
-    const wasStable = standing.kind === 'active' && this.options.clock.mono() - standing.since >= reloadBackoffMaxMs
+    const { state } = this
+    const wasStable = state.kind === 'active' && this.options.clock.mono() - state.since >= reloadBackoffMaxMs
     this.consecutiveFailures = wasStable ? 1 : this.consecutiveFailures + 1
     return retryBackoffMs(this.consecutiveFailures, reloadBackoffMaxMs)
   }
 
-  private say(level: 'debug' | 'info' | 'error', event: LogEvent, text: string): void {
+  private logEvent(level: 'debug' | 'info' | 'error', event: LogEvent, text: string): void {
     this.options.log.write(level, event, `${this.hosted.name}: ${text}`)
   }
 
-  private end(epoch: Epoch): LedgerLog<Fact> {
+  private end(epoch: Epoch): LedgerLog<Rec> {
     return {
       nextOffset: () => this.hosted.log.logEndOffset,
-      append: (facts) => (this.leadsIn(epoch) ? this.append(facts) : null),
+      append: (records) => (this.leadsIn(epoch) ? this.append(records) : null),
     }
   }
 
-  private append(facts: readonly Fact[]): Offset | null {
-    const records = this.kind.batch(facts)
-    this.whyNotWritten = 'NOT_COORDINATOR'
+  private append(batchRecords: readonly Rec[]): Offset | null {
+    const records = this.kind.batch(batchRecords)
+    this.writeError = 'NOT_COORDINATOR'
     if (records.length > this.kind.batchBytesMax()) {
       // The state machines enforce this limit where a client can exceed it. A case that they miss must not crash the broker.
-      this.whyNotWritten = 'UNKNOWN_SERVER_ERROR'
-      this.say(
+      this.writeError = 'UNKNOWN_SERVER_ERROR'
+      this.logEvent(
         'error',
         'coordinator-batch-too-large',
         `Cannot append a batch of ${records.length} bytes. Raise max.message.bytes of the topic.`,
@@ -281,63 +281,63 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.options.onDiskError(error)
-      this.whyNotWritten = 'COORDINATOR_NOT_AVAILABLE'
+      this.writeError = 'COORDINATOR_NOT_AVAILABLE'
       this.writeFailed = true
       return null
     }
   }
 
-  private startAnewIfWriteFailed(): void {
+  private reloadIfWriteFailed(): void {
     if (!this.writeFailed) return
     this.writeFailed = false
-    if (this.standing.kind === 'active') this.reloadAfter(readAnewMs)
+    if (this.state.kind === 'active') this.reloadAfter(reloadAfterWriteFailureMs)
   }
 
   private reloadAfter(delayMs: Millis): void {
-    const { standing } = this
-    if (standing.kind === 'idle') return
+    const { state } = this
+    if (state.kind === 'idle') return
     this.writeFailed = false
     this.resign('COORDINATOR_NOT_AVAILABLE')
-    const failed: Standing = { kind: 'failed', epoch: standing.epoch }
-    this.standing = failed
+    const failed: State = { kind: 'failed', epoch: state.epoch }
+    this.state = failed
     this.options.clock.after(delayMs, () => {
-      if (this.standing !== failed) return
-      this.standing = { kind: 'idle' }
-      this.look()
+      if (this.state !== failed) return
+      this.state = { kind: 'idle' }
+      this.update()
     })
   }
 
   /** Calls `respond` exactly once, possibly much later. */
-  submit(command: Command, answer: (reply: Reply) => void): void {
+  submit(command: Command, respond: (reply: Reply) => void): void {
     const refusal = this.refusal(command)
-    if (refusal !== null) return answer(this.kind.refuse(command, refusal))
+    if (refusal !== null) return respond(this.kind.refuse(command, refusal))
     let isSubmitted = false
     try {
-      if (this.canWrite()) this.makeUpForRefusals()
+      if (this.canWrite()) this.extendDeadlines()
       isSubmitted = true
-      this.host.submit(this.options.clock.mono(), command, answer)
+      this.host.submit(this.options.clock.mono(), command, respond)
     } catch (error) {
       // Unloading responds to every command that the host has taken.
       this.onUnexpectedError(error)
-      if (!isSubmitted) answer(this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'))
+      if (!isSubmitted) respond(this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'))
     }
     this.options.wakeQueue.look(this)
-    this.startAnewIfWriteFailed()
+    this.reloadIfWriteFailed()
   }
 
   private refusal(command: Command): ErrorName | null {
-    const { standing } = this
-    if (standing.kind === 'idle' || !this.leadsIn(standing.epoch)) return 'NOT_COORDINATOR'
-    if (standing.kind === 'loading') return 'COORDINATOR_LOAD_IN_PROGRESS'
-    if (standing.kind === 'failed') return 'COORDINATOR_NOT_AVAILABLE'
-    if (this.kind.mustBeFresh(command) && this.options.clock.mono() >= this.options.leaseUntil())
-      return this.isCutOff(standing.since) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE'
+    const { state } = this
+    if (state.kind === 'idle' || !this.leadsIn(state.epoch)) return 'NOT_COORDINATOR'
+    if (state.kind === 'loading') return 'COORDINATOR_LOAD_IN_PROGRESS'
+    if (state.kind === 'failed') return 'COORDINATOR_NOT_AVAILABLE'
+    if (this.kind.needsLease(command) && this.options.clock.mono() >= this.options.leaseUntil())
+      return this.isIsolated(state.since) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE'
     if (this.canWrite() || this.kind.isRead(command)) return null
     this.refusedSince ??= this.options.clock.mono()
     return 'COORDINATOR_NOT_AVAILABLE'
   }
 
-  private makeUpForRefusals(): void {
+  private extendDeadlines(): void {
     const { refusedSince } = this
     if (refusedSince === null) return
     const now = this.options.clock.mono()
@@ -346,8 +346,8 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
   }
 
   /** Counts from activation at the earliest, because a new leader may still be waiting for its first lease. */
-  private isCutOff(activeSince: Millis): boolean {
-    return this.options.clock.mono() >= Math.max(this.options.leaseUntil(), activeSince) + cutOffMs
+  private isIsolated(activeSince: Millis): boolean {
+    return this.options.clock.mono() >= Math.max(this.options.leaseUntil(), activeSince) + isolatedAfterMs
   }
 
   /** Checked before deciding, so that a command that cannot commit does not change in-memory state either. */
@@ -357,7 +357,7 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
 
   wakeAt(): Millis {
     try {
-      return this.standing.kind === 'active' ? Math.max(this.host.wakeAt(), this.retryWriteAt) : NEVER
+      return this.state.kind === 'active' ? Math.max(this.host.wakeAt(), this.retryWriteAt) : NEVER
     } catch (error) {
       this.onUnexpectedError(error)
       return NEVER
@@ -374,11 +374,11 @@ export class CoordinatedPartition<Command, Fact, Reply> implements Sleeper {
 
   private runDueWork(now: Millis): void {
     if (this.canWrite()) {
-      this.makeUpForRefusals()
+      this.extendDeadlines()
       this.host.wake(now)
-      return this.startAnewIfWriteFailed()
+      return this.reloadIfWriteFailed()
     }
-    this.host.giveUp(now)
+    this.host.expireCommands(now)
     this.retryWriteAt = now + writeRetryMs
   }
 

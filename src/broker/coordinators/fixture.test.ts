@@ -8,7 +8,7 @@ import { batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts
 import type { CoordinatedReplica } from './coordinated-partition.ts'
 
 /** A fake replica whose leadership, ISR health and high watermark the test controls. */
-export class StandInReplica implements CoordinatedReplica {
+export class FakeReplica implements CoordinatedReplica {
   readonly name = 'groups-0'
   isLeader = false
   inSync = true
@@ -42,14 +42,14 @@ export class StandInReplica implements CoordinatedReplica {
   }
 
   /** Appends one batch per number, as an earlier leader would have. */
-  holds(...facts: readonly number[]): void {
-    for (const fact of facts) this.appendAsLeader(batch([fact]))
+  holds(...records: readonly number[]): void {
+    for (const record of records) this.appendAsLeader(batch([record]))
   }
 }
 
-export function batch(facts: readonly number[]): Buffer {
+export function batch(records: readonly number[]): Buffer {
   return buildBatch(
     {},
-    facts.map((fact) => ({ value: Buffer.from(String(fact)) })),
+    records.map((record) => ({ value: Buffer.from(String(record)) })),
   )
 }

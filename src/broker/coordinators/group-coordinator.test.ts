@@ -13,13 +13,13 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
 import { SettingsOfTopics } from '../replicas/topic-settings.ts'
 import { WakeQueue } from '../replicas/wake-queue.ts'
-import { StandInReplica } from './fixture.test.ts'
+import { FakeReplica } from './fixture.test.ts'
 import { GroupCoordinator } from './group-coordinator.ts'
 
 type Heartbeat = Draft<(typeof apis)['consumerGroupHeartbeat']['request']>
 
 /** The only partition of the offsets topic. */
-class OffsetsReplica extends StandInReplica {
+class OffsetsReplica extends FakeReplica {
   readonly topic = OFFSETS_TOPIC
   readonly partition = 0
 }
@@ -77,9 +77,9 @@ class Groups {
     const schema = apis.consumerGroupHeartbeat.request
     const request = decode(schema, 1, encode(schema, 1, changes))
     const context = { version: 1, clientId: 'client', clientHost: '/127.0.0.1' }
-    const answer = this.coordinator.ask('g', { api: 'consumerGroupHeartbeat', request, context })
+    const response = this.coordinator.ask('g', { api: 'consumerGroupHeartbeat', request, context })
     await this.pass(0)
-    return answer
+    return response
   }
 }
 

@@ -12,9 +12,9 @@ import type { GroupCoordinatorPort } from '../api/groups/context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
-import { CoordinatedPartition, type LedgerKind } from './coordinated-partition.ts'
-import { groupBatch, groupFacts } from './group-log.ts'
-import { type BrokerView, BrokerGroupsWorld } from './groups-world.ts'
+import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
+import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
+import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView {
@@ -36,9 +36,9 @@ interface Entry {
 type Names = ReadonlySet<GroupCommand['api']>
 
 /** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
-const tells: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
+const leasedReads: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
 /** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
-const reads: Names = new Set([...tells, 'heartbeat', 'activate', 'topicsChanged'])
+const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged'])
 
 /**
  * The group coordinator: one state machine for each partition of `__consumer_offsets` that this broker leads. The hash of a group's id
@@ -46,11 +46,11 @@ const reads: Names = new Set([...tells, 'heartbeat', 'activate', 'topicsChanged'
  */
 export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly options: GroupCoordinatorOptions
-  private readonly world: BrokerGroupsWorld
+  private readonly context: BrokerGroupsContext
   /** The partitions that this broker coordinates or is loading, by partition index. */
   private readonly entries = new Map<number, Entry>()
   private readonly touched = new Set<HostedPartition>()
-  private lookIsDue = false
+  private updateScheduled = false
   private readonly unknownKeyTypes = new Set<number>()
   private nextExpiry: Millis = NEVER
   private stopped = false
@@ -60,7 +60,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   constructor(options: GroupCoordinatorOptions) {
     this.options = options
     this.codec = codecOf(options.config.offsetsTopicCompressionCodec)
-    this.world = new BrokerGroupsWorld(options)
+    this.context = new BrokerGroupsContext(options)
   }
 
   start(): void {
@@ -74,22 +74,22 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   onTouched(partition: HostedPartition): void {
     if (partition.topic !== OFFSETS_TOPIC || this.stopped) return
     this.touched.add(partition)
-    if (this.lookIsDue) return
-    this.lookIsDue = true
-    this.options.clock.endOfIteration(() => this.lookAtTouched())
+    if (this.updateScheduled) return
+    this.updateScheduled = true
+    this.options.clock.endOfIteration(() => this.updateTouched())
   }
 
-  private lookAtTouched(): void {
-    this.lookIsDue = false
+  private updateTouched(): void {
+    this.updateScheduled = false
     const touched = [...this.touched]
     this.touched.clear()
-    for (const partition of touched) this.lookAt(partition)
+    for (const partition of touched) this.update(partition)
   }
 
-  private lookAt(hosted: HostedPartition): void {
+  private update(hosted: HostedPartition): void {
     const entry = this.entryFor(hosted)
     if (entry === undefined) return
-    entry.coordinated.look()
+    entry.coordinated.update()
     if (entry.coordinated.isIdle) this.entries.delete(hosted.partition)
   }
 
@@ -104,16 +104,16 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return entry
   }
 
-  private kind(): LedgerKind<GroupCommand, GroupFact, GroupReply> {
-    const { options, world } = this
+  private kind(): CoordinatorKind<GroupCommand, GroupFact, GroupReply> {
+    const { options, context } = this
     return {
-      make: () => new GroupStateMachine(world),
-      facts: (header, bytes, at) => groupFacts(header, bytes, at, (keyType) => this.onUnknown(keyType)),
-      batch: (facts) => groupBatch(facts, options.clock.wall(), this.codec),
-      batchBytesMax: () => world.settings.recordBatchBytesMax,
+      create: () => new GroupStateMachine(context),
+      records: (header, bytes, at) => decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType)),
+      batch: (records) => encodeGroupBatch(records, options.clock.wall(), this.codec),
+      batchBytesMax: () => context.settings.recordBatchBytesMax,
       refuse: refusedReply,
       isRead: (command) => reads.has(command.api),
-      mustBeFresh: (command) => tells.has(command.api),
+      needsLease: (command) => leasedReads.has(command.api),
       activate: { api: 'activate' },
       postpone: (byMs) => ({ api: 'postpone', byMs }),
     }
@@ -161,15 +161,15 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     for (const topic of changes.topicsCreated.values()) names.add(topic.name)
     for (const topic of changes.topicsDeleted.values()) names.add(topic.name)
     for (const change of changedPartitions(changes)) if (change.before === undefined) names.add(change.topic.name)
-    this.tellAll(names)
+    this.notifyTopicsChanged(names)
   }
 
   /** Called when a snapshot replaces the whole image. */
   onMetadataReplaced(before: Iterable<string>): void {
-    this.tellAll(new Set([...before, ...this.options.image.topics.names()]))
+    this.notifyTopicsChanged(new Set([...before, ...this.options.image.topics.names()]))
   }
 
-  private tellAll(names: ReadonlySet<string>): void {
+  private notifyTopicsChanged(names: ReadonlySet<string>): void {
     if (names.size === 0) return
     for (const { coordinated } of this.entries.values())
       if (coordinated.isActive) coordinated.submit({ api: 'topicsChanged', names }, () => {})

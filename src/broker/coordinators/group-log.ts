@@ -8,17 +8,17 @@ import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 
 /** Encodes the records as one batch without a producer id. Throws if a record cannot be encoded or the codec is unavailable. */
-export function groupBatch(facts: readonly GroupFact[], timestamp: Timestamp, codec: Codec): Buffer {
-  return buildBatch({ timestamp, codec }, facts.map(bytesOf))
+export function encodeGroupBatch(records: readonly GroupFact[], timestamp: Timestamp, codec: Codec): Buffer {
+  return buildBatch({ timestamp, codec }, records.map(bytesOf))
 }
 
-function bytesOf(fact: GroupFact): { readonly key: Buffer; readonly value: Buffer | null } {
-  assert(isRecord(fact), `the coordinator cannot write a ${fact.type} record`)
-  return encodeGroupRecord(fact)
+function bytesOf(record: GroupFact): { readonly key: Buffer; readonly value: Buffer | null } {
+  assert(isRecord(record), `the coordinator cannot write a ${record.type} record`)
+  return encodeGroupRecord(record)
 }
 
-function isRecord(fact: GroupFact): fact is GroupRecord {
-  return fact.type !== 'pendingOffset' && fact.type !== 'endTransaction'
+function isRecord(record: GroupFact): record is GroupRecord {
+  return record.type !== 'pendingOffset' && record.type !== 'endTransaction'
 }
 
 /**
@@ -30,7 +30,7 @@ export type OnUnknown = (keyType: number) => void
  * Decodes one batch of `__consumer_offsets`. Offsets in a transactional batch stay pending until the producer's transaction marker.
  * @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
  */
-export function groupFacts(header: BatchHeader, bytes: Buffer, at: number, onUnknown: OnUnknown): readonly GroupFact[] {
+export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number, onUnknown: OnUnknown): readonly GroupFact[] {
   const records = decodeRecords(bytes, at)
   if (header.isControl) {
     return records.flatMap((record) => {
@@ -40,13 +40,13 @@ export function groupFacts(header: BatchHeader, bytes: Buffer, at: number, onUnk
         : []
     })
   }
-  const facts: GroupFact[] = []
+  const groupRecords: GroupFact[] = []
   for (const { key, value } of records) {
-    const fact = decodeGroupRecord(key, value !== null && keepsBytes(key) ? Buffer.from(value) : value)
-    if (fact.type === 'unknown') onUnknown(fact.keyType)
-    else facts.push(header.isTransactional && fact.type === 'offsetCommit' ? pending(header.producerId, fact) : fact)
+    const record = decodeGroupRecord(key, value !== null && keepsBytes(key) ? Buffer.from(value) : value)
+    if (record.type === 'unknown') onUnknown(record.keyType)
+    else groupRecords.push(header.isTransactional && record.type === 'offsetCommit' ? pending(header.producerId, record) : record)
   }
-  return facts
+  return groupRecords
 }
 
 /** These types decode to views of the value. The value is copied first, or a group would keep the whole read buffer in memory. */

@@ -1,5 +1,5 @@
 import type { GroupConfigs } from '../../config/group-configs.ts'
-import { ownNumber } from '../../config/group-rules.ts'
+import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
@@ -33,17 +33,17 @@ export function consumerGroupConfigOf(layer: ConfigLayer | undefined, config: Gr
   const own = layer ?? noLayer
   return {
     sessionTimeoutMs: clamped(
-      ownNumber(own, 'consumer.session.timeout.ms') ?? config.groupConsumerSessionTimeoutMs,
+      groupOverride(own, 'consumer.session.timeout.ms') ?? config.groupConsumerSessionTimeoutMs,
       config.groupConsumerMinSessionTimeoutMs,
       config.groupConsumerMaxSessionTimeoutMs,
     ),
     heartbeatIntervalMs: clamped(
-      ownNumber(own, 'consumer.heartbeat.interval.ms') ?? config.groupConsumerHeartbeatIntervalMs,
+      groupOverride(own, 'consumer.heartbeat.interval.ms') ?? config.groupConsumerHeartbeatIntervalMs,
       config.groupConsumerMinHeartbeatIntervalMs,
       config.groupConsumerMaxHeartbeatIntervalMs,
     ),
     assignmentIntervalMs: clamped(
-      ownNumber(own, 'consumer.assignment.interval.ms') ?? config.groupConsumerAssignmentIntervalMs,
+      groupOverride(own, 'consumer.assignment.interval.ms') ?? config.groupConsumerAssignmentIntervalMs,
       config.groupConsumerMinAssignmentIntervalMs,
       config.groupConsumerMaxAssignmentIntervalMs,
     ),

@@ -30,14 +30,14 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   const broker = state.image.brokers.byId(request.brokerId)
   if (broker === undefined || broker.epoch !== request.brokerEpoch)
     return { throttleTimeMs: 0, errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
-  state.sessions.heard(now, broker.id, broker.epoch, request.currentMetadataOffset)
+  state.sessions.touch(now, broker.id, broker.epoch, request.currentMetadataOffset)
   const from = phaseOf(broker)
   onDirectories(state, broker, request, out)
   // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.
   const to = out.size > 0 ? from : nextPhase(state, broker, from, request)
   if (to !== from) enter(state, broker, to, out)
-  if (out.size > 0) state.sessions.setDecidedTo(broker.id, state.nextOffset + out.size)
-  if (to === 'controlled shutdown') noteShutdownOffset(state, broker, out)
+  if (out.size > 0) state.sessions.setHeartbeatRecordsEnd(broker.id, state.nextOffset + out.size)
+  if (to === 'controlled shutdown') recordShutdownOffset(state, broker, out)
   if (to === 'shut down') state.sessions.forget(broker.id)
   return {
     throttleTimeMs: 0,
@@ -112,7 +112,7 @@ function enter(state: ControllerState, broker: BrokerImage, phase: BrokerPhase, 
 }
 
 /** Remembers the offset of the last record that moved leadership off the broker. After a failover, the new controller uses its log end. */
-function noteShutdownOffset(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
+function recordShutdownOffset(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   if (state.sessions.shutdownOffset(broker.id) === null) state.sessions.setShutdownOffset(broker.id, state.nextOffset + out.size - 1)
 }
 

@@ -9,7 +9,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
-import { removeFromIsrs, removeLossy, trustedOn } from './fencing.ts'
+import { removeFromIsrs, removeAfterDataLoss, isrOrElrPartitions } from './fencing.ts'
 
 type Request = ControllerRequest<'brokerRegistration'>
 type Response = ControllerResponse<'brokerRegistration'>
@@ -46,12 +46,12 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     cordonedLogDirs: same !== undefined && hasCordonedDirectories(version) ? same.cordonedLogDirs : null,
   })
   if (same === undefined) {
-    const kept = keptBy(state, request, existing, context)
+    const kept = retainedPartitions(state, request, existing, context)
     removeFromIsrs(state, request.brokerId, [...state.index.inIsrOf(request.brokerId)].filter(kept), out)
-    const lost = trustedOn(state, request.brokerId).filter((it) => !kept(it))
-    removeLossy(state, request.brokerId, lost, out)
+    const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
+    removeAfterDataLoss(state, request.brokerId, lost, out)
   }
-  state.sessions.heard(now, request.brokerId, epoch, -1)
+  state.sessions.touch(now, request.brokerId, epoch, -1)
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, brokerEpoch: epoch }
 }
 
@@ -59,18 +59,23 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
  * Returns a test for whether the broker still has a partition's data. The replica's directory must be registered again. After a power loss,
  * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case.
  */
-function keptBy(
+function retainedPartitions(
   state: ControllerState,
   request: Request,
   existing: BrokerImage | undefined,
   context: RequestContext,
 ): (partition: PartitionKey) => boolean {
   if (existing === undefined) return () => false
-  const all = keptAll(existing, request, context)
-  return (partition) => hasPlaceOf(state, request, existing, partition) && (all || isDurable(state, partition))
+  const all = keptAllData(existing, request, context)
+  return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || isDurable(state, partition))
 }
 
-function hasPlaceOf(state: ControllerState, { logDirs }: Request, existing: BrokerImage, { topicId, partition }: PartitionKey): boolean {
+function hasDirectoryOf(
+  state: ControllerState,
+  { logDirs }: Request,
+  existing: BrokerImage,
+  { topicId, partition }: PartitionKey,
+): boolean {
   const image = state.image.partition(topicId, partition)
   const directory = image === undefined ? undefined : directoryOf(image, existing.id)
   if (directory !== undefined && !isReservedDirectory(directory)) return logDirs.includes(directory)
@@ -81,7 +86,7 @@ function hasPlaceOf(state: ControllerState, { logDirs }: Request, existing: Brok
  * From v3, a broker that lost no data sends the epoch of its previous registration. Unlike Kafka, an incarnation of the same lineage also
  * qualifies: it covers a broker that never learned that epoch.
  */
-function keptAll(existing: BrokerImage, request: Request, context: RequestContext): boolean {
+function keptAllData(existing: BrokerImage, request: Request, context: RequestContext): boolean {
   if (isSameLineage(existing.incarnationId, request.incarnationId)) return true
   return context.version >= 3 && existing.epoch === request.previousBrokerEpoch
 }
@@ -95,7 +100,7 @@ function refusal(state: ControllerState, now: Millis, request: Request, existing
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
   if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'
   if (request.isMigratingZkBroker) return 'BROKER_ID_NOT_REGISTERED'
-  if (hasDirectories(state.image.metadataVersion) && !directoriesAreGood(state, request.brokerId, request.logDirs))
+  if (hasDirectories(state.image.metadataVersion) && !directoriesAreValid(state, request.brokerId, request.logDirs))
     return 'INVALID_REGISTRATION'
   if (!request.features.some((feature) => feature.name === METADATA_VERSION)) return 'INVALID_REGISTRATION'
   return supportsFinalized(state, request) ? null : 'UNSUPPORTED_VERSION'
@@ -104,7 +109,7 @@ function refusal(state: ControllerState, now: Millis, request: Request, existing
 /**
  * The list must be non-empty, with no reserved or duplicate ids. An id that another broker registered indicates a copied data directory.
  */
-function directoriesAreGood(state: ControllerState, brokerId: number, directories: readonly Uuid[]): boolean {
+function directoriesAreValid(state: ControllerState, brokerId: number, directories: readonly Uuid[]): boolean {
   if (directories.length === 0 || new Set(directories).size !== directories.length) return false
   if (directories.some(isReservedDirectory)) return false
   for (const other of state.image.brokers.all()) {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fastFencesMax } from '../settings.ts'
 import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
-import { clusterId, directory, shown, TestController } from '../fixture.test.ts'
+import { clusterId, directory, formatPartition, TestController } from '../fixture.test.ts'
 
 test('an empty log is bootstrapped with the metadata version, once', () => {
   const controller = new TestController()
@@ -83,15 +83,15 @@ test('session expiry fences a broker, removes it from every ISR, and elects new 
     [2, 3, 1],
     [3, 1, 2],
   ])
-  controller.passHearing(1900, 2, 3)
-  assert.equal(shown(controller.partition('t', 0)), '1/0 [1,2,3] (1,2,3)')
+  controller.passWithHeartbeats(1900, 2, 3)
+  assert.equal(formatPartition(controller.partition('t', 0)), '1/0 [1,2,3] (1,2,3)')
   controller.pass(101)
-  assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
-  assert.equal(shown(controller.partition('t', 1)), '2/0 [2,3] (2,3,1)')
-  assert.equal(shown(controller.partition('t', 2)), '3/0 [3,2] (3,1,2)')
+  assert.equal(formatPartition(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t', 1)), '2/0 [2,3] (2,3,1)')
+  assert.equal(formatPartition(controller.partition('t', 2)), '3/0 [3,2] (3,1,2)')
   assert.equal(controller.image.brokers.byId(1)?.fenced, true)
   assert.equal(controller.heartbeat(1).isFenced, false, 'the broker is unfenced with the same epoch')
-  assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)', 'unfencing does not add the broker to the ISR')
+  assert.equal(formatPartition(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)', 'unfencing does not add the broker to the ISR')
 })
 
 test('a fenced broker is unfenced only after replaying the leader changes, also after a controller failover', () => {
@@ -99,9 +99,9 @@ test('a fenced broker is unfenced only after replaying the leader changes, also 
     const controller = new TestController().up(1, 2, 3)
     controller.createTopic('t', [[1, 2, 3]])
     const before = controller.log.length - 1
-    controller.passHearing(1900, 2, 3)
+    controller.passWithHeartbeats(1900, 2, 3)
     controller.pass(101)
-    assert.equal(shown(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
+    assert.equal(formatPartition(controller.partition('t', 0)), '2/1 [2,3] (1,2,3)')
     if (isAnother) {
       controller.host.resign()
       controller.lead()
@@ -122,12 +122,12 @@ test('the last ISR member stays in the ISR while fenced, and becomes leader when
     controller.internal({ api: 'fence', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1, why: 'gone' })
   assert.equal(fence(1), true)
   assert.equal(fence(2), true)
-  assert.equal(shown(controller.partition('t')), '-1/2 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '-1/2 [2] (1,2)')
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.up(1)
-  assert.equal(shown(controller.partition('t')), '-1/2 [2] (1,2)', 'broker 1 was not in sync: no clean leader')
+  assert.equal(formatPartition(controller.partition('t')), '-1/2 [2] (1,2)', 'broker 1 was not in sync: no clean leader')
   controller.up(2)
-  assert.equal(shown(controller.partition('t')), '2/3 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '2/3 [2] (1,2)')
 })
 
 test('an unclean election happens only if the topic enables it', () => {
@@ -135,7 +135,7 @@ test('an unclean election happens only if the topic enables it', () => {
   controller.createTopic('t', [[1, 2]], { 'unclean.leader.election.enable': 'true' })
   assert.equal(controller.alterIsr('t', [1]).errorCode, 0)
   controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, why: 'gone' })
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2] (1,2)')
   assert.equal(controller.partition('t').leaderRecoveryState, 1)
 })
 
@@ -164,7 +164,7 @@ test('a restarted broker does not wait for the session of its old incarnation to
   assert.equal(controller.register(1).errorCode, ErrorCode.DUPLICATE_BROKER_REGISTRATION, 'the old incarnation still appears alive')
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.up(1)
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2)', 'the registration removed the old incarnation from the ISR')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2] (1,2)', 'the registration removed the old incarnation from the ISR')
 })
 
 test('an old incarnation that sends a heartbeat after losing its connection keeps the id', () => {
@@ -191,9 +191,9 @@ test('heartbeats of another incarnation are stale', () => {
 test('controlled shutdown moves leadership, and completes when the other brokers have seen the change', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
-  const asked = controller.heartbeat(1, { wantShutDown: true })
-  assert.deepEqual([asked.isFenced, asked.shouldShutDown], [false, false])
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)')
+  const requested = controller.heartbeat(1, { wantShutDown: true })
+  assert.deepEqual([requested.isFenced, requested.shouldShutDown], [false, false])
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2,3] (1,2,3)')
   assert.equal(controller.image.brokers.byId(1)?.inControlledShutdown, true)
   assert.equal(
     controller.alterIsr('t', [2, 3, 1]).errorCode,
@@ -253,12 +253,12 @@ test('only replicas in a failed log directory leave the ISR', () => {
   assert.deepEqual(controller.partition('t').directories, ['AAAAAAAAAAAAAAAAAAAAAQ', directory(2), directory(3)])
   controller.heartbeat(1, { offlineLogDirs: [directory(1)] })
   assert.deepEqual(controller.image.brokers.byId(1)?.logDirs, [directory(1, 1)])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)', 'the replica has no assigned directory yet')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2,3] (1,2,3)', 'the replica has no assigned directory yet')
   controller.up(5)
   controller.createTopic('u', [[5, 2]])
   assert.deepEqual(controller.partition('u').directories, [directory(5), directory(2)])
   assert.deepEqual(assignTo(controller, 1, directory(1), 't'), [0, [0]])
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'the replica is in the failed directory')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2,3] (1,2,3)', 'the replica is in the failed directory')
 })
 
 function assignTo(controller: TestController, brokerId: number, id: string, ...topics: readonly string[]) {
@@ -289,7 +289,7 @@ test('AssignReplicasToDirs changes only the directories', () => {
     [0, ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.INVALID_REQUEST],
   ])
   assert.deepEqual(controller.partition('t').directories, [directory(1, 1), directory(2), directory(3)])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
   const written = controller.log.length
   assert.deepEqual(assignTo(controller, 1, directory(1, 1), 't'), [0, [0]])
   assert.equal(controller.log.length, written, 'an unchanged assignment writes no record')
@@ -302,7 +302,7 @@ test('a replica reported as lost leaves the ISR; the last ISR member stays, and 
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.deepEqual(assignTo(controller, 1, DIRECTORY_LOST, 't'), [0, [0]])
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2,3] (1,2,3)')
   assert.deepEqual(controller.partition('t').directories, [DIRECTORY_LOST, directory(2), directory(3)])
   controller.call('electLeaders', { electionType: 0, topicPartitions: [{ topic: 't', partitions: [0] }] })
   assert.equal(controller.partition('t').leader, 2, 'the preferred replica is not in sync')
@@ -310,18 +310,18 @@ test('a replica reported as lost leaves the ISR; the last ISR member stays, and 
   assert.deepEqual(controller.partition('t').directories, [directory(1), directory(2), directory(3)], 'the replica has caught up again')
   for (const id of [1, 3]) controller.internal({ api: 'fence', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1, why: 'gone' })
   assert.deepEqual(assignTo(controller, 2, DIRECTORY_LOST, 't'), [0, [0]])
-  assert.match(shown(controller.partition('t')), /^-1.* \[2\] /)
+  assert.match(formatPartition(controller.partition('t')), /^-1.* \[2\] /)
   assert.deepEqual(assignTo(controller, 2, directory(2), 't'), [0, [0]])
-  assert.match(shown(controller.partition('t')), /^2.* \[2\] /)
+  assert.match(formatPartition(controller.partition('t')), /^2.* \[2\] /)
 })
 
 test('brokers whose directories are all cordoned are given no replicas', () => {
   const controller = new TestController().up(1, 2)
   controller.heartbeat(1, { cordonedLogDirs: [directory(1)] })
-  const asked = { name: 't', numPartitions: 4, replicationFactor: 1, assignments: [], configs: [] }
-  assert.equal(controller.call('createTopics', { topics: [asked] }).topics[0]?.errorCode, 0)
+  const requested = { name: 't', numPartitions: 4, replicationFactor: 1, assignments: [], configs: [] }
+  assert.equal(controller.call('createTopics', { topics: [requested] }).topics[0]?.errorCode, 0)
   for (let at = 0; at < 4; at += 1) assert.deepEqual(controller.partition('t', at).replicas, [2])
-  const tooMany = controller.call('createTopics', { topics: [{ ...asked, name: 'u', replicationFactor: 2 }] }).topics[0]
+  const tooMany = controller.call('createTopics', { topics: [{ ...requested, name: 'u', replicationFactor: 2 }] }).topics[0]
   assert.equal(tooMany?.errorCode, ErrorCode.INVALID_REPLICATION_FACTOR)
 })
 
@@ -329,7 +329,7 @@ test('an unregistered broker is removed from the ISRs and the image', () => {
   const controller = new TestController().up(1, 2)
   controller.createTopic('t', [[1, 2]])
   assert.equal(controller.call('unregisterBroker', { brokerId: 1 }).errorCode, 0)
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2] (1,2)')
   assert.equal(controller.image.brokers.byId(1), undefined)
   const again = controller.call('unregisterBroker', { brokerId: 1 })
   assert.deepEqual([again.errorCode, again.errorMessage], [ErrorCode.BROKER_ID_NOT_REGISTERED, 'Broker ID 1 is not currently registered'])
@@ -342,12 +342,16 @@ test('a broker with a replaced disk does not lead the partitions it lost, and ge
   controller.internal({ api: 'fence', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, why: 'gone' })
   controller.register(1, { dirs: [directory(1, 7)] })
   controller.heartbeat(1)
-  assert.equal(shown(controller.partition('alone')), '-1/1 [1] (1)', 'losing acknowledged records requires an explicit unclean election')
+  assert.equal(
+    formatPartition(controller.partition('alone')),
+    '-1/1 [1] (1)',
+    'losing acknowledged records requires an explicit unclean election',
+  )
   assert.equal(controller.alterIsr('t', [2, 1]).errorCode, 0)
   assert.deepEqual(controller.partition('t').directories, [directory(1, 7), directory(2)])
   controller.call('electLeaders', { electionType: 0, topicPartitions: [{ topic: 't', partitions: [0] }] })
-  assert.equal(shown(controller.partition('t')), '1/2 [2,1] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/2 [2,1] (1,2)')
   controller.call('electLeaders', { electionType: 1, topicPartitions: [{ topic: 'alone', partitions: [0] }] })
-  assert.equal(shown(controller.partition('alone')), '1/2 [1] (1)')
+  assert.equal(formatPartition(controller.partition('alone')), '1/2 [1] (1)')
   assert.deepEqual(controller.partition('alone').directories, [directory(1, 7)])
 })

@@ -4,7 +4,7 @@ import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { directoryOf, type PartitionImage } from '../../metadata/partition-image.ts'
 import { partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
-import { changeSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 
 /**
  * Fencing is safe even if the broker is alive. The next leader comes from the committed ISR, so it has all acknowledged records. The old
@@ -44,14 +44,14 @@ export function removeFromIsrs(state: ControllerState, broker: NodeId, partition
  * ReplicationControlManager.handleBrokerShutdown). Without ELR this equals `removeFromIsrs`: the last ISR member leads again with the data
  * it has.
  */
-export function removeLossy(state: ControllerState, broker: NodeId, partitions: readonly PartitionKey[], out: RecordBatch): void {
+export function removeAfterDataLoss(state: ControllerState, broker: NodeId, partitions: readonly PartitionKey[], out: RecordBatch): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
   const target = ({ isr }: PartitionImage): PartitionTarget => ({ isr: isr.filter((id) => id !== broker), lossy: [broker] })
   for (const key of partitions) change(state, key, isActive, target, out)
 }
 
 /** The partitions that have the broker in their ISR or ELR. */
-export function trustedOn(state: ControllerState, broker: NodeId): readonly PartitionKey[] {
+export function isrOrElrPartitions(state: ControllerState, broker: NodeId): readonly PartitionKey[] {
   return [...state.index.inIsrOf(broker), ...state.index.inElrOf(broker)]
 }
 
@@ -92,6 +92,6 @@ function change(
   const partition = topic?.partitions[at]
   assert(topic !== undefined && partition !== undefined, `partition ${at} of ${topicId} is in the index, not in the image`)
   const election = uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const draft = partitionChange(partition, { ...target(partition), election }, changeSetting(state, topic, partition, isActive))
+  const draft = partitionChange(partition, { ...target(partition), election }, changeContext(state, topic, partition, isActive))
   if (draft !== null) out.add('partitionChange', draft)
 }

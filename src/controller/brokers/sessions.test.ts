@@ -7,8 +7,8 @@ const fenced = ({ image }: TestController) => [...image.brokers.all()].filter((i
 /**
  * Asserts that no broker is fenced before `ms` have passed, while the listed brokers send heartbeats. Returns the brokers fenced at `ms`.
  */
-function fencedAfterExactly(controller: TestController, ms: number, ...heard: readonly number[]): readonly number[] {
-  controller.passHearing(ms - 1, ...heard)
+function fencedAfterExactly(controller: TestController, ms: number, ...alive: readonly number[]): readonly number[] {
+  controller.passWithHeartbeats(ms - 1, ...alive)
   assert.deepEqual(fenced(controller), [])
   controller.pass(1)
   return fenced(controller)
@@ -39,7 +39,7 @@ test('after a cluster-wide pause, a broker is fenced if it stays silent for thre
   for (const silenceMs of [1900, 5000]) {
     const controller = new TestController().up(1, 2, 3)
     controller.pass(silenceMs)
-    controller.passHearing(500, 1)
+    controller.passWithHeartbeats(500, 1)
     assert.deepEqual(fencedAfterExactly(controller, 250, 1, 2), [3])
   }
 })

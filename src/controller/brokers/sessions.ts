@@ -25,14 +25,14 @@ interface Session {
   /** Offset of the records that last fenced this broker; an upper bound if this controller did not fence it. */
   fenceOffset: Offset
   /** Exclusive end offset of the records that this controller wrote for the broker's heartbeats. */
-  decidedTo: Offset
+  heartbeatRecordsEnd: Offset
 }
 
 /** Missed heartbeats after which a new incarnation may replace the old one. */
 const silentHeartbeatsMin = 3
 
 /** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
-const sparedMsMax: Millis = 9_000
+const extendedSessionMsMax: Millis = 9_000
 
 /**
  * Tracks each broker's last heartbeat, like Kafka's BrokerHeartbeatManager. This state is not in the log: a new active controller gives
@@ -67,14 +67,14 @@ export class Sessions {
     const countedMax = this.times.sessionTimeoutMs - this.silenceMs
     for (const broker of brokers) {
       const silentMs = silent?.id === broker.id ? Math.min(silent.forMs, countedMax) : 0
-      this.heard(now - silentMs, broker.id, broker.epoch, NO_OFFSET)
+      this.touch(now - silentMs, broker.id, broker.epoch, NO_OFFSET)
       // No broker is connected to this controller yet, so a new incarnation may register until the old one sends a heartbeat.
       this.connectionLost(broker.id, broker.epoch)
       this.setFenceOffset(broker.id, lastOffset)
     }
   }
 
-  heard(now: Millis, broker: NodeId, epoch: Offset, metadataOffset: Offset): void {
+  touch(now: Millis, broker: NodeId, epoch: Offset, metadataOffset: Offset): void {
     if (now - this.lastContact >= this.silenceMs) this.silenceEndedAt = now
     this.lastContact = Math.max(this.lastContact, now)
     const session = this.sessions.get(broker)
@@ -86,7 +86,7 @@ export class Sessions {
         connectionLost: false,
         shutdownOffset: null,
         fenceOffset: epoch,
-        decidedTo: 0,
+        heartbeatRecordsEnd: 0,
       })
     } else {
       session.lastContact = now
@@ -126,13 +126,13 @@ export class Sessions {
     if (session === undefined || session.epoch !== epoch) return NEVER
     const { sessionTimeoutMs } = this.times
     const due = Math.max(session.lastContact + sessionTimeoutMs, this.silenceEndedAt + this.silenceMs)
-    const latest = session.lastContact + Math.max(sessionTimeoutMs, sparedMsMax)
+    const latest = session.lastContact + Math.max(sessionTimeoutMs, extendedSessionMsMax)
     return due >= this.lastContact + this.silenceMs ? latest : Math.min(due, latest)
   }
 
   /** Extends all sessions after the controller itself stalled and could not receive heartbeats. */
-  forgive(sleptMs: Millis): void {
-    for (const session of this.sessions.values()) session.lastContact += sleptMs
+  extendAll(stalledMs: Millis): void {
+    for (const session of this.sessions.values()) session.lastContact += stalledMs
   }
 
   metadataOffset(broker: NodeId): Offset {
@@ -157,13 +157,13 @@ export class Sessions {
     if (session !== undefined) session.fenceOffset = offset
   }
 
-  decidedTo(broker: NodeId): Offset | null {
-    return this.sessions.get(broker)?.decidedTo ?? null
+  heartbeatRecordsEnd(broker: NodeId): Offset | null {
+    return this.sessions.get(broker)?.heartbeatRecordsEnd ?? null
   }
 
-  setDecidedTo(broker: NodeId, offset: Offset): void {
+  setHeartbeatRecordsEnd(broker: NodeId, offset: Offset): void {
     const session = this.sessions.get(broker)
-    if (session !== undefined) session.decidedTo = offset
+    if (session !== undefined) session.heartbeatRecordsEnd = offset
   }
 
   /** Counts a fast fence against the broker's rate limit. Returns false if the limit is reached. */

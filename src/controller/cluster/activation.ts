@@ -1,6 +1,6 @@
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
-import { addMinIsrOfAllBrokers } from '../configs/min-isr.ts'
+import { addClusterMinIsr } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 /**
@@ -17,6 +17,6 @@ export function activate(state: ControllerState, bootstrap: readonly MetadataRec
   }
   out.records.push(...records)
   if (records.some(({ type, message }) => type === 'featureLevel' && message.name === ELR_VERSION && message.featureLevel > 0)) {
-    addMinIsrOfAllBrokers(state, out)
+    addClusterMinIsr(state, out)
   }
 }

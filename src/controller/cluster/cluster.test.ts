@@ -35,12 +35,15 @@ test('controllers register their endpoints, and DescribeCluster returns them', (
   const before = controller.log.length
   assert.equal(register(30, incarnation).errorCode, 0)
   assert.equal(controller.log.length, before)
-  const told = controller.call('describeCluster', {
+  const reported = controller.call('describeCluster', {
     includeClusterAuthorizedOperations: false,
     endpointType: 2,
     includeFencedBrokers: false,
   })
-  assert.deepEqual([told.controllerId, told.brokers.map(({ brokerId, host, port }) => [brokerId, host, port])], [100, [[3, 'c3', 9093]]])
+  assert.deepEqual(
+    [reported.controllerId, reported.brokers.map(({ brokerId, host, port }) => [brokerId, host, port])],
+    [100, [[3, 'c3', 9093]]],
+  )
   const wrong = controller.call('describeCluster', {
     includeClusterAuthorizedOperations: false,
     endpointType: 1,

@@ -3,7 +3,7 @@ import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
-import { addMinIsrOfAllBrokers } from '../configs/min-isr.ts'
+import { addClusterMinIsr } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 type Request = ControllerRequest<'updateFeatures'>
@@ -31,7 +31,7 @@ export function updateFeatures(state: ControllerState, request: Request, context
   for (const { feature, maxVersionLevel } of request.validateOnly ? [] : request.featureUpdates) {
     if (levelOf(state, feature) === maxVersionLevel) continue
     out.add('featureLevel', { name: feature, featureLevel: maxVersionLevel })
-    if (feature === ELR_VERSION) followElr(state, maxVersionLevel, out)
+    if (feature === ELR_VERSION) onElrLevelChange(state, maxVersionLevel, out)
   }
   const results = context.version <= 1 ? named.map((feature) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null })) : []
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, results }
@@ -59,7 +59,7 @@ function check(state: ControllerState, { feature, maxVersionLevel: wanted }: Upd
   if (wanted < 0) return invalid('A feature version cannot be less than 0.')
   const current = levelOf(state, feature)
   if (feature === KRAFT_VERSION && wanted < current) return invalid("Can't downgrade the version of this feature.")
-  const unsupported = whoCannot(state, feature, wanted)
+  const unsupported = unsupportedReason(state, feature, wanted)
   if (unsupported !== null) return invalid(unsupported)
   if (wanted < current && upgradeType === UPGRADE) {
     return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
@@ -87,8 +87,8 @@ function checkElr(state: ControllerState, { featureUpdates }: Request): Outcome 
 }
 
 /** Enabling ELR sets a cluster-level `min.insync.replicas`. Disabling it clears every ELR. */
-function followElr(state: ControllerState, level: number, out: RecordBatch): void {
-  if (level > 0) addMinIsrOfAllBrokers(state, out)
+function onElrLevelChange(state: ControllerState, level: number, out: RecordBatch): void {
+  if (level > 0) addClusterMinIsr(state, out)
   else out.add('clearElr', { topicName: '' })
 }
 
@@ -105,7 +105,7 @@ function checkMetadataDowngrade(current: number, wanted: number, upgradeType: nu
 }
 
 /** Returns a message about the first node that does not support the level, or null if all do. */
-function whoCannot(state: ControllerState, feature: string, wanted: number): string | null {
+function unsupportedReason(state: ControllerState, feature: string, wanted: number): string | null {
   const own = state.settings.supportedFeatures.find(({ name }) => name === feature)
   const mine = problemWith(`Local controller ${state.settings.nodeId}`, own === undefined ? undefined : [own.min, own.max], feature, wanted)
   if (mine !== null) return mine

@@ -17,7 +17,7 @@ const SET = 0
 /** IncrementalAlterConfigs (44) v0–1, ConfigurationControlManager. The changes to each resource are atomic. */
 export function incrementalAlterConfigs(state: ControllerState, request: IncrementalRequest, out: RecordBatch): IncrementalResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, (before) => operated(state, resource, before, configs), request.validateOnly, out),
+    alter(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, out),
   )
   return { throttleTimeMs: 0, responses }
 }
@@ -25,12 +25,12 @@ export function incrementalAlterConfigs(state: ControllerState, request: Increme
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, () => replaced(configs), request.validateOnly, out),
+    alter(state, resource, () => replaceAll(configs), request.validateOnly, out),
   )
   return { throttleTimeMs: 0, responses }
 }
 
-interface Asked<C> {
+interface Requested<C> {
   readonly resourceType: number
   readonly resourceName: string
   readonly configs: readonly C[]
@@ -42,13 +42,13 @@ interface Response extends Outcome {
 }
 
 function eachResource<C>(
-  asked: readonly Asked<C>[],
+  requested: readonly Requested<C>[],
   outcomeOf: (one: { readonly resource: ConfigResource; readonly configs: readonly C[] }) => Outcome,
 ): Response[] {
   const timesNamed = new Map<string, number>()
-  const keyOf = ({ resourceType, resourceName }: Asked<C>): string => `${resourceType}:${resourceName}`
-  for (const one of asked) timesNamed.set(keyOf(one), (timesNamed.get(keyOf(one)) ?? 0) + 1)
-  return asked.map((one) => {
+  const keyOf = ({ resourceType, resourceName }: Requested<C>): string => `${resourceType}:${resourceName}`
+  for (const one of requested) timesNamed.set(keyOf(one), (timesNamed.get(keyOf(one)) ?? 0) + 1)
+  return requested.map((one) => {
     const { resourceType, resourceName, configs } = one
     const twice = (timesNamed.get(keyOf(one)) ?? 0) > 1
     const outcome = twice
@@ -65,7 +65,7 @@ function alter(
   validateOnly: boolean,
   out: RecordBatch,
 ): Outcome {
-  const missing = existence(state, resource)
+  const missing = checkExists(state, resource)
   if (isRefused(missing)) return missing
   const before = state.image.configs.of(resource.type, resource.name)
   const after = next(before)
@@ -88,7 +88,7 @@ function alter(
 }
 
 /** Checks that the resource exists. Groups and client metrics subscriptions only need a name. */
-function existence(state: ControllerState, { type, name }: ConfigResource): Outcome {
+function checkExists(state: ControllerState, { type, name }: ConfigResource): Outcome {
   switch (type) {
     case ResourceType.TOPIC:
       return state.image.topics.byName(name) === undefined
@@ -115,7 +115,7 @@ function brokerExists(state: ControllerState, name: string): Outcome {
     : done
 }
 
-function operated(
+function applyOperations(
   state: ControllerState,
   resource: ConfigResource,
   before: Values,
@@ -128,7 +128,7 @@ function operated(
     named.add(name)
     if (!OPERATIONS.has(configOperation)) return refused('INVALID_REQUEST', `Unknown operation type ${configOperation}`)
     if (configOperation === SET && value === null) return refused('INVALID_REQUEST', `Null value not supported for : ${name}`)
-    const result = state.rules.altered(resource.type, name, before.get(name), configOperation, value)
+    const result = state.rules.applyAlterOp(resource.type, name, before.get(name), configOperation, value)
     if ('problem' in result) return refused('INVALID_CONFIG', result.problem)
     if (result.value === null) after.delete(name)
     else after.set(name, result.value)
@@ -136,7 +136,7 @@ function operated(
   return after
 }
 
-function replaced(configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
+function replaceAll(configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
   const after = new Map<string, string>()
   for (const { name, value } of configs) {
     if (after.has(name)) return refused('INVALID_REQUEST', 'Error due to duplicate config keys')

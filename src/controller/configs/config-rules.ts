@@ -25,14 +25,14 @@ export interface ConfigRules {
    * Applies one operation (0 SET, 1 DELETE, 2 APPEND, 3 SUBTRACT) to `current`, the resource's override. A null result removes the
    * override. A problem maps to INVALID_CONFIG.
    */
-  altered(type: ResourceType, name: string, current: string | undefined, operation: number, operand: string | null): AlteredValue
+  applyAlterOp(type: ResourceType, name: string, current: string | undefined, operation: number, operand: string | null): AlteredValue
   /** Validates the full set of a resource's overrides. Returns null if they are valid. */
   problem(resource: ConfigResource, values: ReadonlyMap<string, string>): ConfigProblem | null
   /**
    * The effective value of a topic config. Precedence: topic override, cluster-wide default (under the broker synonym), the controller's
    * static config, default.
    */
-  topicValue(name: string, ofTopic: ReadonlyMap<string, string>, ofAllBrokers: ReadonlyMap<string, string>): string
+  topicValue(name: string, topicOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): string
   /** All effective configs of a topic. */
-  topicConfigs(ofTopic: ReadonlyMap<string, string>, ofAllBrokers: ReadonlyMap<string, string>): readonly TopicConfigEntry[]
+  topicConfigs(topicOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): readonly TopicConfigEntry[]
 }

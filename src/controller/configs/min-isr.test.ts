@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { shown, TestController } from '../fixture.test.ts'
+import { formatPartition, TestController } from '../fixture.test.ts'
 
 const ELR = 'eligible.leader.replicas.version'
 const MIN_ISR = 'min.insync.replicas'
@@ -11,8 +11,8 @@ const [SET, DELETE] = [0, 1]
 function configure(controller: TestController, type: number, resourceName: string, value: string | null) {
   const configs = [{ name: MIN_ISR, configOperation: value === null ? DELETE : SET, value }]
   const request = { resources: [{ resourceType: type, resourceName, configs }], validateOnly: false }
-  const [answer] = controller.call('incrementalAlterConfigs', request).responses
-  return [answer?.errorCode, answer?.errorMessage]
+  const [response] = controller.call('incrementalAlterConfigs', request).responses
+  return [response?.errorCode, response?.errorMessage]
 }
 
 function dies(controller: TestController, ...ids: readonly number[]): void {
@@ -48,14 +48,14 @@ test('changing min.insync.replicas clears the ELR', () => {
   controller.createTopic('t', [[1, 2]])
   controller.createTopic('u', [[1, 2]])
   dies(controller, 2)
-  assert.equal(shown(controller.partition('t')), '1/0 [1] {2} (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1] {2} (1,2)')
   const before = controller.partition('t').partitionEpoch
   assert.deepEqual(configure(controller, TOPIC, 't', '1'), [0, null])
-  assert.equal(shown(controller.partition('t')), '1/0 [1] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1] (1,2)')
   assert.equal(controller.partition('t').partitionEpoch, before + 1)
-  assert.equal(shown(controller.partition('u')), '1/0 [1] {2} (1,2)', 'the other topic keeps its value')
+  assert.equal(formatPartition(controller.partition('u')), '1/0 [1] {2} (1,2)', 'the other topic keeps its value')
   assert.deepEqual(configure(controller, BROKER, '', '1'), [0, null])
-  assert.equal(shown(controller.partition('u')), '1/0 [1] (1,2)')
+  assert.equal(formatPartition(controller.partition('u')), '1/0 [1] (1,2)')
 })
 
 test('a partition with an empty ISR keeps its ELR until the ISR reaches the new minimum', () => {
@@ -69,11 +69,11 @@ test('a partition with an empty ISR keeps its ELR until the ISR reaches the new 
   controller.up(3)
   controller.createTopic('u', [[3, 1]])
   assert.deepEqual(configure(controller, BROKER, '', '1'), [0, null])
-  assert.equal(shown(controller.partition('t')), '-1/1 [] {1,2} (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '-1/1 [] {1,2} (1,2)')
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.register(1, { previousEpoch: controller.epochs.get(1) ?? -1 })
   controller.heartbeat(1)
-  assert.equal(shown(controller.partition('t')), '1/2 [1] (1,2)', 'broker 1 now commits alone, so broker 2 is not eligible')
+  assert.equal(formatPartition(controller.partition('t')), '1/2 [1] (1,2)', 'broker 1 now commits alone, so broker 2 is not eligible')
 })
 
 test('enabling ELR needs metadata.version 4.0-IV1 and sets min.insync.replicas; disabling it clears the ELR', () => {
@@ -95,10 +95,10 @@ test('enabling ELR needs metadata.version 4.0-IV1 and sets min.insync.replicas; 
   assert.equal(controller.image.configs.of(BROKER, '1').get(MIN_ISR), undefined, 'per-broker values are removed')
   controller.createTopic('t', [[1, 2]])
   dies(controller, 2)
-  assert.equal(shown(controller.partition('t')), '1/0 [1] {2} (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1] {2} (1,2)')
   assert.equal(levels(controller, 0).errorCode, 95, 'a downgrade needs a downgrade type')
   assert.equal(levels(controller, 0, 2).errorCode, 0)
-  assert.equal(shown(controller.partition('t')), '1/0 [1] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1] (1,2)')
 })
 
 test('ELR cannot be disabled while a partition has an empty ISR', () => {

@@ -25,9 +25,9 @@ export function minIsrRefusal(state: ControllerState, { type, name }: ConfigReso
 export function clearElr(state: ControllerState, { type, name }: ConfigResource, out: RecordBatch): void {
   const topicName = type === ResourceType.TOPIC ? name : ''
   const topics = topicName === '' ? [...state.image.topics.all()] : [state.image.topics.byName(topicName)]
-  const trusting = topics.flatMap((topic) => (topic === undefined ? [] : withElr(topic)))
-  const clearing = trusting.filter(({ isr }) => isr.length > 0)
-  if (clearing.length === trusting.length) {
+  const withEligible = topics.flatMap((topic) => (topic === undefined ? [] : withElr(topic)))
+  const clearing = withEligible.filter(({ isr }) => isr.length > 0)
+  if (clearing.length === withEligible.length) {
     if (clearing.length > 0) out.add('clearElr', { topicName })
     return
   }
@@ -39,7 +39,7 @@ function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
 }
 
 /** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
-export function addMinIsrOfAllBrokers(state: ControllerState, out: RecordBatch): void {
+export function addClusterMinIsr(state: ControllerState, out: RecordBatch): void {
   const { configs } = state.image
   const record = { resourceType: ResourceType.BROKER, name: MIN_ISR }
   if (!configs.ofAllBrokers().has(MIN_ISR)) {

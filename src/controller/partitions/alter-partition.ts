@@ -6,12 +6,12 @@ import type { RecordDraft } from '../../metadata/record-types.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
-import { changeSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'alterPartition'>
 type Response = ControllerResponse<'alterPartition'>
-type Asked = Request['topics'][number]['partitions'][number]
+type Requested = Request['topics'][number]['partitions'][number]
 type Result = Response['topics'][number]['partitions'][number]
 
 interface Member {
@@ -37,20 +37,20 @@ export function alterPartition(state: ControllerState, request: Request, context
     const topic = state.image.topics.byId(topicId)
     return {
       topicId,
-      partitions: partitions.map((asked) => {
-        if (topic === undefined) return failed(asked, 'UNKNOWN_TOPIC_ID')
-        const key = `${topicId}:${asked.partitionIndex}`
+      partitions: partitions.map((requested) => {
+        if (topic === undefined) return failed(requested, 'UNKNOWN_TOPIC_ID')
+        const key = `${topicId}:${requested.partitionIndex}`
         // Both changes would start from the same state.
-        if (seen.has(key)) return failed(asked, 'INVALID_REQUEST')
+        if (seen.has(key)) return failed(requested, 'INVALID_REQUEST')
         seen.add(key)
-        return alterOne(state, request.brokerId, topic, asked, context, out)
+        return alterOne(state, request.brokerId, topic, requested, context, out)
       }),
     }
   })
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, topics }
 }
 
-function failed({ partitionIndex }: Asked, error: ErrorName): Result {
+function failed({ partitionIndex }: Requested, error: ErrorName): Result {
   return { partitionIndex, errorCode: ErrorCode[error], leaderId: 0, leaderEpoch: 0, isr: [], partitionEpoch: 0 }
 }
 
@@ -58,29 +58,29 @@ function alterOne(
   state: ControllerState,
   leader: NodeId,
   topic: TopicImage,
-  asked: Asked,
+  requested: Requested,
   context: RequestContext,
   out: RecordBatch,
 ): Result {
-  const partition = topic.partitions[asked.partitionIndex]
-  if (partition === undefined) return failed(asked, 'UNKNOWN_TOPIC_OR_PARTITION')
+  const partition = topic.partitions[requested.partitionIndex]
+  if (partition === undefined) return failed(requested, 'UNKNOWN_TOPIC_OR_PARTITION')
   const isr: readonly Member[] =
-    context.version >= 3 ? asked.newIsrWithEpochs : asked.newIsr.map((brokerId) => ({ brokerId, brokerEpoch: -1 }))
-  const error = refusal(state, leader, partition, asked, isr)
-  if (error !== null) return failed(asked, error)
+    context.version >= 3 ? requested.newIsrWithEpochs : requested.newIsr.map((brokerId) => ({ brokerId, brokerEpoch: -1 }))
+  const error = refusal(state, leader, partition, requested, isr)
+  if (error !== null) return failed(requested, error)
   const target = {
     isr: isr.map((member) => member.brokerId),
-    leaderRecoveryState: asked.leaderRecoveryState,
+    leaderRecoveryState: requested.leaderRecoveryState,
     election: uncleanElectionAllowed(state, topic) ? ('unclean' as const) : ('online' as const),
   }
-  const draft = partitionChange(partition, target, changeSetting(state, topic, partition))
+  const draft = partitionChange(partition, target, changeContext(state, topic, partition))
   const after = draft === null ? partition : merged(state, partition, draft)
-  if (after.leader === NO_NODE && partition.leader !== NO_NODE) return failed(asked, 'INELIGIBLE_REPLICA')
+  if (after.leader === NO_NODE && partition.leader !== NO_NODE) return failed(requested, 'INELIGIBLE_REPLICA')
   if (draft !== null) out.add('partitionChange', draft)
   // The leader removed itself, or completed a reassignment that removes it. The change is applied, and the error reports the new election.
-  if (after.leader !== partition.leader) return failed(asked, 'NEW_LEADER_ELECTED')
+  if (after.leader !== partition.leader) return failed(requested, 'NEW_LEADER_ELECTED')
   return {
-    partitionIndex: asked.partitionIndex,
+    partitionIndex: requested.partitionIndex,
     errorCode: ErrorCode.NONE,
     leaderId: after.leader,
     leaderEpoch: after.leaderEpoch,
@@ -99,19 +99,19 @@ function refusal(
   state: ControllerState,
   leader: NodeId,
   partition: PartitionImage,
-  asked: Asked,
+  requested: Requested,
   isr: readonly Member[],
 ): ErrorName | null {
   // A newer epoch means that another controller has taken over and this one has not noticed.
-  if (asked.leaderEpoch > partition.leaderEpoch || asked.partitionEpoch > partition.partitionEpoch) return 'NOT_CONTROLLER'
-  if (asked.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'
+  if (requested.leaderEpoch > partition.leaderEpoch || requested.partitionEpoch > partition.partitionEpoch) return 'NOT_CONTROLLER'
+  if (requested.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'
   const members = isr.map((member) => member.brokerId)
   const isLeaving = leaves(partition, leader, members)
   if (leader !== partition.leader && !isLeaving) return 'INVALID_REQUEST'
-  if (asked.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'
+  if (requested.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'
   if (members.length === 0 || new Set(members).size !== members.length) return 'INVALID_REQUEST'
   if (!members.every((member) => partition.replicas.includes(member)) || (!members.includes(leader) && !isLeaving)) return 'INVALID_REQUEST'
-  const recovery = asked.leaderRecoveryState
+  const recovery = requested.leaderRecoveryState
   if (recovery !== RECOVERED && recovery !== RECOVERING) return 'INVALID_REQUEST'
   if (recovery === RECOVERING && members.length > 1) return 'INVALID_REQUEST'
   if (recovery === RECOVERING && partition.leaderRecoveryState === RECOVERED) return 'INVALID_REQUEST'
@@ -119,8 +119,8 @@ function refusal(
 }
 
 /** Whether `members` is the current ISR minus the requesting broker. */
-function leaves({ isr }: PartitionImage, asking: NodeId, members: readonly NodeId[]): boolean {
-  return isr.includes(asking) && members.length === isr.length - 1 && isr.every((id) => id === asking || members.includes(id))
+function leaves({ isr }: PartitionImage, requester: NodeId, members: readonly NodeId[]): boolean {
+  return isr.includes(requester) && members.length === isr.length - 1 && isr.every((id) => id === requester || members.includes(id))
 }
 
 /** Registered, not fenced, not shutting down (KIP-841), and still the incarnation that the leader saw fetching (KIP-903). */

@@ -4,7 +4,7 @@ import { DIRECTORY_LOST, directoryOf } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
-import { changeSetting, type ControllerState, isOnlineDirectory, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, isOnlineDirectory, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'assignReplicasToDirs'>
@@ -22,10 +22,10 @@ type Response = ControllerResponse<'assignReplicasToDirs'>
  * If a request lists a replica twice, the second entry gets INVALID_REQUEST.
  */
 export function assignReplicasToDirs(state: ControllerState, request: Request, out: RecordBatch): Response {
-  if (!hasDirectories(state.image.metadataVersion)) return refusedWhole(ErrorCode.UNSUPPORTED_VERSION)
+  if (!hasDirectories(state.image.metadataVersion)) return failedRequest(ErrorCode.UNSUPPORTED_VERSION)
   const broker = state.image.brokers.byId(request.brokerId)
-  if (broker === undefined) return refusedWhole(ErrorCode.BROKER_ID_NOT_REGISTERED)
-  if (broker.epoch !== request.brokerEpoch) return refusedWhole(ErrorCode.STALE_BROKER_EPOCH)
+  if (broker === undefined) return failedRequest(ErrorCode.BROKER_ID_NOT_REGISTERED)
+  if (broker.epoch !== request.brokerEpoch) return failedRequest(ErrorCode.STALE_BROKER_EPOCH)
   const seen = new Set<string>()
   const directories = request.directories.map(({ id, topics }) => ({
     id,
@@ -45,7 +45,7 @@ export function assignReplicasToDirs(state: ControllerState, request: Request, o
   return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, directories }
 }
 
-function refusedWhole(errorCode: ErrorCode): Response {
+function failedRequest(errorCode: ErrorCode): Response {
   return { throttleTimeMs: 0, errorCode, directories: [] }
 }
 
@@ -66,13 +66,13 @@ function assign(
   // again.
   const isLast = directory === DIRECTORY_LOST && ![...partition.isr, ...partition.eligibleLeaderReplicas].some((id) => id !== broker)
   const isr = online || isLast ? partition.isr : partition.isr.filter((id) => id !== broker)
-  const base = changeSetting(state, topic, partition, (id) => state.image.brokers.isActive(id) && (online || id !== broker))
-  const setting = { ...base, hasReplica: (id: NodeId) => (id === broker ? online : base.hasReplica(id)) }
+  const base = changeContext(state, topic, partition, (id) => state.image.brokers.isActive(id) && (online || id !== broker))
+  const context = { ...base, hasReplica: (id: NodeId) => (id === broker ? online : base.hasReplica(id)) }
   const election = uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
   // A repeated LOST also bumps the epoch, because the replica has replaced its log again.
   const bumpEpoch = !online && (directory === DIRECTORY_LOST || directoryOf(partition, broker) !== directory)
   const lossy = online || isLast ? [] : [broker]
-  const draft = partitionChange(partition, { isr, lossy, election, bumpEpoch, directory: { broker, id: directory } }, setting)
+  const draft = partitionChange(partition, { isr, lossy, election, bumpEpoch, directory: { broker, id: directory } }, context)
   if (draft !== null) out.add('partitionChange', draft)
   return ErrorCode.NONE
 }

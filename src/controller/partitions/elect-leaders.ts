@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { electionsPerRoundMax, recordsPerRequestMax } from '../settings.ts'
-import { changeSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'electLeaders'>
@@ -29,9 +29,9 @@ type Results = Response['replicaElectionResults']
 type Named = NonNullable<Request['topicPartitions']>
 
 function electAll(state: ControllerState, kind: Kind, out: RecordBatch): Results {
-  const wanting = kind === 'preferred' ? state.index.imbalanced : state.index.leaderless
+  const candidates = kind === 'preferred' ? state.index.imbalanced : state.index.leaderless
   const byTopic = new Map<string, number[]>()
-  for (const { topicId, partition } of wanting.all()) {
+  for (const { topicId, partition } of candidates.all()) {
     const topic = state.image.topics.byId(topicId)
     if (topic !== undefined) addTo(byTopic, topic.name, partition)
   }
@@ -43,8 +43,8 @@ function electAll(state: ControllerState, kind: Kind, out: RecordBatch): Results
   )
 }
 
-function electNamed(state: ControllerState, kind: Kind, asked: Named, out: RecordBatch): Results {
-  return asked.map(({ topic, partitions }) => ({
+function electNamed(state: ControllerState, kind: Kind, requested: Named, out: RecordBatch): Results {
+  return requested.map(({ topic, partitions }) => ({
     topic,
     partitionResult: [...new Set(partitions)].map((partitionId) => ({ partitionId, ...electOne(state, kind, topic, partitionId, out) })),
   }))
@@ -65,7 +65,7 @@ function electOne(state: ControllerState, kind: Kind, name: string, partitionId:
 function elect(state: ControllerState, topic: TopicImage, partitionId: number, kind: Kind | 'unclean', out: RecordBatch): Outcome {
   const partition = topic.partitions[partitionId]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
-  const draft = partitionChange(partition, { election: kind }, changeSetting(state, topic, partition))
+  const draft = partitionChange(partition, { election: kind }, changeContext(state, topic, partition))
   if (draft !== null) {
     out.add('partitionChange', draft)
     return done

@@ -29,7 +29,7 @@ export interface PartitionTarget {
 }
 
 /** The cluster state that a partition change depends on. */
-export interface ChangeSetting {
+export interface ChangeContext {
   readonly metadataVersion: number
   /** Whether a broker is allowed to lead. */
   readonly isActive: (broker: NodeId) => boolean
@@ -80,21 +80,21 @@ interface Goal {
 export function partitionChange(
   partition: PartitionImage,
   target: PartitionTarget,
-  setting: ChangeSetting,
+  context: ChangeContext,
 ): RecordDraft<'partitionChange'> | null {
-  const goal = completed(partition, target, setting)
-  const elected = elect(partition, goal, target.election ?? 'online', setting)
-  const isr = isrAfter(partition, goal, elected, setting)
+  const goal = completed(partition, target, context)
+  const elected = elect(partition, goal, target.election ?? 'online', context)
+  const isr = isrAfter(partition, goal, elected, context)
   const recovery = elected.unclean ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
-  const names = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, setting)
+  const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
   const change = {
     isr: sameList(isr, partition.isr) ? null : isr,
-    leader: names ? elected.leader : NO_LEADER_CHANGE,
+    leader: namesLeader ? elected.leader : NO_LEADER_CHANGE,
     leaderRecoveryState: recovery === partition.leaderRecoveryState ? -1 : recovery,
-    ...eligibleChange(partition, goal, isr, elected, setting),
-    ...replicaChange(partition, goal, joining(partition, isr, elected), setting, target.directory),
+    ...eligibleChange(partition, goal, isr, elected, context),
+    ...replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory),
   }
-  assert(isr.length > 0 || setting.elrEnabled, `an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
+  assert(isr.length > 0 || context.elrEnabled, `an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
   assert(elected.leader === NO_NODE || isr.includes(elected.leader), `leader ${elected.leader} outside the ISR ${isr.join()}`)
   assert(
     isr.every((replica) => goal.replicas.includes(replica)),
@@ -104,7 +104,7 @@ export function partitionChange(
 }
 
 /** A leader from outside the ISR was elected uncleanly or from the ELR, and becomes the only ISR member. */
-function isrAfter(partition: PartitionImage, goal: Goal, { leader, unclean }: Elected, { elrEnabled }: ChangeSetting): readonly NodeId[] {
+function isrAfter(partition: PartitionImage, goal: Goal, { leader, unclean }: Elected, { elrEnabled }: ChangeContext): readonly NodeId[] {
   if (unclean || (leader !== NO_NODE && !goal.isr.includes(leader))) return [leader]
   return goal.isr.length === 0 && !elrEnabled ? partition.isr : goal.isr
 }
@@ -118,22 +118,22 @@ function isNoOp(change: RecordDraft<'partitionChange'> | Record<string, unknown>
  * Returns the target state, with the reassignment completed if possible. All adding replicas must be in sync, and the remaining ISR must
  * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
  */
-function completed(partition: PartitionImage, target: PartitionTarget, setting: ChangeSetting): Goal {
+function completed(partition: PartitionImage, target: PartitionTarget, context: ChangeContext): Goal {
   const wanted = {
     replicas: target.replicas ?? partition.replicas,
     isr: target.isr ?? partition.isr,
     adding: target.adding ?? partition.addingReplicas,
     removing: target.removing ?? partition.removingReplicas,
   }
-  const goal = { ...wanted, elr: eligible(partition, wanted, target, setting) }
+  const goal = { ...wanted, elr: eligible(partition, wanted, target, context) }
   if (goal.adding.length === 0 && goal.removing.length === 0) return goal
   const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
   const replicas = goal.replicas.filter((replica) => !goal.removing.includes(replica))
-  const enough = Math.min(setting.minIsr, replicas.length, goal.isr.length + goal.elr.length)
+  const enough = Math.min(context.minIsr, replicas.length, goal.isr.length + goal.elr.length)
   if (isr.length === 0 || isr.length < enough) return goal
   if (!goal.adding.every((replica) => isr.includes(replica))) return goal
   const after = { replicas, isr, adding: [], removing: [] }
-  return { ...after, elr: eligible(partition, after, target, setting) }
+  return { ...after, elr: eligible(partition, after, target, context) }
 }
 
 /** The replicas outside the ISR that have all acknowledged records (PartitionChangeBuilder.maybePopulateTargetElr), except removed ones. */
@@ -141,32 +141,32 @@ function eligible(
   partition: PartitionImage,
   { isr, replicas }: Pick<Goal, 'isr' | 'replicas'>,
   { lossy = [] }: PartitionTarget,
-  setting: ChangeSetting,
+  context: ChangeContext,
 ): readonly NodeId[] {
-  if (!setting.elrEnabled || isSafe(isr, replicas, setting)) return []
+  if (!context.elrEnabled || canCommit(isr, replicas, context)) return []
   const candidates = [...new Set([...partition.eligibleLeaderReplicas, ...partition.isr])]
   return candidates.filter((replica) => replicas.includes(replica) && !isr.includes(replica) && !lossy.includes(replica))
 }
 
 /** Whether the ISR is large enough to commit. If so, replicas outside it may miss acknowledged records. */
-function isSafe(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr }: ChangeSetting): boolean {
+function canCommit(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr }: ChangeContext): boolean {
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 
-function elect(partition: PartitionImage, goal: Goal, election: Election, setting: ChangeSetting): Elected {
+function elect(partition: PartitionImage, goal: Goal, election: Election, context: ChangeContext): Elected {
   const clean = (leader: NodeId) => ({ leader, unclean: false })
   // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
   const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
-  const canLead = (broker: NodeId): boolean => setting.isActive(broker) && (setting.hasReplica(broker) || joins(broker))
-  const hasAll = goal.isr.length > 0 ? goal.isr : goal.elr
-  const isValid = (broker: NodeId): boolean => hasAll.includes(broker) && canLead(broker)
+  const canLead = (broker: NodeId): boolean => context.isActive(broker) && (context.hasReplica(broker) || joins(broker))
+  const candidates = goal.isr.length > 0 ? goal.isr : goal.elr
+  const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)
   const preferred = goal.replicas[0] ?? NO_NODE
   if (election === 'preferred' && isValid(preferred)) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   const online = goal.replicas.find(isValid)
   if (online !== undefined) return clean(online)
   const mayLose = election === 'unclean' || election === 'any'
-  const lossy = mayLose ? uncleanLeader(partition, goal, election, setting) : soleReplica(goal, setting)
+  const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)
   return lossy === undefined ? clean(NO_NODE) : { leader: lossy, unclean: true }
 }
 
@@ -174,24 +174,24 @@ function uncleanLeader(
   { lastKnownElr }: PartitionImage,
   { replicas, adding }: Goal,
   election: 'unclean' | 'any',
-  { isActive, hasReplica }: ChangeSetting,
+  { isActive, hasReplica }: ChangeContext,
 ): NodeId | undefined {
-  const settled = replicas.filter((replica) => !adding.includes(replica))
-  const inOrder = [...lastKnownElr, ...settled, ...(election === 'any' ? adding : [])]
-  const there = inOrder.filter((replica) => replicas.includes(replica) && isActive(replica))
-  return there.find(hasReplica) ?? there[0]
+  const established = replicas.filter((replica) => !adding.includes(replica))
+  const inOrder = [...lastKnownElr, ...established, ...(election === 'any' ? adding : [])]
+  const available = inOrder.filter((replica) => replicas.includes(replica) && isActive(replica))
+  return available.find(hasReplica) ?? available[0]
 }
 
 /** A sole replica is in neither ISR nor ELR after an unclean restart, but no other replica can have more data. */
-function soleReplica({ replicas, isr, elr }: Goal, { isActive, hasReplica }: ChangeSetting): NodeId | undefined {
+function soleReplica({ replicas, isr, elr }: Goal, { isActive, hasReplica }: ChangeContext): NodeId | undefined {
   const [only, another] = replicas
   if (only === undefined || another !== undefined || isr.length + elr.length > 0) return undefined
   return isActive(only) && hasReplica(only) ? only : undefined
 }
 
-function mustBumpEpoch(partition: PartitionImage, goal: Goal, isr: readonly NodeId[], setting: ChangeSetting): boolean {
+function mustBumpEpoch(partition: PartitionImage, goal: Goal, isr: readonly NodeId[], context: ChangeContext): boolean {
   if (partition.replicas.some((replica) => !goal.replicas.includes(replica))) return true
-  return bumpsLeaderEpochOnIsrShrink(setting.metadataVersion) && partition.isr.some((replica) => !isr.includes(replica))
+  return bumpsLeaderEpochOnIsrShrink(context.metadataVersion) && partition.isr.some((replica) => !isr.includes(replica))
 }
 
 /** The replicas that enter the ISR in this change, by catching up or by an unclean election. */
@@ -210,12 +210,12 @@ function eligibleChange(
   goal: Goal,
   isr: readonly NodeId[],
   { leader, unclean }: Elected,
-  setting: ChangeSetting,
+  context: ChangeContext,
 ): EligibleChange {
   const { eligibleLeaderReplicas: before, lastKnownElr } = partition
-  const elr = unclean || isSafe(isr, goal.replicas, setting) ? [] : goal.elr.filter((replica) => replica !== leader)
+  const elr = unclean || canCommit(isr, goal.replicas, context) ? [] : goal.elr.filter((replica) => replica !== leader)
   const known = lastKnownElr.length > 0 || partition.leader === NO_NODE ? lastKnownElr : [partition.leader]
-  const last = leader === NO_NODE && setting.elrEnabled ? known : []
+  const last = leader === NO_NODE && context.elrEnabled ? known : []
   return {
     eligibleLeaderReplicas: sameList(elr, before) ? null : elr,
     lastKnownElr: sameList(last, lastKnownElr) ? null : last,
@@ -233,20 +233,20 @@ function replicaChange(
   partition: PartitionImage,
   goal: Goal,
   joined: readonly NodeId[],
-  setting: ChangeSetting,
-  told: PartitionTarget['directory'],
+  context: ChangeContext,
+  reported: PartitionTarget['directory'],
 ): ReplicaChange {
   const stay = sameList(goal.replicas, partition.replicas)
   const directories = goal.replicas.map((replica) => {
-    if (replica === told?.broker) return told.id
+    if (replica === reported?.broker) return reported.id
     const known = directoryOf(partition, replica)
-    return known === undefined || (joined.includes(replica) && !setting.hasReplica(replica)) ? setting.directoryFor(replica) : known
+    return known === undefined || (joined.includes(replica) && !context.hasReplica(replica)) ? context.directoryFor(replica) : known
   })
   return {
     replicas: stay ? null : goal.replicas,
     addingReplicas: sameList(goal.adding, partition.addingReplicas) ? null : goal.adding,
     removingReplicas: sameList(goal.removing, partition.removingReplicas) ? null : goal.removing,
-    directories: sameList(directories, partition.directories) || !hasDirectories(setting.metadataVersion) ? null : directories,
+    directories: sameList(directories, partition.directories) || !hasDirectories(context.metadataVersion) ? null : directories,
   }
 }
 

@@ -45,7 +45,7 @@ export class PartitionSet {
   }
 }
 
-const nobody: readonly NodeId[] = []
+const noReplicas: readonly NodeId[] = []
 
 /** Maps each broker to the partitions that have it in one replica list, such as the ISR. */
 class ReplicaSets {
@@ -55,7 +55,7 @@ class ReplicaSets {
     return this.byBroker.get(broker)
   }
 
-  follow(key: PartitionKey, before: readonly NodeId[] = nobody, after: readonly NodeId[] = nobody): void {
+  follow(key: PartitionKey, before: readonly NodeId[] = noReplicas, after: readonly NodeId[] = noReplicas): void {
     if (before === after) return
     for (const broker of before) {
       if (!after.includes(broker)) this.byBroker.get(broker)?.put(key, false)
@@ -72,7 +72,7 @@ class ReplicaSets {
 export class PartitionIndex {
   private readonly inIsr = new ReplicaSets()
   private readonly inElr = new ReplicaSets()
-  private readonly ledBy = new Map<NodeId, number>()
+  private readonly leaderCounts = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
   /** Partitions whose leader is not the preferred replica, including leaderless ones. */
@@ -94,7 +94,7 @@ export class PartitionIndex {
   }
 
   leaderships(broker: NodeId): number {
-    return this.ledBy.get(broker) ?? 0
+    return this.leaderCounts.get(broker) ?? 0
   }
 
   follow(changes: ClusterChanges): void {
@@ -120,6 +120,6 @@ export class PartitionIndex {
   }
 
   private countLeader(broker: NodeId, by: number): void {
-    if (broker >= 0) this.ledBy.set(broker, this.leaderships(broker) + by)
+    if (broker >= 0) this.leaderCounts.set(broker, this.leaderships(broker) + by)
   }
 }

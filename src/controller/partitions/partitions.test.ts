@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import { shown, TestController } from '../fixture.test.ts'
+import { formatPartition, TestController } from '../fixture.test.ts'
 
 const fence = (controller: TestController, id: number) =>
   controller.internal({ api: 'fence', brokerId: id, brokerEpoch: controller.epochs.get(id) ?? -1, why: 'gone' })
@@ -27,22 +27,22 @@ test('the leader shrinks and expands the ISR, and each change bumps the partitio
   const same = controller.alterIsr('t', [1, 2])
   assert.deepEqual([same.errorCode, same.partitionEpoch], [0, 1], 'nothing changes')
   assert.equal(controller.alterIsr('t', [1, 2, 3]).partitionEpoch, 2)
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2,3] (1,2,3)')
 })
 
 test('a replica can remove only itself from the ISR, giving up leadership, unless it is the last member', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.equal(errorName(controller.alterIsr('t', [2, 3]).errorCode ?? 0), 'NEW_LEADER_ELECTED')
-  assert.equal(shown(controller.partition('t')), '2/1 [2,3] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2,3] (1,2,3)')
   assert.equal(errorName(controller.alterIsr('t', [3], { leader: 1 }).errorCode ?? 0), 'INVALID_REQUEST', 'broker 1 is not in the ISR')
   assert.equal(errorName(controller.alterIsr('t', [2], { leader: 3, partitionEpoch: 0 }).errorCode ?? 0), 'INVALID_UPDATE_VERSION')
   assert.equal(errorName(controller.alterIsr('t', [2], { leader: 3 }).errorCode ?? 0), 'NONE')
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2] (1,2,3)')
   assert.equal(errorName(controller.alterIsr('t', [], { leader: 2 }).errorCode ?? 0), 'INVALID_REQUEST')
   assert.equal(errorName(controller.alterIsr('t', [2, 3], { leader: 2 }).errorCode ?? 0), 'NONE')
   controller.heartbeat(3, { wantFence: true })
-  assert.equal(shown(controller.partition('t')), '2/1 [2] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '2/1 [2] (1,2,3)')
 })
 
 test("AlterPartition is a compare-and-set, with the checks in Kafka's order", () => {
@@ -78,7 +78,7 @@ test("AlterPartition is a compare-and-set, with the checks in Kafka's order", ()
       `${error} for ${isr.join()} ${JSON.stringify(options)}`,
     )
   }
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (1,2,3)')
   const unknown = controller.call('alterPartition', {
     brokerId: 1,
     brokerEpoch: controller.epochs.get(1) ?? -1,
@@ -95,7 +95,7 @@ test("AlterPartition is a compare-and-set, with the checks in Kafka's order", ()
 test('a partition listed twice in one request is changed once', () => {
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
-  const asked = (isr: readonly number[]) => ({
+  const requested = (isr: readonly number[]) => ({
     partitionIndex: 0,
     leaderEpoch: 0,
     partitionEpoch: 0,
@@ -107,7 +107,7 @@ test('a partition listed twice in one request is changed once', () => {
     {
       brokerId: 1,
       brokerEpoch: controller.epochs.get(1) ?? -1,
-      topics: [{ topicId: controller.image.topics.byName('t')?.id ?? '', partitions: [asked([1, 2]), asked([1, 3])] }],
+      topics: [{ topicId: controller.image.topics.byName('t')?.id ?? '', partitions: [requested([1, 2]), requested([1, 3])] }],
     },
     2,
   )
@@ -115,7 +115,7 @@ test('a partition listed twice in one request is changed once', () => {
     topics[0]?.partitions.map((one) => errorName(one.errorCode)),
     ['NONE', 'INVALID_REQUEST'],
   )
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (1,2,3)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (1,2,3)')
 })
 
 test('the ISR can expand only after the leader reports RECOVERED', () => {
@@ -149,7 +149,7 @@ test('ElectLeaders restores the preferred leader', () => {
   ])
   controller.alterIsr('t', [2, 1])
   assert.deepEqual(elect(null), [[0, 'NONE']])
-  assert.equal(shown(controller.partition('t')), '1/2 [2,1] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/2 [2,1] (1,2)')
   assert.deepEqual(elect([0], 1), [[0, 'ELECTION_NOT_NEEDED']])
   const wrong = controller.call('electLeaders', { electionType: 7, topicPartitions: [] })
   assert.equal(wrong.errorCode, ErrorCode.INVALID_REQUEST)
@@ -160,13 +160,13 @@ test('ElectLeaders runs an unclean election regardless of the topic config', () 
   controller.createTopic('t', [[1, 2]])
   controller.alterIsr('t', [1])
   fence(controller, 1)
-  assert.equal(shown(controller.partition('t')), '-1/1 [1] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '-1/1 [1] (1,2)')
   const { replicaElectionResults } = controller.call('electLeaders', {
     electionType: 1,
     topicPartitions: [{ topic: 't', partitions: [0] }],
   })
   assert.equal(replicaElectionResults[0]?.partitionResult[0]?.errorCode, 0)
-  assert.equal(shown(controller.partition('t')), '2/2 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '2/2 [2] (1,2)')
 })
 
 test('auto.leader.rebalance.enable restores preferred leaders periodically', () => {
@@ -201,7 +201,7 @@ test('a leaderless partition gets a periodic unclean election after its topic en
     controller.pass(1000)
     controller.heartbeat(2)
   }
-  assert.equal(shown(controller.partition('t')), '2/2 [2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '2/2 [2] (1,2)')
 })
 
 test("an unclean election picks an adding replica last, and only on an operator's request", () => {
@@ -236,21 +236,21 @@ test('reassigning a leaderless partition triggers no unclean election', () => {
   const configs = [{ name: 'unclean.leader.election.enable', configOperation: 0, value: 'true' }]
   controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 2, resourceName: 't', configs }], validateOnly: false })
   assert.equal(reassign(controller, [3, 4]), 'NONE')
-  assert.equal(shown(controller.partition('t')), '-1/1 [1] (3,4,1,2) +3,4 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '-1/1 [1] (3,4,1,2) +3,4 -1,2')
 })
 
 test('a reassignment adds the new replicas, waits until they are in sync, then removes the old ones', () => {
   const controller = new TestController().up(1, 2, 3, 4)
   controller.createTopic('t', [[1, 2]])
   assert.equal(reassign(controller, [3, 4]), 'NONE')
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (3,4,1,2) +3,4 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (3,4,1,2) +3,4 -1,2')
   assert.deepEqual(controller.call('listPartitionReassignments', { topics: null }).topics, [
     { name: 't', partitions: [{ partitionIndex: 0, replicas: [3, 4, 1, 2], addingReplicas: [3, 4], removingReplicas: [1, 2] }] },
   ])
   controller.alterIsr('t', [1, 2, 3])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) +3,4 -1,2', 'not all adding replicas are in sync yet')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) +3,4 -1,2', 'not all adding replicas are in sync yet')
   assert.equal(errorName(controller.alterIsr('t', [1, 2, 3, 4]).errorCode ?? 0), 'NEW_LEADER_ELECTED')
-  assert.equal(shown(controller.partition('t')), '3/1 [3,4] (3,4)')
+  assert.equal(formatPartition(controller.partition('t')), '3/1 [3,4] (3,4)')
   assert.deepEqual(controller.call('listPartitionReassignments', { topics: null }).topics, [])
   assert.equal(controller.partition('t').directories.length, 2)
 })
@@ -259,7 +259,7 @@ test('a reassignment that only removes a replica completes immediately and bumps
   const controller = new TestController().up(1, 2, 3)
   controller.createTopic('t', [[1, 2, 3]])
   assert.equal(reassign(controller, [1, 2]), 'NONE')
-  assert.equal(shown(controller.partition('t')), '1/1 [1,2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/1 [1,2] (1,2)')
 })
 
 test('an ongoing reassignment can be cancelled', () => {
@@ -267,9 +267,9 @@ test('an ongoing reassignment can be cancelled', () => {
   controller.createTopic('t', [[1, 2]])
   assert.equal(reassign(controller, null), 'NO_REASSIGNMENT_IN_PROGRESS')
   reassign(controller, [2, 3])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (2,3,1) +3 -1')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (2,3,1) +3 -1')
   assert.equal(reassign(controller, null), 'NONE')
-  assert.equal(shown(controller.partition('t')), '1/1 [1,2] (2,1)')
+  assert.equal(formatPartition(controller.partition('t')), '1/1 [1,2] (2,1)')
 })
 
 test('adding replicas stay adding when the target changes, so acknowledged records stay on enough replicas', () => {
@@ -277,11 +277,11 @@ test('adding replicas stay adding when the target changes, so acknowledged recor
   controller.createTopic('t', [[1, 2]], { 'min.insync.replicas': '2' })
   reassign(controller, [3, 4])
   reassign(controller, [3, 4, 5])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (3,4,5,1,2) +3,4,5 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (3,4,5,1,2) +3,4,5 -1,2')
   reassign(controller, [3, 4])
-  assert.equal(shown(controller.partition('t')), '1/1 [1,2] (3,4,1,2) +3,4 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '1/1 [1,2] (3,4,1,2) +3,4 -1,2')
   controller.alterIsr('t', [1, 2, 3])
-  assert.equal(shown(controller.partition('t')), '1/1 [1,2,3] (3,4,1,2) +3,4 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '1/1 [1,2,3] (3,4,1,2) +3,4 -1,2')
 })
 
 test('replicas are removed only when enough others are in sync', () => {
@@ -289,9 +289,13 @@ test('replicas are removed only when enough others are in sync', () => {
   controller.createTopic('t', [[1, 2, 3, 4]], { 'min.insync.replicas': '2' })
   controller.alterIsr('t', [1, 2, 3])
   reassign(controller, [3, 4])
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2,3] (3,4,1,2) + -1,2', 'only one replica would hold the acknowledged records')
+  assert.equal(
+    formatPartition(controller.partition('t')),
+    '1/0 [1,2,3] (3,4,1,2) + -1,2',
+    'only one replica would hold the acknowledged records',
+  )
   controller.alterIsr('t', [1, 2, 3, 4])
-  assert.equal(shown(controller.partition('t')), '3/1 [3,4] (3,4)')
+  assert.equal(formatPartition(controller.partition('t')), '3/1 [3,4] (3,4)')
 })
 
 test('invalid reassignments are rejected', () => {
@@ -302,7 +306,7 @@ test('invalid reassignments are rejected', () => {
   assert.equal(reassign(controller, [1, 1]), 'INVALID_REPLICA_ASSIGNMENT')
   assert.equal(reassign(controller, [1], { keepFactor: true }), 'INVALID_REPLICATION_FACTOR')
   assert.equal(reassign(controller, [1], { topic: 'x' }), 'UNKNOWN_TOPIC_OR_PARTITION')
-  assert.equal(shown(controller.partition('t')), '1/0 [1,2] (1,2)')
+  assert.equal(formatPartition(controller.partition('t')), '1/0 [1,2] (1,2)')
 })
 
 test('a leader fenced during a reassignment is replaced by any in-sync replica, old or new', () => {
@@ -311,7 +315,7 @@ test('a leader fenced during a reassignment is replaced by any in-sync replica, 
   reassign(controller, [3, 4])
   controller.alterIsr('t', [1, 2, 3])
   fence(controller, 1)
-  assert.equal(shown(controller.partition('t')), '3/1 [2,3] (3,4,1,2) +3,4 -1,2')
+  assert.equal(formatPartition(controller.partition('t')), '3/1 [2,3] (3,4,1,2) +3,4 -1,2')
   controller.alterIsr('t', [2, 3, 4])
-  assert.equal(shown(controller.partition('t')), '3/2 [3,4] (3,4)')
+  assert.equal(formatPartition(controller.partition('t')), '3/2 [3,4] (3,4)')
 })

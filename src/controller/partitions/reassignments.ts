@@ -6,7 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { recordsPerRequestMax } from '../settings.ts'
-import { changeSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { manualAssignmentProblem } from '../topics/manual-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
@@ -53,7 +53,7 @@ function alterOne(
   if ('errorCode' in target) return target
   // Starting a reassignment must not trigger an unclean election. Cancelling one may remove the leader, so the topic config applies.
   const election = replicas === null && uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const draft = partitionChange(partition, { ...target, election }, changeSetting(state, topic, partition))
+  const draft = partitionChange(partition, { ...target, election }, changeContext(state, topic, partition))
   if (draft !== null) out.add('partitionChange', draft)
   return done
 }
@@ -76,12 +76,12 @@ function wanted(
     return refused('INVALID_REPLICATION_FACTOR', `The replication factor is changed from ${original.length} to ${replicas.length}`)
   }
   const unwanted = partition.replicas.filter((replica) => !replicas.includes(replica))
-  const removing = unwanted.filter((replica) => original.includes(replica) || holdsAll(partition, replica))
+  const removing = unwanted.filter((replica) => original.includes(replica) || isInIsrOrElr(partition, replica))
   const adding = replicas.filter((replica) => !original.includes(replica))
   return { replicas: [...replicas, ...removing], adding, removing }
 }
 
-function holdsAll({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
+function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
   return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
 }
 
@@ -101,8 +101,8 @@ function cancelled(topic: TopicImage, partition: PartitionImage): PartitionTarge
 
 /** ListPartitionReassignments (46) v0. Null topics select all ongoing reassignments. */
 export function listPartitionReassignments(state: ControllerState, request: ListRequest): ListResponse {
-  const asked = request.topics ?? movingByTopic(state)
-  const topics = asked.flatMap(({ name, partitionIndexes }) => {
+  const requested = request.topics ?? movingByTopic(state)
+  const topics = requested.flatMap(({ name, partitionIndexes }) => {
     const topic = state.image.topics.byName(name)
     const partitions = topic === undefined ? [] : partitionIndexes.flatMap((index) => ongoing(topic, index))
     return partitions.length === 0 ? [] : [{ name, partitions }]

@@ -25,19 +25,20 @@ export function createPartitions(state: ControllerState, request: Request, out: 
   return { throttleTimeMs: 0, results }
 }
 
-function grow(state: ControllerState, asked: Topic, partitionsLeft: number, validateOnly: boolean, out: RecordBatch): Outcome {
-  const topic = state.image.topics.byName(asked.name)
+function grow(state: ControllerState, requested: Topic, partitionsLeft: number, validateOnly: boolean, out: RecordBatch): Outcome {
+  const topic = state.image.topics.byName(requested.name)
   if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   const has = topic.partitions.length
-  if (asked.count === has) return refused('INVALID_PARTITIONS', `Topic already has ${has} partition(s).`)
-  if (asked.count < has) {
-    const message = `The topic ${asked.name} currently has ${has} partition(s); ${asked.count} would not be an increase.`
+  if (requested.count === has) return refused('INVALID_PARTITIONS', `Topic already has ${has} partition(s).`)
+  if (requested.count < has) {
+    const message = `The topic ${requested.name} currently has ${has} partition(s); ${requested.count} would not be an increase.`
     return refused('INVALID_PARTITIONS', message)
   }
   const { partitionsPerTopicMax } = state.settings
-  if (asked.count > partitionsPerTopicMax) return refused('INVALID_PARTITIONS', `A topic has ${partitionsPerTopicMax} partitions at most.`)
-  if (asked.count - has > partitionsLeft) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
-  const partitions = newPartitions(state, topic, asked)
+  if (requested.count > partitionsPerTopicMax)
+    return refused('INVALID_PARTITIONS', `A topic has ${partitionsPerTopicMax} partitions at most.`)
+  if (requested.count - has > partitionsLeft) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
+  const partitions = newPartitions(state, topic, requested)
   if ('errorCode' in partitions) return partitions
   if (validateOnly) return done
   const { configs } = state.image
@@ -46,19 +47,19 @@ function grow(state: ControllerState, asked: Topic, partitionsLeft: number, vali
   return done
 }
 
-function newPartitions(state: ControllerState, topic: TopicImage, asked: Topic): readonly NewPartition[] | Outcome {
+function newPartitions(state: ControllerState, topic: TopicImage, requested: Topic): readonly NewPartition[] | Outcome {
   const has = topic.partitions.length
-  const additional = asked.count - has
+  const additional = requested.count - has
   const replicationFactor = topic.partitions[0]?.replicas.length ?? state.settings.defaultReplicationFactor
-  if (asked.assignments === null) return placePartitions(state, additional, replicationFactor)
-  if (asked.assignments.length !== additional) {
+  if (requested.assignments === null) return placePartitions(state, additional, replicationFactor)
+  if (requested.assignments.length !== additional) {
     return refused(
       'INVALID_REPLICA_ASSIGNMENT',
-      `Attempted to add ${additional} additional partition(s), but only ${asked.assignments.length} assignment(s) were specified.`,
+      `Attempted to add ${additional} additional partition(s), but only ${requested.assignments.length} assignment(s) were specified.`,
     )
   }
   const partitions: NewPartition[] = []
-  for (const { brokerIds } of asked.assignments) {
+  for (const { brokerIds } of requested.assignments) {
     const partition = newPartition(state, has + partitions.length, brokerIds, replicationFactor)
     if ('errorCode' in partition) return partition
     partitions.push(partition)

@@ -184,8 +184,11 @@ export function placePartitions(state: ControllerState, partitions: number, repl
     refused('INVALID_REPLICATION_FACTOR', `Unable to replicate the partition ${replicationFactor} time(s): ${why}`)
   const placement = placeReplicas(usableBrokers(state.image.brokers.all()), partitions, replicationFactor, state.entropy)
   if ('problem' in placement) return failed(placement.problem)
-  const made = placement.replicas.map((replicas) => ({ replicas, isr: replicas.filter((broker) => state.image.brokers.isActive(broker)) }))
-  return made.some(({ isr }) => isr.length === 0) ? failed('All brokers are currently fenced or in controlled shutdown.') : made
+  const created = placement.replicas.map((replicas) => ({
+    replicas,
+    isr: replicas.filter((broker) => state.image.brokers.isActive(broker)),
+  }))
+  return created.some(({ isr }) => isr.length === 0) ? failed('All brokers are currently fenced or in controlled shutdown.') : created
 }
 
 /**

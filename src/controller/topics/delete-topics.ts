@@ -14,9 +14,9 @@ interface Named {
 
 /** DeleteTopics (20) v1–6, by name or (v6) by id. */
 export function deleteTopics(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
-  const asked: readonly Named[] = context.version >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: NO_UUID }))
-  const twice = duplicates(state, asked)
-  const responses = asked.map((named) => {
+  const requested: readonly Named[] = context.version >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: NO_UUID }))
+  const twice = duplicates(state, requested)
+  const responses = requested.map((named) => {
     const topic = find(state, named)
     const outcome = deleteTopic(state, named, topic, twice, out)
     return { name: named.name ?? (outcome === done ? (topic?.name ?? null) : null), topicId: idOf(named, topic, outcome), ...outcome }
@@ -33,10 +33,10 @@ function find(state: ControllerState, { name, topicId }: Named): TopicImage | un
 }
 
 /** The ids of topics that the request lists more than once, by name or by id. */
-function duplicates(state: ControllerState, asked: readonly Named[]): ReadonlySet<Uuid> {
+function duplicates(state: ControllerState, requested: readonly Named[]): ReadonlySet<Uuid> {
   const seen = new Set<Uuid>()
   const twice = new Set<Uuid>()
-  for (const named of asked) {
+  for (const named of requested) {
     const id = find(state, named)?.id
     if (id === undefined) continue
     if (seen.has(id)) twice.add(id)

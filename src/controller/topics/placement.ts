@@ -41,18 +41,18 @@ export function placeReplicas(
         'or some brokers have all their log directories cordoned.',
     }
   }
-  const dealer = new Dealer(brokers, active, entropy)
-  return { replicas: Array.from({ length: partitions }, () => dealer.deal(replicationFactor)) }
+  const placer = new StripedPlacer(brokers, active, entropy)
+  return { replicas: Array.from({ length: partitions }, () => placer.place(replicationFactor)) }
 }
 
 interface Rack {
   readonly active: NodeId[]
   readonly inactive: NodeId[]
   /** Leaders placed in this rack since the last shuffle. */
-  led: number
+  leaders: number
 }
 
-class Dealer {
+class StripedPlacer {
   private readonly racks: Rack[]
   private readonly activeCount: number
   private readonly entropy: Entropy
@@ -65,7 +65,7 @@ class Dealer {
     const byRack = new Map<string | null, Rack>()
     for (const { id, rack, fenced } of brokers) {
       let of = byRack.get(rack)
-      if (of === undefined) byRack.set(rack, (of = { active: [], inactive: [], led: 0 }))
+      if (of === undefined) byRack.set(rack, (of = { active: [], inactive: [], leaders: 0 }))
       ;(fenced ? of.inactive : of.active).push(id)
     }
     this.racks = [...byRack.values()]
@@ -74,7 +74,7 @@ class Dealer {
     this.shuffle()
   }
 
-  deal(replicationFactor: number): NodeId[] {
+  place(replicationFactor: number): NodeId[] {
     // Reshuffle once every active broker has been a leader, so that the same brokers do not always share partitions.
     if (this.round === this.activeCount) {
       this.shuffle()
@@ -82,15 +82,15 @@ class Dealer {
     }
     const leaderRack = this.nextRackWithActive()
     const replicas: NodeId[] = []
-    for (let turn = 0; replicas.length < replicationFactor; turn += 1) {
-      const at = (leaderRack + turn) % this.racks.length
+    for (let step = 0; replicas.length < replicationFactor; step += 1) {
+      const at = (leaderRack + step) % this.racks.length
       const rack = this.racks[at]
       const next =
-        rack === undefined ? undefined : nthOf(rack, Math.floor(turn / this.racks.length), at === leaderRack ? rack.led : this.round)
+        rack === undefined ? undefined : nthOf(rack, Math.floor(step / this.racks.length), at === leaderRack ? rack.leaders : this.round)
       if (next !== undefined) replicas.push(next)
     }
-    const led = this.racks[leaderRack]
-    if (led !== undefined) led.led += 1
+    const leaders = this.racks[leaderRack]
+    if (leaders !== undefined) leaders.leaders += 1
     this.first = (leaderRack + 1) % this.racks.length
     this.round += 1
     return replicas
@@ -107,7 +107,7 @@ class Dealer {
     for (const rack of this.racks) {
       shuffle(rack.active, this.entropy)
       shuffle(rack.inactive, this.entropy)
-      rack.led = 0
+      rack.leaders = 0
     }
     this.first = 0
   }

@@ -3,14 +3,14 @@ import { test } from 'node:test'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { directory, TestController } from '../fixture.test.ts'
 
-interface Asked {
+interface Requested {
   readonly partitions?: number
   readonly factor?: number
   readonly assignments?: readonly (readonly number[])[]
   readonly configs?: readonly (readonly [string, string | null])[]
 }
 
-function topic(name: string, { partitions = 1, factor = 1, assignments, configs = [] }: Asked = {}) {
+function topic(name: string, { partitions = 1, factor = 1, assignments, configs = [] }: Requested = {}) {
   return {
     name,
     numPartitions: assignments === undefined ? partitions : -1,
@@ -20,8 +20,8 @@ function topic(name: string, { partitions = 1, factor = 1, assignments, configs 
   }
 }
 
-function create(controller: TestController, name: string, asked: Asked = {}) {
-  const result = controller.call('createTopics', { topics: [topic(name, asked)] }).topics[0]
+function create(controller: TestController, name: string, requested: Requested = {}) {
+  const result = controller.call('createTopics', { topics: [topic(name, requested)] }).topics[0]
   assert.ok(result !== undefined)
   return result
 }
@@ -31,10 +31,10 @@ test("a topic's replicas and leaders are spread evenly over the brokers", () => 
   const result = create(controller, 't', { partitions: 6, factor: 3 })
   assert.deepEqual([result.errorCode, result.numPartitions, result.replicationFactor], [0, 6, 3])
   assert.equal(result.topicId, controller.image.topics.byName('t')?.id)
-  const led = new Map<number, number>()
+  const leaderCounts = new Map<number, number>()
   for (let at = 0; at < 6; at += 1) {
     const partition = controller.partition('t', at)
-    led.set(partition.leader, (led.get(partition.leader) ?? 0) + 1)
+    leaderCounts.set(partition.leader, (leaderCounts.get(partition.leader) ?? 0) + 1)
     assert.deepEqual(
       [...partition.replicas].sort((a, b) => a - b),
       [1, 2, 3],
@@ -47,7 +47,7 @@ test("a topic's replicas and leaders are spread evenly over the brokers", () => 
     )
     assert.deepEqual([partition.leaderEpoch, partition.partitionEpoch], [0, 0])
   }
-  assert.deepEqual([...led.values()], [2, 2, 2])
+  assert.deepEqual([...leaderCounts.values()], [2, 2, 2])
 })
 
 test('an error message that quotes the request is short enough to encode', () => {
@@ -153,8 +153,8 @@ test('invalid counts, assignments and configs are rejected', () => {
     [topic('t', { configs: [['nonsense', '1']] }), 'INVALID_CONFIG', 'Unknown topic config name: nonsense'],
     [topic('t', { configs: [['retention.ms', null]] }), 'INVALID_CONFIG', 'Null value not supported for topic configs: retention.ms'],
   ]
-  for (const [asked, error, message] of cases) {
-    const result = controller.call('createTopics', { topics: [asked] }).topics[0]
+  for (const [requested, error, message] of cases) {
+    const result = controller.call('createTopics', { topics: [requested] }).topics[0]
     assert.deepEqual([errorName(result?.errorCode ?? 0), result?.errorMessage], [error, message])
   }
   assert.equal(controller.image.topics.size, 0)
@@ -192,9 +192,9 @@ test('validateOnly returns the same errors and writes nothing', () => {
 test('a topic is created with its configs, and the response lists them', () => {
   const controller = new TestController().up(1)
   const result = create(controller, 't', { configs: [['retention.ms', '1000']] })
-  const told = new Map(result.configs?.map((config) => [config.name, config]))
-  assert.deepEqual([told.get('retention.ms')?.value, told.get('retention.ms')?.configSource], ['1000', 1])
-  assert.equal(told.get('cleanup.policy')?.value, 'delete')
+  const returned = new Map(result.configs?.map((config) => [config.name, config]))
+  assert.deepEqual([returned.get('retention.ms')?.value, returned.get('retention.ms')?.configSource], ['1000', 1])
+  assert.equal(returned.get('cleanup.policy')?.value, 'delete')
   assert.equal(controller.image.configs.ofTopic('t').get('retention.ms'), '1000')
   controller.call('deleteTopics', { topics: [{ name: 't' }], timeoutMs: 1 })
   assert.equal(controller.image.configs.ofTopic('t').size, 0)

@@ -105,8 +105,8 @@ export const clusterMutants = [
     edits: [
       {
         file: coordinated,
-        find: 'if (this.kind.mustBeFresh(command) && this.options.clock.mono() >= this.options.leaseUntil())',
-        replace: 'if (this.kind.mustBeFresh(command) && this.options.clock.mono() < 0)',
+        find: 'if (this.kind.needsLease(command) && this.options.clock.mono() >= this.options.leaseUntil())',
+        replace: 'if (this.kind.needsLease(command) && this.options.clock.mono() < 0)',
       },
     ],
     hunters: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],

@@ -76,8 +76,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'controller/brokers/broker-registration.ts',
-        find: 'hasPlaceOf(state, request, existing, partition) && (all || isDurable(state, partition))',
-        replace: '(hasPlaceOf(state, request, existing, partition) && all) || isDurable(state, partition)',
+        find: 'hasDirectoryOf(state, request, existing, partition) && (all || isDurable(state, partition))',
+        replace: '(hasDirectoryOf(state, request, existing, partition) && all) || isDurable(state, partition)',
       },
     ],
     hunters: controller,

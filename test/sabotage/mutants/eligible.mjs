@@ -36,9 +36,9 @@ export const eligibleMutants = [
     edits: [
       {
         file: change,
-        find: 'uncleanLeader(partition, goal, election, setting) : soleReplica(goal, setting)',
+        find: 'uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)',
         replace:
-          'uncleanLeader(partition, goal, election, setting) : goal.isr.length + goal.elr.length === 0 && setting.isActive(partition.lastKnownElr[0]) ? partition.lastKnownElr[0] : soleReplica(goal, setting)',
+          'uncleanLeader(partition, goal, election, context) : goal.isr.length + goal.elr.length === 0 && context.isActive(partition.lastKnownElr[0]) ? partition.lastKnownElr[0] : soleReplica(goal, context)',
       },
     ],
     hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/simulation.test.ts' }],
@@ -50,10 +50,10 @@ export const eligibleMutants = [
     edits: [
       {
         file: change,
-        find: 'if (!setting.elrEnabled || isSafe(isr, replicas, setting)) return []',
-        replace: 'if (!setting.elrEnabled) return []',
+        find: 'if (!context.elrEnabled || canCommit(isr, replicas, context)) return []',
+        replace: 'if (!context.elrEnabled) return []',
       },
-      { file: change, find: 'const elr = unclean || isSafe(isr, goal.replicas, setting) ? [] :', replace: 'const elr = unclean ? [] :' },
+      { file: change, find: 'const elr = unclean || canCommit(isr, goal.replicas, context) ? [] :', replace: 'const elr = unclean ? [] :' },
     ],
     hunters: [replication(200)],
   },

@@ -95,8 +95,8 @@ export const groupsMutants = [
     edits: [
       {
         file: host,
-        find: '(this.answered[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1',
-        replace: '(this.answered[ready]?.after ?? Infinity) < Infinity) ready += 1',
+        find: '(this.pendingResponses[ready]?.after ?? Infinity) <= this.committedEnd) ready += 1',
+        replace: '(this.pendingResponses[ready]?.after ?? Infinity) < Infinity) ready += 1',
       },
     ],
     hunters: [groups(50)],
@@ -121,9 +121,9 @@ export const groupsMutants = [
     edits: [
       {
         file: host,
-        find: 'this.parked.delete(to)\n      this.keep(now, parked, reply, decision.records.length > 0)',
+        find: 'this.parked.delete(to)\n      this.holdResponse(now, parked, reply, decision.records.length > 0)',
         replace:
-          'this.parked.delete(to); this.keep(now, parked, reply, decision.records.length > 0); if (decision.records.length === 0) this.answered.at(-1).after = this.committedEnd',
+          'this.parked.delete(to); this.holdResponse(now, parked, reply, decision.records.length > 0); if (decision.records.length === 0) this.pendingResponses.at(-1).after = this.committedEnd',
       },
     ],
     hunters: [groups(200)],

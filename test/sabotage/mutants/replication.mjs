@@ -283,7 +283,11 @@ export const replicationMutants = [
     history: 'KIP-497: a leader that missed the last change undoes it',
     rule: 'REP-7',
     edits: [
-      { file: alterPartition, find: "if (asked.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'", replace: '' },
+      {
+        file: alterPartition,
+        find: "if (requested.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'",
+        replace: '',
+      },
     ],
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
@@ -292,13 +296,17 @@ export const replicationMutants = [
     history: 'KIP-497: a deposed leader shrinks the ISR to itself',
     rule: 'REP-7',
     edits: [
-      { file: alterPartition, find: "if (asked.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'", replace: '' },
+      { file: alterPartition, find: "if (requested.leaderEpoch < partition.leaderEpoch) return 'FENCED_LEADER_EPOCH'", replace: '' },
       {
         file: alterPartition,
         find: "if (leader !== partition.leader && !isLeaving) return 'INVALID_REQUEST'",
         replace: '',
       },
-      { file: alterPartition, find: "if (asked.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'", replace: '' },
+      {
+        file: alterPartition,
+        find: "if (requested.partitionEpoch < partition.partitionEpoch) return 'INVALID_UPDATE_VERSION'",
+        replace: '',
+      },
     ],
     hunters: [replication(500), replication(500, doubleFailovers)],
   },
@@ -329,7 +337,7 @@ export const replicationMutants = [
     edits: [
       {
         file: 'controller/partitions/partition-change.ts',
-        find: 'const isValid = (broker: NodeId): boolean => hasAll.includes(broker) && canLead(broker)',
+        find: 'const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)',
         replace: 'const isValid = canLead',
       },
     ],

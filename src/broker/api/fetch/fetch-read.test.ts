@@ -24,7 +24,7 @@ async function twoEpochs(seed: number) {
   return { world, topicId, epoch: world.partition('t', 0)?.leaderEpoch ?? -1 }
 }
 
-interface Asked {
+interface Requested {
   readonly fetchOffset: number
   readonly currentLeaderEpoch?: number
   readonly lastFetchedEpoch?: number
@@ -35,12 +35,12 @@ interface Asked {
 async function fetch(
   world: ClusterWorld,
   topicId: Uuid,
-  { maxBytes = 1 << 20, partitionMaxBytes = 1 << 20, ...asked }: Asked,
+  { maxBytes = 1 << 20, partitionMaxBytes = 1 << 20, ...requested }: Requested,
   partition = 0,
 ) {
-  const topics = [{ topicId, partitions: [{ partition, partitionMaxBytes, ...asked }] }]
-  const answer = await ask(world, 1, apis.fetch, { maxWaitMs: 0, minBytes: 0, maxBytes, topics })
-  const found = answer.responses[0]?.partitions[0]
+  const topics = [{ topicId, partitions: [{ partition, partitionMaxBytes, ...requested }] }]
+  const response = await ask(world, 1, apis.fetch, { maxWaitMs: 0, minBytes: 0, maxBytes, topics })
+  const found = response.responses[0]?.partitions[0]
   assert.ok(found !== undefined, 'the partition is missing from the response')
   return { ...found, batches: [...batchHeaders(found.records ?? Buffer.alloc(0))].map(({ header }) => header.baseOffset) }
 }
@@ -71,9 +71,9 @@ test('a fetch with an older leader epoch is fenced, a newer one is unknown, and 
 
 test('a fetcher whose log has diverged gets the diverging epoch and no records', async () => {
   const { world, topicId, epoch } = await twoEpochs(4)
-  const parted = await fetch(world, topicId, { fetchOffset: 4, lastFetchedEpoch: 0 })
-  assert.equal(parted.errorCode, ErrorCode.NONE)
-  assert.deepEqual([parted.divergingEpoch.epoch, parted.divergingEpoch.endOffset, parted.batches.length], [0, 3, 0])
+  const diverged = await fetch(world, topicId, { fetchOffset: 4, lastFetchedEpoch: 0 })
+  assert.equal(diverged.errorCode, ErrorCode.NONE)
+  assert.deepEqual([diverged.divergingEpoch.epoch, diverged.divergingEpoch.endOffset, diverged.batches.length], [0, 3, 0])
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 3, lastFetchedEpoch: 0 })).batches, [3])
   assert.deepEqual((await fetch(world, topicId, { fetchOffset: 3, lastFetchedEpoch: epoch })).divergingEpoch.epoch, -1)
 })
@@ -96,15 +96,15 @@ for (const [title, maxBytes] of [
     for (const partition of all) await produceRaw(world, 1, { topic: 't', partition }, batchOf('x'))
     const partitions = all.map((partition) => ({ partition, partitionMaxBytes: 1 << 20, fetchOffset: 0 }))
     const limits = { maxWaitMs: 0, minBytes: 1, maxBytes }
-    let answer = await ask(world, 1, apis.fetch, { ...limits, sessionEpoch: 0, topics: [{ topicId, partitions }] })
-    const { sessionId } = answer
+    let response = await ask(world, 1, apis.fetch, { ...limits, sessionEpoch: 0, topics: [{ topicId, partitions }] })
+    const { sessionId } = response
     const read: number[] = []
     for (let sessionEpoch = 1; sessionEpoch <= all.length; sessionEpoch += 1) {
-      const withRecords = answer.responses.flatMap((it) => it.partitions).filter(({ records }) => (records?.length ?? 0) > 0)
+      const withRecords = response.responses.flatMap((it) => it.partitions).filter(({ records }) => (records?.length ?? 0) > 0)
       const positions = withRecords.map(({ partitionIndex: partition }) => ({ partition, partitionMaxBytes: 1 << 20, fetchOffset: 1 }))
       read.push(...positions.map(({ partition }) => partition))
       const topics = [{ topicId, partitions: positions }]
-      answer = await ask(world, 1, apis.fetch, { ...limits, sessionId, sessionEpoch, topics })
+      response = await ask(world, 1, apis.fetch, { ...limits, sessionId, sessionEpoch, topics })
     }
     assert.deepEqual(read, all)
   })
@@ -139,7 +139,7 @@ test('a follower fetch that adds a partition to its session returns immediately,
   const timed = async (sessionId: number, sessionEpoch: number, partition: number) => {
     const topics = [{ topicId, partitions: [{ partition, currentLeaderEpoch: 0, partitionMaxBytes: 1000, fetchOffset: 0 }] }]
     const since = world.clock.mono()
-    const answer = await ask(world, 1, apis.fetch, {
+    const response = await ask(world, 1, apis.fetch, {
       replicaState,
       maxWaitMs: 500,
       minBytes: 1,
@@ -148,10 +148,10 @@ test('a follower fetch that adds a partition to its session returns immediately,
       sessionEpoch,
       topics,
     })
-    const told = answer.responses.flatMap((it) => it.partitions).map((it) => [it.partitionIndex, it.errorCode])
-    return { sessionId: answer.sessionId, told, waited: world.clock.mono() - since >= 500 }
+    const returned = response.responses.flatMap((it) => it.partitions).map((it) => [it.partitionIndex, it.errorCode])
+    return { sessionId: response.sessionId, returned, waited: world.clock.mono() - since >= 500 }
   }
   const { sessionId } = await timed(0, 0, one)
-  assert.deepEqual(await timed(sessionId, 1, other), { sessionId, told: [[other, ErrorCode.NONE]], waited: false })
-  assert.deepEqual(await timed(sessionId, 2, other), { sessionId, told: [], waited: true })
+  assert.deepEqual(await timed(sessionId, 1, other), { sessionId, returned: [[other, ErrorCode.NONE]], waited: false })
+  assert.deepEqual(await timed(sessionId, 2, other), { sessionId, returned: [], waited: true })
 })

@@ -53,35 +53,35 @@ export function withoutRecords(partition: number, errorCode: ErrorCode): Fetched
  */
 export function admitFetch(
   hosted: HostedPartition,
-  asked: PartitionFetch,
+  requested: PartitionFetch,
   fetcher: Fetcher,
   hints: LeaderHints,
   acknowledges: boolean,
 ): FetchedPartition | null {
   const { replica, log } = hosted
-  const error = standingError(hosted, asked, fetcher)
+  const error = leadershipError(hosted, requested, fetcher)
   if (error !== ErrorCode.NONE) {
     const moved = error === ErrorCode.NOT_LEADER_OR_FOLLOWER || error === ErrorCode.FENCED_LEADER_EPOCH
-    return { ...withoutRecords(asked.partition, error), ...(moved ? hints.ofPartition(hosted.topicId, hosted.partition) : {}) }
+    return { ...withoutRecords(requested.partition, error), ...(moved ? hints.ofPartition(hosted.topicId, hosted.partition) : {}) }
   }
-  const diverging = whereDiverging(hosted, asked, isFollower(fetcher))
+  const diverging = checkDivergence(hosted, requested, isFollower(fetcher))
   if (diverging !== null) return diverging
-  if (asked.fetchOffset < log.logStartOffset || asked.fetchOffset > log.logEndOffset)
-    return withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
+  if (requested.fetchOffset < log.logStartOffset || requested.fetchOffset > log.logEndOffset)
+    return withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
   if (acknowledges && isFollower(fetcher)) {
     hosted.tell({
       type: 'followerFetched',
       replica: fetcher.replicaId,
       brokerEpoch: fetcher.replicaEpoch,
-      leaderEpoch: asked.currentLeaderEpoch < 0 ? replica.leaderEpoch : asked.currentLeaderEpoch,
-      fetchOffset: asked.fetchOffset,
-      logStartOffset: asked.logStartOffset,
+      leaderEpoch: requested.currentLeaderEpoch < 0 ? replica.leaderEpoch : requested.currentLeaderEpoch,
+      fetchOffset: requested.fetchOffset,
+      logStartOffset: requested.logStartOffset,
     })
   }
   return null
 }
 
-function standingError({ replica }: HostedPartition, { currentLeaderEpoch }: PartitionFetch, fetcher: Fetcher): ErrorCode {
+function leadershipError({ replica }: HostedPartition, { currentLeaderEpoch }: PartitionFetch, fetcher: Fetcher): ErrorCode {
   return isFollower(fetcher)
     ? replica.fetchError(fetcher.replicaId, fetcher.replicaEpoch, currentLeaderEpoch)
     : replica.epochError(currentLeaderEpoch)
@@ -91,29 +91,29 @@ function standingError({ replica }: HostedPartition, { currentLeaderEpoch }: Par
  * A response with only the log's offsets. Null if the fetcher is in another epoch: its log may have diverged, so this high watermark may
  * not apply to it.
  */
-export function offsetsFor(hosted: HostedPartition, asked: PartitionFetch, fetcher: Fetcher): FetchedPartition | null {
-  return standingError(hosted, asked, fetcher) === ErrorCode.NONE ? fetched(hosted, asked, fetcher, null) : null
+export function offsetsFor(hosted: HostedPartition, requested: PartitionFetch, fetcher: Fetcher): FetchedPartition | null {
+  return leadershipError(hosted, requested, fetcher) === ErrorCode.NONE ? fetched(hosted, requested, fetcher, null) : null
 }
 
 const noEpoch = { epoch: -1, endOffset: -1 }
 
 /** KIP-595: if the fetcher's log has diverged from this one, it gets the diverging epoch and no records. */
-function whereDiverging(hosted: HostedPartition, asked: PartitionFetch, isFollower: boolean): FetchedPartition | null {
+function checkDivergence(hosted: HostedPartition, requested: PartitionFetch, isFollower: boolean): FetchedPartition | null {
   const { log } = hosted
   // Fast path: the fetcher's last record is in the leader's latest epoch.
-  if (asked.lastFetchedEpoch === log.latestEpoch && asked.fetchOffset <= log.logEndOffset) return null
-  const end = log.endOffsetForEpoch(asked.lastFetchedEpoch)
+  if (requested.lastFetchedEpoch === log.latestEpoch && requested.fetchOffset <= log.logEndOffset) return null
+  const end = log.endOffsetForEpoch(requested.lastFetchedEpoch)
   const latest = isFollower ? log.endOffsetForEpoch(log.latestEpoch) : noEpoch
-  const parting = divergence(asked.lastFetchedEpoch, asked.fetchOffset, end, latest)
-  if (parting === null) return null
-  if (parting === 'out of range') return withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
-  return { ...withEnds(hosted, withoutRecords(asked.partition, ErrorCode.NONE)), divergingEpoch: parting }
+  const divergingEpoch = divergence(requested.lastFetchedEpoch, requested.fetchOffset, end, latest)
+  if (divergingEpoch === null) return null
+  if (divergingEpoch === 'out of range') return withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
+  return { ...withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.NONE)), divergingEpoch: divergingEpoch }
 }
 
 /** Adds the high watermark and log start offset, which error responses carry too. */
-export function withEnds(hosted: HostedPartition, answer: FetchedPartition): FetchedPartition {
+export function withLogOffsets(hosted: HostedPartition, response: FetchedPartition): FetchedPartition {
   const { highWatermark } = hosted.replica
-  return { ...answer, highWatermark, lastStableOffset: highWatermark, logStartOffset: hosted.log.logStartOffset }
+  return { ...response, highWatermark, lastStableOffset: highWatermark, logStartOffset: hosted.log.logStartOffset }
 }
 
 /** The exclusive read limit: the log end offset for followers, the high watermark for consumers. */
@@ -122,10 +122,10 @@ export function readableEnd(hosted: HostedPartition, fetcher: Fetcher): Offset {
 }
 
 /** A successful partition response. Transactions are not supported, so the last stable offset is the high watermark. */
-export function fetched(hosted: HostedPartition, asked: PartitionFetch, fetcher: Fetcher, read: Read | null): FetchedPartition {
+export function fetched(hosted: HostedPartition, requested: PartitionFetch, fetcher: Fetcher, read: Read | null): FetchedPartition {
   const { highWatermark } = hosted.replica
   return {
-    partitionIndex: asked.partition,
+    partitionIndex: requested.partition,
     errorCode: ErrorCode.NONE,
     highWatermark,
     lastStableOffset: highWatermark,

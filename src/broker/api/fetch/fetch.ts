@@ -15,7 +15,7 @@ import {
   isFollower,
   offsetsFor,
   readableEnd,
-  withEnds,
+  withLogOffsets,
   withoutRecords,
 } from './fetch-read.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
@@ -23,7 +23,7 @@ import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
 
-export interface FetchSurroundings {
+export interface FetchDeps {
   readonly clock: Clock
   readonly wakeQueue: WakeQueue
   readonly image: ClusterImage
@@ -46,7 +46,7 @@ interface Found extends PartitionResult {
 
 const readCommitted = 1
 /** A fetch may use this many bytes even when response memory is exhausted. */
-const leastRoomBytes = 64 * 1024
+const responseBytesMin = 64 * 1024
 /** Older clients neither retry nor refresh metadata on KAFKA_STORAGE_ERROR (KafkaApis.maybeDownConvertStorageError). */
 const firstVersionWithStorageError = 6
 const firstVersionWithLeaders = 12
@@ -58,13 +58,13 @@ const firstVersionWithEndpoints = 16
  * Fetch (1), versions 4–18, for consumers and followers, with long polling, sessions (KIP-227), topic ids and divergence detection
  * (KIP-320, KIP-595). Preferred read replicas (KIP-392, `replica.selector.class`) are not supported.
  */
-export function fetchHandler(around: FetchSurroundings): Handler<'fetch'> {
-  return (request, context) => new FetchWork(around, request, context).answer()
+export function fetchHandler(deps: FetchDeps): Handler<'fetch'> {
+  return (request, context) => new FetchOperation(deps, request, context).run()
 }
 
 /** One fetch request from arrival to response, including the wait of Kafka's DelayedFetch. */
-class FetchWork implements FetchWaiter, Sleeper {
-  private readonly around: FetchSurroundings
+class FetchOperation implements FetchWaiter, Sleeper {
+  private readonly deps: FetchDeps
   private readonly connection: RequestContext['connection']
   private readonly session: FetchContext
   private readonly fetcher: Fetcher
@@ -84,13 +84,13 @@ class FetchWork implements FetchWaiter, Sleeper {
   private touched = false
   private superseded = false
   /** The deadline has passed. */
-  private over = false
+  private expired = false
   private abandoned = false
 
-  constructor(around: FetchSurroundings, request: RequestOf<'fetch'>, context: RequestContext) {
-    const now = around.clock.mono()
+  constructor(deps: FetchDeps, request: RequestOf<'fetch'>, context: RequestContext) {
+    const now = deps.clock.mono()
     const byReplicaState = context.apiVersion >= 15
-    this.around = around
+    this.deps = deps
     this.connection = context.connection
     this.apiVersion = context.apiVersion
     this.fetcher = {
@@ -99,27 +99,27 @@ class FetchWork implements FetchWaiter, Sleeper {
       readCommitted: request.isolationLevel === readCommitted,
     }
     this.deadline = now + Math.max(0, request.maxWaitMs)
-    this.bytesMax = Math.min(request.maxBytes, isFollower(this.fetcher) ? around.replicaFetchMaxBytes : around.fetchMaxBytes)
+    this.bytesMax = Math.min(request.maxBytes, isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes)
     this.minBytes = Math.min(request.minBytes, this.bytesMax)
-    this.hints = new LeaderHints(() => around.image, context.connection.listenerName, {
+    this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, {
       leaders: context.apiVersion >= firstVersionWithLeaders,
       endpoints: context.apiVersion >= firstVersionWithEndpoints,
     })
     // Exempt followers from the request memory budget, because replication is what frees it.
-    if (isFollower(this.fetcher) && around.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
-    this.session = around.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
+    if (isFollower(this.fetcher) && deps.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
+    this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
   }
 
-  answer(): FetchResponse | Promise<FetchResponse> {
+  run(): FetchResponse | Promise<FetchResponse> {
     if (this.session.errorCode !== ErrorCode.NONE) return this.respond([])
     try {
       const results = this.collect()
       if (results instanceof Promise)
         return results.then(
-          (read) => this.answerOrWait(read),
+          (read) => this.respondOrWait(read),
           (error: unknown) => this.fail(error),
         )
-      return this.answerOrWait(results)
+      return this.respondOrWait(results)
     } catch (error) {
       return this.fail(error)
     }
@@ -132,7 +132,7 @@ class FetchWork implements FetchWaiter, Sleeper {
     throw error
   }
 
-  private answerOrWait(results: readonly Found[]): FetchResponse | Promise<FetchResponse> {
+  private respondOrWait(results: readonly Found[]): FetchResponse | Promise<FetchResponse> {
     return this.isEnough(results) ? this.respond(results) : this.wait(results)
   }
 
@@ -142,7 +142,7 @@ class FetchWork implements FetchWaiter, Sleeper {
    * session does not wait either, because each superseding request would read them again.
    */
   private isEnough(results: readonly Found[]): boolean {
-    const now = this.around.clock.mono()
+    const now = this.deps.clock.mono()
     if (this.superseded || this.abandoned || this.session.size === 0 || now >= this.deadline) return true
     if (isFollower(this.fetcher) && this.session.opensSession(now)) return true
     let sum = 0
@@ -158,28 +158,28 @@ class FetchWork implements FetchWaiter, Sleeper {
   private async wait(results: readonly Found[]): Promise<FetchResponse> {
     const forget = this.connection.onClose(() => {
       this.abandoned = true
-      this.goOn()
+      this.resumeWait()
     })
     // This fetch was not yet watching the session during the first disk read, so check for missed changes.
     this.touched = this.session.isTouched
     this.session.watch(this)
-    this.around.wakeQueue.look(this)
+    this.deps.wakeQueue.look(this)
     while (!this.isEnough(results)) {
       // Drop the results; they are read again with the new data.
       this.session.settle(results)
       this.hold(-this.heldBytes)
       results = []
-      if (!this.touched) await this.touchedOrOver()
+      if (!this.touched) await this.waitForWake()
       this.touched = false
       // If the session's next request has arrived, the new data belongs in its response.
       try {
         if (!this.superseded) results = await this.collect()
       } catch (error) {
-        this.around.wakeQueue.forget(this)
+        this.deps.wakeQueue.forget(this)
         this.fail(error)
       }
     }
-    this.around.wakeQueue.forget(this)
+    this.deps.wakeQueue.forget(this)
     forget()
     if (!this.abandoned) return this.respond(results)
     this.hold(-this.heldBytes)
@@ -187,13 +187,13 @@ class FetchWork implements FetchWaiter, Sleeper {
     return { responses: [] }
   }
 
-  private touchedOrOver(): Promise<void> {
+  private waitForWake(): Promise<void> {
     return new Promise((resolve) => {
       this.resume = resolve
     })
   }
 
-  private goOn(): void {
+  private resumeWait(): void {
     const resume = this.resume
     this.resume = null
     resume?.()
@@ -203,25 +203,25 @@ class FetchWork implements FetchWaiter, Sleeper {
   onTouched(): void {
     if (this.resumeScheduled) return
     this.resumeScheduled = true
-    this.around.clock.endOfIteration(() => {
+    this.deps.clock.endOfIteration(() => {
       this.resumeScheduled = false
       this.touched = true
-      this.goOn()
+      this.resumeWait()
     })
   }
 
   onSuperseded(): void {
     this.superseded = true
-    this.goOn()
+    this.resumeWait()
   }
 
   wakeAt(): Millis {
-    return this.over ? NEVER : this.deadline
+    return this.expired ? NEVER : this.deadline
   }
 
   wake(): void {
-    this.over = true
-    this.goOn()
+    this.expired = true
+    this.resumeWait()
   }
 
   /** Reserves response memory until the connection takes the response. A negative count releases it. */
@@ -233,12 +233,12 @@ class FetchWork implements FetchWaiter, Sleeper {
   /** Reads the candidate partitions in order, up to the size limit. Synchronous if all data is in memory. */
   private collect(): readonly Found[] | Promise<readonly Found[]> {
     const candidates = this.session.candidates()
-    const room = new Room(this.bytesMax)
+    const budget = new ResponseBudget(this.bytesMax)
     const results: Found[] = []
     const isTooLittle = this.isTooLittle(candidates)
     for (const [at, candidate] of candidates.entries()) {
-      const read = this.readOne(candidate, room, isTooLittle)
-      if (read instanceof Promise) return this.collectRest(candidates.slice(at + 1), read, results, room)
+      const read = this.readOne(candidate, budget, isTooLittle)
+      if (read instanceof Promise) return this.collectRest(candidates.slice(at + 1), read, results, budget)
       results.push(read)
     }
     this.admitted = true
@@ -252,10 +252,10 @@ class FetchWork implements FetchWaiter, Sleeper {
   private isTooLittle(candidates: readonly SessionPartition[]): boolean {
     const { minBytes } = this
     // A check this close to the deadline produces the response, so it must read.
-    if (minBytes <= 1 || isFollower(this.fetcher) || this.around.clock.mono() >= this.deadline - 1) return false
+    if (minBytes <= 1 || isFollower(this.fetcher) || this.deps.clock.mono() >= this.deadline - 1) return false
     let bytes = 0
     for (const { topicId, partition, fetchOffset } of candidates) {
-      const hosted = this.around.hosted.get(topicId, partition)
+      const hosted = this.deps.hosted.get(topicId, partition)
       bytes += hosted === undefined ? Infinity : hosted.log.bytesFrom(fetchOffset)
       if (bytes >= minBytes) return false
     }
@@ -266,10 +266,10 @@ class FetchWork implements FetchWaiter, Sleeper {
     rest: readonly SessionPartition[],
     first: Promise<Found>,
     results: Found[],
-    room: Room,
+    budget: ResponseBudget,
   ): Promise<readonly Found[]> {
     results.push(await first)
-    for (const candidate of rest) results.push(await this.readOne(candidate, room))
+    for (const candidate of rest) results.push(await this.readOne(candidate, budget))
     this.admitted = true
     return isFollower(this.fetcher) ? results.map((result) => this.upToDate(result)) : results
   }
@@ -280,49 +280,51 @@ class FetchWork implements FetchWaiter, Sleeper {
    */
   private upToDate(result: Found): Found {
     const { partition, data } = result
-    const hosted = this.around.hosted.get(partition.topicId, partition.partition)
+    const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
     if (data.errorCode !== ErrorCode.NONE || hosted === undefined || offsetsFor(hosted, partition, this.fetcher) === null) return result
-    return { ...result, data: withEnds(hosted, data) }
+    return { ...result, data: withLogOffsets(hosted, data) }
   }
 
-  private readOne(asked: SessionPartition, room: Room, isTooLittle = false): Found | Promise<Found> {
-    const hosted = this.around.hosted.get(asked.topicId, asked.partition)
-    if (hosted === undefined) return found(asked, this.notHere(asked))
-    const refused = admitFetch(hosted, asked, this.fetcher, this.hints, !this.admitted)
-    if (refused !== null) return found(asked, refused)
+  private readOne(requested: SessionPartition, budget: ResponseBudget, isTooLittle = false): Found | Promise<Found> {
+    const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
+    if (hosted === undefined) return found(requested, this.notHosted(requested))
+    const refused = admitFetch(hosted, requested, this.fetcher, this.hints, !this.admitted)
+    if (refused !== null) return found(requested, refused)
     const end = readableEnd(hosted, this.fetcher)
-    if (end <= asked.fetchOffset) return found(asked, fetched(hosted, asked, this.fetcher, null))
+    if (end <= requested.fetchOffset) return found(requested, fetched(hosted, requested, this.fetcher, null))
     // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is
     // left.
-    if (!isFollower(this.fetcher)) room.narrow(Math.max(this.connection.answerMemory.responseBytesLeft / 4, leastRoomBytes))
-    if (room.isFull || isTooLittle) return found(asked, fetched(hosted, asked, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
-    return this.readRecords(hosted, asked, end, room)
+    if (!isFollower(this.fetcher)) budget.narrow(Math.max(this.connection.answerMemory.responseBytesLeft / 4, responseBytesMin))
+    if (budget.isFull || isTooLittle)
+      return found(requested, fetched(hosted, requested, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
+    return this.readRecords(hosted, requested, end, budget)
   }
 
-  private readRecords(hosted: HostedPartition, asked: SessionPartition, end: Offset, room: Room): Found | Promise<Found> {
-    const maxBytes = Math.max(0, Math.min(asked.partitionMaxBytes, room.left))
+  private readRecords(hosted: HostedPartition, requested: SessionPartition, end: Offset, budget: ResponseBudget): Found | Promise<Found> {
+    const maxBytes = Math.max(0, Math.min(requested.partitionMaxBytes, budget.left))
     const digest = (read: ReadOutcome): Found => {
       if (read.kind === 'out-of-range')
-        return found(asked, withEnds(hosted, withoutRecords(asked.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
+        return found(requested, withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
       // The next batch may be larger than the remaining space.
-      const isLeftOut = read.sizeBytes === 0 && !room.isUntouched
-      room.take(read)
+      const isLeftOut = read.sizeBytes === 0 && !budget.isUntouched
+      budget.take(read)
       this.hold(read.sizeBytes)
       const hasMore = isLeftOut || (read.sizeBytes > 0 && read.endOffset < end)
-      return found(asked, fetched(hosted, asked, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut)
+      return found(requested, fetched(hosted, requested, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut)
     }
     // The disk failed, the data is corrupt, or the log was deleted during the read.
     const failed = (error: unknown): Found => {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
-      if (error instanceof OldFormatError) return found(asked, withoutRecords(asked.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
+      if (error instanceof OldFormatError)
+        return found(requested, withoutRecords(requested.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
       // If another in-sync replica can take over, the consumer should retry there. Otherwise it must not wait for the corrupt data.
       const isFinal = error instanceof CorruptLogError && !isFollower(this.fetcher) && hosted.replica.isr.length <= 1
       const storageError = this.apiVersion < firstVersionWithStorageError ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
-      return found(asked, withoutRecords(asked.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
+      return found(requested, withoutRecords(requested.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
     }
     try {
-      const offset = asked.fetchOffset
-      const minOneMessage = room.isUntouched
+      const offset = requested.fetchOffset
+      const minOneMessage = budget.isUntouched
       const outcome = isFollower(this.fetcher)
         ? hosted.log.readToSend(offset, maxBytes, end, minOneMessage, true)
         : readForConsumer(hosted.log, {
@@ -331,7 +333,7 @@ class FetchWork implements FetchWaiter, Sleeper {
             untilOffset: end,
             minOneMessage,
             apiVersion: this.apiVersion,
-            clock: this.around.clock,
+            clock: this.deps.clock,
           })
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Reserve the memory during the disk read, so that other fetches do not count on it.
@@ -343,22 +345,22 @@ class FetchWork implements FetchWaiter, Sleeper {
     }
   }
 
-  private notHere(partition: SessionPartition): FetchedPartition {
+  private notHosted(partition: SessionPartition): FetchedPartition {
     if (partition.topic === '' && this.apiVersion >= firstVersionWithTopicIds)
       return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_ID)
-    const state = this.around.image.partition(partition.topicId, partition.partition)
+    const state = this.deps.image.partition(partition.topicId, partition.partition)
     if (state === undefined) return withoutRecords(partition.partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     return { ...withoutRecords(partition.partition, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader: this.hints.note(state) }
   }
 
   private respond(results: readonly PartitionResult[]): FetchResponse {
-    const offsetsOf = (asked: SessionPartition): FetchedPartition | null => {
-      const hosted = this.around.hosted.get(asked.topicId, asked.partition)
-      return hosted === undefined ? null : offsetsFor(hosted, asked, this.fetcher)
+    const offsetsOf = (requested: SessionPartition): FetchedPartition | null => {
+      const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
+      return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
     }
     // A follower may ignore the response to a superseded fetch, so overdue offsets are not sent in it.
     const overdue = this.superseded ? undefined : offsetsOf
-    const { errorCode, sessionId, responses } = this.session.respond(results, this.around.clock.mono(), overdue)
+    const { errorCode, sessionId, responses } = this.session.respond(results, this.deps.clock.mono(), overdue)
     this.hold(-this.heldBytes)
     return { throttleTimeMs: 0, errorCode, sessionId, responses, nodeEndpoints: this.hints.endpoints() }
   }
@@ -369,7 +371,7 @@ function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, i
 }
 
 /** The bytes left in a response. The first batch is returned whole, whatever its size (KIP-74). */
-class Room {
+class ResponseBudget {
   left: number
   isUntouched = true
 

@@ -9,13 +9,13 @@ interface Described {
  * Splits a multi-group request by partition of `__consumer_offsets`, and merges the results in request order. A duplicate group id is
  * queried once and returned twice. The callback gets each partition's group ids, and the first of them for routing.
  */
-export async function byPartition<Answer extends Described>(
+export async function byPartition<Result extends Described>(
   coordinator: GroupCoordinatorPort,
   groupIds: readonly string[],
-  ask: (first: string, groupIds: readonly string[]) => Promise<readonly Answer[]>,
-): Promise<readonly Answer[]> {
-  const answers = await Promise.all(partitioned(coordinator, groupIds).map((names) => ask(names[0] ?? '', names)))
-  const byName = new Map(answers.flat().map((it) => [it.groupId, it]))
+  query: (first: string, groupIds: readonly string[]) => Promise<readonly Result[]>,
+): Promise<readonly Result[]> {
+  const responses = await Promise.all(partitioned(coordinator, groupIds).map((names) => query(names[0] ?? '', names)))
+  const byName = new Map(responses.flat().map((it) => [it.groupId, it]))
   return groupIds.flatMap((groupId) => byName.get(groupId) ?? [])
 }
 

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, ResponseDraftOf } from '../../../server/handlers.ts'
-import { groupOperations, operationsNotAsked } from '../topic-entries.ts'
-import { asked, isGroupId } from './asked.ts'
+import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import { hasConsumerProtocol } from './consumer-protocol.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -16,7 +16,7 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
     }
     const named = request.groupIds.filter(isGroupId)
     const found = await byPartition(broker.groups, named, async (first, groupIds) => {
-      const response = await broker.groups.ask(first, asked('consumerGroupDescribe', { ...request, groupIds }, context))
+      const response = await broker.groups.ask(first, groupCommand('consumerGroupDescribe', { ...request, groupIds }, context))
       return response.groups
     })
     const byName = new Map(found.map((it) => [it.groupId, it]))
@@ -25,8 +25,8 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
   }
 }
 
-function withOperations(group: Described, asksForThem: boolean): Described {
-  return { ...group, authorizedOperations: asksForThem && group.errorCode === ErrorCode.NONE ? groupOperations : operationsNotAsked }
+function withOperations(group: Described, isRequested: boolean): Described {
+  return { ...group, authorizedOperations: isRequested && group.errorCode === ErrorCode.NONE ? groupOperations : operationsOmitted }
 }
 
 function failed(groupId: string, errorCode: ErrorCode): Described {

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../server/handlers.ts'
-import { asked } from './asked.ts'
+import { groupCommand } from './group-command.ts'
 import { hasConsumerProtocol } from './consumer-protocol.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -10,6 +10,6 @@ export function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Han
     if (!hasConsumerProtocol(broker)) {
       return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
     }
-    return await broker.groups.ask(request.groupId, asked('consumerGroupHeartbeat', request, context))
+    return await broker.groups.ask(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
   }
 }

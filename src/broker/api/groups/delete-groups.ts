@@ -1,5 +1,5 @@
 import type { Handler } from '../../../server/handlers.ts'
-import { asked } from './asked.ts'
+import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -7,7 +7,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'deleteGroups'> {
   return async (request, context) => {
     const results = await byPartition(broker.groups, [...new Set(request.groupsNames)], async (first, groupsNames) => {
-      const response = await broker.groups.ask(first, asked('deleteGroups', { groupsNames }, context))
+      const response = await broker.groups.ask(first, groupCommand('deleteGroups', { groupsNames }, context))
       return response.results
     })
     return { throttleTimeMs: 0, results }

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../server/handlers.ts'
-import { groupOperations, operationsNotAsked } from '../topic-entries.ts'
-import { asked } from './asked.ts'
+import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -9,12 +9,12 @@ import type { GroupHandlersContext } from './context.ts'
 export function describeGroupsHandler(broker: GroupHandlersContext): Handler<'describeGroups'> {
   return async (request, context) => {
     const described = await byPartition(broker.groups, request.groups, async (first, groups) => {
-      const response = await broker.groups.ask(first, asked('describeGroups', { ...request, groups }, context))
+      const response = await broker.groups.ask(first, groupCommand('describeGroups', { ...request, groups }, context))
       return response.groups ?? []
     })
-    const tells = context.apiVersion >= 3 && request.includeAuthorizedOperations
+    const includesOperations = context.apiVersion >= 3 && request.includeAuthorizedOperations
     const groups = described.map((group) => {
-      const authorizedOperations = tells && group.errorCode === ErrorCode.NONE ? groupOperations : operationsNotAsked
+      const authorizedOperations = includesOperations && group.errorCode === ErrorCode.NONE ? groupOperations : operationsOmitted
       return { ...group, authorizedOperations }
     })
     return { throttleTimeMs: 0, groups }

@@ -3,15 +3,15 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext } from '../../../server/handlers.ts'
 import { endpointOf } from '../topic-entries.ts'
 import { OFFSETS_TOPIC } from '../../internal-topics.ts'
-import type { TopicMaker } from '../auto-topics.ts'
+import type { AutoTopicCreator } from '../auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /** The ids of Kafka's FindCoordinatorRequest.CoordinatorType. */
 const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 
-interface Around {
+interface Deps {
   readonly broker: GroupHandlersContext
-  readonly maker: TopicMaker
+  readonly topicCreator: AutoTopicCreator
 }
 
 interface Found {
@@ -32,18 +32,18 @@ const firstVersionWithKeys = 4
  * Transaction and share coordinators are not supported. As in InitProducerId, a transactional id gets the one error that every client
  * treats as fatal, and the message gives the reason.
  */
-export function findCoordinatorHandler(broker: GroupHandlersContext, maker: TopicMaker): Handler<'findCoordinator'> {
+export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
   return (request, context) => {
-    const find = (key: string): Found => findByType({ broker, maker }, request.keyType, key, context)
-    if (context.apiVersion < firstVersionWithKeys) return { throttleTimeMs: 0, ...withWord(find(request.key)) }
+    const find = (key: string): Found => findByType({ broker, topicCreator }, request.keyType, key, context)
+    if (context.apiVersion < firstVersionWithKeys) return { throttleTimeMs: 0, ...withNoneMessage(find(request.key)) }
     return { throttleTimeMs: 0, coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
   }
 }
 
-function findByType(around: Around, keyType: number, key: string, context: RequestContext): Found {
+function findByType(deps: Deps, keyType: number, key: string, context: RequestContext): Found {
   switch (keyType) {
     case CoordinatorType.GROUP:
-      return findGroupCoordinator(around, key, context)
+      return findGroupCoordinator(deps, key, context)
     case CoordinatorType.TRANSACTION:
       return failed(
         ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
@@ -56,11 +56,11 @@ function findByType(around: Around, keyType: number, key: string, context: Reque
   }
 }
 
-function findGroupCoordinator({ broker, maker }: Around, groupId: string, context: RequestContext): Found {
+function findGroupCoordinator({ broker, topicCreator }: Deps, groupId: string, context: RequestContext): Found {
   const { topics, brokers } = broker.image
   const topic = topics.byName(OFFSETS_TOPIC)
   if (topic === undefined) {
-    maker.make([OFFSETS_TOPIC], context)
+    topicCreator.createMissing([OFFSETS_TOPIC], context)
     return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${OFFSETS_TOPIC} is being created.`)
   }
   const leader = brokers.byId(topic.partitions[broker.groups.partitionFor(groupId)]?.leader ?? NO_NODE)
@@ -72,7 +72,7 @@ function findGroupCoordinator({ broker, maker }: Around, groupId: string, contex
 }
 
 /** Before version 4, Kafka sets the error message to "NONE" on success. */
-function withWord(found: Found): Found {
+function withNoneMessage(found: Found): Found {
   return found.errorCode === ErrorCode.NONE ? { ...found, errorMessage: 'NONE' } : found
 }
 

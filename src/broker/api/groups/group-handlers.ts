@@ -1,5 +1,5 @@
 import type { Handlers } from '../../../server/handlers.ts'
-import type { TopicMaker } from '../auto-topics.ts'
+import type { AutoTopicCreator } from '../auto-topics.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -16,9 +16,9 @@ import { offsetFetchHandler } from './offset-fetch.ts'
 import { syncGroupHandler } from './sync-group.ts'
 
 /** The handlers for groups and committed offsets. They share the topic creator with Metadata, so that a topic is not requested twice. */
-export function groupHandlers(context: GroupHandlersContext, maker: TopicMaker): Handlers {
+export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoTopicCreator): Handlers {
   return {
-    findCoordinator: findCoordinatorHandler(context, maker),
+    findCoordinator: findCoordinatorHandler(context, topicCreator),
     joinGroup: joinGroupHandler(context),
     syncGroup: syncGroupHandler(context),
     heartbeat: heartbeatHandler(context),

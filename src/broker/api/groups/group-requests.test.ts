@@ -6,15 +6,15 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { contextOf, FakeBroker, fakeConfig, sent } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
-import { TopicMaker } from '../auto-topics.ts'
-import { groupOperations, operationsNotAsked } from '../topic-entries.ts'
-import { clientHostOf } from './asked.ts'
+import { AutoTopicCreator } from '../auto-topics.ts'
+import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { clientHostOf } from './group-command.ts'
 import { groupHandlers } from './group-handlers.ts'
 
 function setUp(groupVersion = 1) {
   const broker = new FakeBroker(new ManualClock())
   broker.image.apply(newRecord('featureLevel', 30, { name: 'group.version', featureLevel: groupVersion }))
-  return { broker, groups: broker.groups, handlers: groupHandlers(broker, new TopicMaker(broker)) }
+  return { broker, groups: broker.groups, handlers: groupHandlers(broker, new AutoTopicCreator(broker)) }
 }
 
 type Handlers = ReturnType<typeof groupHandlers>
@@ -61,7 +61,7 @@ async function left(handlers: Handlers, version: number, changes: Partial<typeof
   return sent(apis.leaveGroup, version, await handlers.leaveGroup?.({ ...leave, ...changes }, contextOf(version)))
 }
 
-function lastAsked(broker: FakeBroker): ApiCommand {
+function lastCommand(broker: FakeBroker): ApiCommand {
   const last = broker.groups.asked.at(-1)
   assert.ok(last !== undefined)
   return last.command
@@ -71,7 +71,7 @@ describe('checks common to group requests', () => {
   test('the coordinator gets the version, the client id and the client host in Java format', async () => {
     const { broker, handlers } = setUp()
     await joined(handlers, 4)
-    assert.deepEqual(lastAsked(broker).context, { version: 4, clientId: 'client', clientHost: '/10.1.2.3' })
+    assert.deepEqual(lastCommand(broker).context, { version: 4, clientId: 'client', clientHost: '/10.1.2.3' })
     assert.equal(clientHostOf('127.0.0.1'), '/127.0.0.1')
     assert.equal(clientHostOf('::1'), '/0:0:0:0:0:0:0:1')
     assert.equal(clientHostOf('fe80::1:2'), '/fe80:0:0:0:0:0:1:2')
@@ -83,12 +83,12 @@ describe('checks common to group requests', () => {
     assert.equal((await joined(handlers, 9, { groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
     assert.equal((await joined(handlers, 9, { groupId: '' })).memberId, 'm')
     assert.equal((await left(handlers, 0, { groupId: '' })).errorCode, ErrorCode.INVALID_GROUP_ID)
-    const answers = [
+    const responses = [
       await handlers.syncGroup?.({ ...sync, groupId: '' }, context),
       await handlers.heartbeat?.({ ...beat, groupId: '' }, context),
       await handlers.offsetDelete?.({ groupId: '', topics: [] }, context),
     ]
-    for (const answer of answers) assert.equal(Object(answer).errorCode, ErrorCode.INVALID_GROUP_ID)
+    for (const response of responses) assert.equal(Object(response).errorCode, ErrorCode.INVALID_GROUP_ID)
     assert.equal(groups.asked.length, 0)
   })
 })
@@ -98,7 +98,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     const { broker, handlers } = setUp()
     const timeout = async (version: number) => {
       await joined(handlers, version)
-      const command = lastAsked(broker)
+      const command = lastCommand(broker)
       return command.api === 'joinGroup' ? command.request.rebalanceTimeoutMs : null
     }
     assert.deepEqual([await timeout(0), await timeout(1)], [10_000, 30_000])
@@ -136,7 +136,7 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
     const members = [{ memberId: 'm', groupInstanceId: null, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }]
     groups.stub = () => ({ errorCode: 0, members })
     assert.equal((await left(handlers, 2)).errorCode, ErrorCode.UNKNOWN_MEMBER_ID)
-    const command = lastAsked(broker)
+    const command = lastCommand(broker)
     assert.deepEqual(command.api === 'leaveGroup' && command.request.members, [{ memberId: 'm', groupInstanceId: null, reason: null }])
     const later = await left(handlers, 3)
     assert.deepEqual([later.errorCode, later.members], [0, members])
@@ -181,7 +181,7 @@ describe('the consumer protocol', () => {
       found.map((it) => [it.groupId, it.errorCode, it.authorizedOperations]),
       [
         ['aaaaa', 0, groupOperations],
-        ['', ErrorCode.INVALID_GROUP_ID, operationsNotAsked],
+        ['', ErrorCode.INVALID_GROUP_ID, operationsOmitted],
         ['bb', 0, groupOperations],
         ['a', 0, groupOperations],
         ['bb', 0, groupOperations],
@@ -205,14 +205,14 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     }
     for (let version = 0; version <= 6; version += 1) {
       const request = { groups: ['one', 'bad', 'four', 'one'], includeAuthorizedOperations: true }
-      const answer = sent(apis.describeGroups, version, await handlers.describeGroups?.(request, contextOf(version)))
+      const response = sent(apis.describeGroups, version, await handlers.describeGroups?.(request, contextOf(version)))
       assert.deepEqual(
-        answer.groups.map((it) => it.groupId),
+        response.groups.map((it) => it.groupId),
         ['one', 'bad', 'four', 'one'],
       )
-      const operations = answer.groups.map((it) => it.authorizedOperations)
-      const told = version >= 3 ? groupOperations : operationsNotAsked
-      assert.deepEqual(operations, [told, operationsNotAsked, told, told])
+      const operations = response.groups.map((it) => it.authorizedOperations)
+      const returned = version >= 3 ? groupOperations : operationsOmitted
+      assert.deepEqual(operations, [returned, operationsOmitted, returned, returned])
     }
   })
 
@@ -223,9 +223,9 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
       return { throttleTimeMs: 0, results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode: 0 })) }
     }
     const request = { groupsNames: ['b', 'aa', 'b'] }
-    const answer = sent(apis.deleteGroups, 2, await handlers.deleteGroups?.(request, contextOf(2)))
+    const response = sent(apis.deleteGroups, 2, await handlers.deleteGroups?.(request, contextOf(2)))
     assert.deepEqual(
-      answer.results.map((it) => it.groupId),
+      response.results.map((it) => it.groupId),
       ['b', 'aa'],
     )
   })
@@ -244,13 +244,13 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
       assert.deepEqual([errorCode, found.map((it) => it.groupId)], [0, ['a', 'b']])
     }
     const known = groups.listed
-    for (const [refusal, told] of [
+    for (const [refusal, returned] of [
       [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS],
       [ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE],
     ] as const) {
       groups.listed = [...known, { errorCode: refusal, groups: [] }]
       const failed = await list(5)
-      assert.deepEqual([failed.errorCode, failed.groups], [told, []])
+      assert.deepEqual([failed.errorCode, failed.groups], [returned, []])
     }
   })
 })

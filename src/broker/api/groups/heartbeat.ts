@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../server/handlers.ts'
-import { asked, isGroupId } from './asked.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
@@ -10,7 +10,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function heartbeatHandler(broker: GroupHandlersContext): Handler<'heartbeat'> {
   return async (request, context) => {
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID }
-    const response = await broker.groups.ask(request.groupId, asked('heartbeat', request, context))
+    const response = await broker.groups.ask(request.groupId, groupCommand('heartbeat', request, context))
     return response.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? { ...response, errorCode: ErrorCode.NONE } : response
   }
 }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, ResponseDraftOf } from '../../../server/handlers.ts'
-import { asked, isGroupId } from './asked.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
@@ -15,7 +15,7 @@ export function joinGroupHandler(broker: GroupHandlersContext): Handler<'joinGro
       return inVersion({ errorCode, protocolName: null, leader: '', memberId: request.memberId, members: [] }, version)
     }
     const rebalanceTimeoutMs = version >= 1 ? request.rebalanceTimeoutMs : request.sessionTimeoutMs
-    const response = await broker.groups.ask(request.groupId, asked('joinGroup', { ...request, rebalanceTimeoutMs }, context))
+    const response = await broker.groups.ask(request.groupId, groupCommand('joinGroup', { ...request, rebalanceTimeoutMs }, context))
     return inVersion(response, version)
   }
 }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
-import { asked, isGroupId } from './asked.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /** LeaveGroup (13), versions 0–5. Before version 3, a request has one member, and one error code covers group and member. */
@@ -8,7 +8,7 @@ export function leaveGroupHandler(broker: GroupHandlersContext): Handler<'leaveG
   return async (request, context) => {
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] }
     const version = context.apiVersion
-    const response = await broker.groups.ask(request.groupId, asked('leaveGroup', normalized(request, version), context))
+    const response = await broker.groups.ask(request.groupId, groupCommand('leaveGroup', normalized(request, version), context))
     return version >= 3 ? response : single(response)
   }
 }

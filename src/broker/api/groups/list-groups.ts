@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../server/handlers.ts'
-import { asked } from './asked.ts'
+import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /**
@@ -12,14 +12,14 @@ import type { GroupHandlersContext } from './context.ts'
  */
 export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGroups'> {
   return async (request, context) => {
-    const answers = await broker.groups.askAll(asked('listGroups', request, context))
-    const failure = answers.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
-    if (failure !== undefined) return { throttleTimeMs: 0, errorCode: repeated(failure), groups: [] }
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, groups: answers.flatMap((it) => it.groups ?? []) }
+    const responses = await broker.groups.askAll(groupCommand('listGroups', request, context))
+    const failure = responses.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
+    if (failure !== undefined) return { throttleTimeMs: 0, errorCode: retriable(failure), groups: [] }
+    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, groups: responses.flatMap((it) => it.groups ?? []) }
   }
 }
 
 /** Clients do not expect NOT_COORDINATOR from ListGroups, but they retry on COORDINATOR_NOT_AVAILABLE. */
-function repeated(errorCode: number): number {
+function retriable(errorCode: number): number {
   return errorCode === ErrorCode.NOT_COORDINATOR ? ErrorCode.COORDINATOR_NOT_AVAILABLE : errorCode
 }

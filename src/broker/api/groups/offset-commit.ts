@@ -2,17 +2,17 @@ import { NO_UUID } from '../../../base/units.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
-import { asked } from './asked.ts'
+import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-type AskedTopic = RequestOf<'offsetCommit'>['topics'][number]
-type AnsweredTopic = NonNullable<ResponseDraftOf<'offsetCommit'>['topics']>[number]
+type RequestTopic = RequestOf<'offsetCommit'>['topics'][number]
+type ResponseTopic = NonNullable<ResponseDraftOf<'offsetCommit'>['topics']>[number]
 
-interface Judged {
-  readonly topic: AskedTopic
+interface ValidatedTopic {
+  readonly topic: RequestTopic
   readonly image: TopicImage | undefined
-  readonly known: AskedTopic['partitions']
-  readonly unknown: AskedTopic['partitions']
+  readonly known: RequestTopic['partitions']
+  readonly unknown: RequestTopic['partitions']
 }
 
 const firstVersionWithTopicIds = 10
@@ -24,38 +24,38 @@ const firstVersionWithTopicIds = 10
 export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offsetCommit'> {
   return async (request, context) => {
     const byId = context.apiVersion >= firstVersionWithTopicIds
-    const judged = request.topics.map((topic) =>
-      judge(topic, byId ? broker.image.topics.byId(topic.topicId) : broker.image.topics.byName(topic.name)),
+    const validated = request.topics.map((topic) =>
+      validate(topic, byId ? broker.image.topics.byId(topic.topicId) : broker.image.topics.byName(topic.name)),
     )
-    const refused = judged.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => refusal(it, byId))
-    const topics = judged.flatMap(({ image, known: partitions }) =>
+    const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => refusal(it, byId))
+    const topics = validated.flatMap(({ image, known: partitions }) =>
       image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
     )
     if (topics.length === 0) return { throttleTimeMs: 0, topics: refused }
-    const response = await broker.groups.ask(request.groupId, asked('offsetCommit', { ...request, topics }, context))
+    const response = await broker.groups.ask(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
     return { throttleTimeMs: 0, topics: merged([...refused, ...withIds(response.topics, topics)], byId) }
   }
 }
 
-function judge(topic: AskedTopic, image: TopicImage | undefined): Judged {
+function validate(topic: RequestTopic, image: TopicImage | undefined): ValidatedTopic {
   const exists = ({ partitionIndex }: { readonly partitionIndex: number }): boolean => image?.partitions[partitionIndex] !== undefined
   return { topic, image, known: topic.partitions.filter(exists), unknown: topic.partitions.filter((it) => !exists(it)) }
 }
 
-function refusal({ topic, image, unknown }: Judged, byId: boolean): AnsweredTopic {
+function refusal({ topic, image, unknown }: ValidatedTopic, byId: boolean): ResponseTopic {
   const errorCode = byId && image === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   return { name: topic.name, topicId: topic.topicId, partitions: unknown.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
 }
 
 /** Restores the topic ids, because the coordinator uses names. */
-function withIds(answered: readonly AnsweredTopic[], topics: readonly AskedTopic[]): readonly AnsweredTopic[] {
+function withIds(results: readonly ResponseTopic[], topics: readonly RequestTopic[]): readonly ResponseTopic[] {
   const ids = new Map(topics.map((it) => [it.name, it.topicId]))
-  return answered.map((topic) => ({ ...topic, topicId: ids.get(topic.name ?? '') ?? NO_UUID }))
+  return results.map((topic) => ({ ...topic, topicId: ids.get(topic.name ?? '') ?? NO_UUID }))
 }
 
 /** Merges the results into one entry per topic, with rejected partitions first. */
-function merged(topics: readonly AnsweredTopic[], byId: boolean): readonly AnsweredTopic[] {
-  const byKey = new Map<string, AnsweredTopic>()
+function merged(topics: readonly ResponseTopic[], byId: boolean): readonly ResponseTopic[] {
+  const byKey = new Map<string, ResponseTopic>()
   for (const topic of topics) {
     const key = (byId ? topic.topicId : topic.name) ?? ''
     const before = byKey.get(key)

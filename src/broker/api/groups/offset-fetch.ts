@@ -2,13 +2,13 @@ import { NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
-import { asked } from './asked.ts'
+import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-type AskedGroup = RequestOf<'offsetFetch'>['groups'][number]
-type AskedTopic = NonNullable<AskedGroup['topics']>[number]
-type AnsweredGroup = NonNullable<ResponseDraftOf<'offsetFetch'>['groups']>[number]
-type AnsweredTopic = NonNullable<AnsweredGroup['topics']>[number]
+type RequestGroup = RequestOf<'offsetFetch'>['groups'][number]
+type RequestTopic = NonNullable<RequestGroup['topics']>[number]
+type ResponseGroup = NonNullable<ResponseDraftOf<'offsetFetch'>['groups']>[number]
+type ResponseTopic = NonNullable<ResponseGroup['topics']>[number]
 
 const firstVersionWithGroups = 8
 const firstVersionWithTopicIds = 10
@@ -31,20 +31,20 @@ export function offsetFetchHandler(broker: GroupHandlersContext): Handler<'offse
   }
 }
 
-function singleGroup({ groupId, topics }: RequestOf<'offsetFetch'>): AskedGroup {
+function singleGroup({ groupId, topics }: RequestOf<'offsetFetch'>): RequestGroup {
   const named = topics?.map(({ name, partitionIndexes }) => ({ name, topicId: NO_UUID, partitionIndexes })) ?? null
   return { groupId, memberId: null, memberEpoch: NO_EPOCH, topics: named }
 }
 
-function withoutGroups(answer: AnsweredGroup, group: AskedGroup, version: number): ResponseDraftOf<'offsetFetch'> {
-  const errorCode = answer.errorCode ?? ErrorCode.NONE
+function withoutGroups(result: ResponseGroup, group: RequestGroup, version: number): ResponseDraftOf<'offsetFetch'> {
+  const errorCode = result.errorCode ?? ErrorCode.NONE
   const failed = errorCode !== ErrorCode.NONE
-  const told = failed && version < firstVersionWithGroupError ? group.topics?.map((it) => failedTopic(it, errorCode)) : answer.topics
-  const topics = (told ?? []).map(({ name = '', partitions = [] }) => ({ name, partitions }))
+  const returned = failed && version < firstVersionWithGroupError ? group.topics?.map((it) => failedTopic(it, errorCode)) : result.topics
+  const topics = (returned ?? []).map(({ name = '', partitions = [] }) => ({ name, partitions }))
   return { throttleTimeMs: 0, errorCode, topics }
 }
 
-function failedTopic({ name, topicId, partitionIndexes }: AskedTopic, errorCode: number): AnsweredTopic {
+function failedTopic({ name, topicId, partitionIndexes }: RequestTopic, errorCode: number): ResponseTopic {
   const none = { committedOffset: NO_OFFSET, committedLeaderEpoch: NO_EPOCH, metadata: '', errorCode }
   return { name, topicId, partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, ...none })) }
 }
@@ -52,31 +52,31 @@ function failedTopic({ name, topicId, partitionIndexes }: AskedTopic, errorCode:
 async function fetchGroup(
   broker: GroupHandlersContext,
   request: RequestOf<'offsetFetch'>,
-  group: AskedGroup,
+  group: RequestGroup,
   context: RequestContext,
-): Promise<AnsweredGroup> {
+): Promise<ResponseGroup> {
   const byId = context.apiVersion >= firstVersionWithTopicIds
   const wanted = group.topics === null ? null : byId ? named(broker.image, group.topics) : group.topics
   const topics = wanted?.filter((it) => it.name !== '' || !byId) ?? null
   const whole = { ...request, groups: [{ ...group, topics }] }
-  const response = await broker.groups.ask(group.groupId, asked('offsetFetch', whole, context))
-  const answer = response.groups?.[0] ?? { groupId: group.groupId, topics: [], errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
-  if ((answer.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE || !byId) return answer
+  const response = await broker.groups.ask(group.groupId, groupCommand('offsetFetch', whole, context))
+  const result = response.groups?.[0] ?? { groupId: group.groupId, topics: [], errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
+  if ((result.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE || !byId) return result
   const absent = (wanted ?? []).filter((it) => it.name === '').map((it) => failedTopic(it, ErrorCode.UNKNOWN_TOPIC_ID))
-  return { ...answer, topics: [...withIds(broker.image, answer.topics ?? [], wanted), ...absent] }
+  return { ...result, topics: [...withIds(broker.image, result.topics ?? [], wanted), ...absent] }
 }
 
 /** Resolves topic ids to names. An unknown id gets an empty name. */
-function named(image: ClusterImage, topics: readonly AskedTopic[]): readonly AskedTopic[] {
+function named(image: ClusterImage, topics: readonly RequestTopic[]): readonly RequestTopic[] {
   return topics.map((topic) => ({ ...topic, name: image.topics.byId(topic.topicId)?.name ?? '' }))
 }
 
 /** Deleted topics have no id, so they are omitted (KafkaApis.fetchAllOffsetsForGroup). */
-function withIds(image: ClusterImage, answered: readonly AnsweredTopic[], wanted: readonly AskedTopic[] | null): readonly AnsweredTopic[] {
-  const askedIds = new Map<string, Uuid>(wanted?.map((it) => [it.name, it.topicId]))
-  return answered.flatMap((topic) => {
+function withIds(image: ClusterImage, results: readonly ResponseTopic[], wanted: readonly RequestTopic[] | null): readonly ResponseTopic[] {
+  const requestedIds = new Map<string, Uuid>(wanted?.map((it) => [it.name, it.topicId]))
+  return results.flatMap((topic) => {
     const name = topic.name ?? ''
-    const topicId = askedIds.get(name) ?? image.topics.byName(name)?.id
+    const topicId = requestedIds.get(name) ?? image.topics.byName(name)?.id
     return topicId === undefined ? [] : [{ ...topic, topicId }]
   })
 }

@@ -6,7 +6,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addTopic, contextOf, FakeBroker, sent, topicId } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
-import { TopicMaker } from '../auto-topics.ts'
+import { AutoTopicCreator } from '../auto-topics.ts'
 import { groupHandlers } from './group-handlers.ts'
 
 const otherId = 'b3RoZXItdG9waWMtaWQtMQ'
@@ -14,7 +14,7 @@ const otherId = 'b3RoZXItdG9waWMtaWQtMQ'
 function setUp() {
   const broker = new FakeBroker(new ManualClock())
   addTopic(broker.image, 't', { partitions: 2 })
-  return { broker, groups: broker.groups, handlers: groupHandlers(broker, new TopicMaker(broker)) }
+  return { broker, groups: broker.groups, handlers: groupHandlers(broker, new AutoTopicCreator(broker)) }
 }
 
 const { NONE, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION: UNKNOWN, INVALID_GROUP_ID, NOT_COORDINATOR, GROUP_ID_NOT_FOUND } = ErrorCode
@@ -42,34 +42,34 @@ describe('OffsetCommit', () => {
     groupId = 'g',
   ) => {
     const request = { groupId, generationIdOrMemberEpoch: 1, memberId: 'm', groupInstanceId: null, retentionTimeMs: -1, topics }
-    const answer = sent(apis.offsetCommit, version, await handlers.offsetCommit?.(request, contextOf(version)))
-    return answer.topics.map((it) => [version >= 10 ? it.topicId : it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])])
+    const response = sent(apis.offsetCommit, version, await handlers.offsetCommit?.(request, contextOf(version)))
+    return response.topics.map((it) => [version >= 10 ? it.topicId : it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])])
   }
 
   test('unknown partitions are rejected individually and the rest is committed, in versions 2 to 9', async () => {
-    const around = setUp()
-    around.groups.stub = accepts
+    const fixture = setUp()
+    fixture.groups.stub = accepts
     for (let version = 2; version <= 9; version += 1) {
-      const answer = await commit(around, version, [topic('t', NO_UUID, 0, 7, 1), topic('absent', NO_UUID, 0)])
+      const response = await commit(fixture, version, [topic('t', NO_UUID, 0, 7, 1), topic('absent', NO_UUID, 0)])
       const ofT = [
         [7, UNKNOWN],
         [0, NONE],
         [1, NONE],
       ]
-      assert.deepEqual(answer, [
+      assert.deepEqual(response, [
         ['t', ofT],
         ['absent', [[0, UNKNOWN]]],
       ])
     }
-    const command = around.groups.asked[0]?.command
+    const command = fixture.groups.asked[0]?.command
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0, 1)])
   })
 
   test('version 10 uses topic ids, and the coordinator gets the names', async () => {
-    const around = setUp()
-    around.groups.stub = accepts
-    const answer = await commit(around, 10, [topic('', topicId, 0, 7), topic('', otherId, 3), topic('', NO_UUID, 0)])
-    assert.deepEqual(answer, [
+    const fixture = setUp()
+    fixture.groups.stub = accepts
+    const response = await commit(fixture, 10, [topic('', topicId, 0, 7), topic('', otherId, 3), topic('', NO_UUID, 0)])
+    assert.deepEqual(response, [
       [
         topicId,
         [
@@ -80,17 +80,17 @@ describe('OffsetCommit', () => {
       [otherId, [[3, UNKNOWN_TOPIC_ID]]],
       [NO_UUID, [[0, UNKNOWN_TOPIC_ID]]],
     ])
-    const command = around.groups.asked[0]?.command
+    const command = fixture.groups.asked[0]?.command
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0)])
   })
 
   test('the coordinator is skipped if no partition is left, and the empty group id is accepted', async () => {
-    const around = setUp()
-    assert.deepEqual(await commit(around, 8, [topic('absent', NO_UUID, 0)]), [['absent', [[0, UNKNOWN]]]])
-    assert.deepEqual(await commit(around, 8, []), [])
-    assert.equal(around.groups.asked.length, 0)
-    assert.deepEqual(await commit(around, 8, [topic('t', NO_UUID, 0)], ''), [['t', [[0, NOT_COORDINATOR]]]])
-    assert.equal(around.groups.asked[0]?.groupId, '')
+    const fixture = setUp()
+    assert.deepEqual(await commit(fixture, 8, [topic('absent', NO_UUID, 0)]), [['absent', [[0, UNKNOWN]]]])
+    assert.deepEqual(await commit(fixture, 8, []), [])
+    assert.equal(fixture.groups.asked.length, 0)
+    assert.deepEqual(await commit(fixture, 8, [topic('t', NO_UUID, 0)], ''), [['t', [[0, NOT_COORDINATOR]]]])
+    assert.equal(fixture.groups.asked[0]?.groupId, '')
   })
 })
 
@@ -102,7 +102,7 @@ describe('OffsetFetch', () => {
     metadata: 'm',
     errorCode: 0,
   })
-  const answers = (command: ApiCommand) => {
+  const stubOffsets = (command: ApiCommand) => {
     assert.ok(command.api === 'offsetFetch')
     const groups = command.request.groups.map(({ groupId, topics }) => ({
       groupId,
@@ -137,12 +137,12 @@ describe('OffsetFetch', () => {
   }
 
   test("before version 8, the single group's offsets are at the top level of the response", async () => {
-    const around = setUp()
-    around.groups.stub = answers
+    const fixture = setUp()
+    fixture.groups.stub = stubOffsets
     for (let version = 1; version <= 7; version += 1) {
-      const answer = await fetch(around, version, [group('g', [{ name: 't', partitionIndexes: [0, 1] }])])
+      const response = await fetch(fixture, version, [group('g', [{ name: 't', partitionIndexes: [0, 1] }])])
       assert.deepEqual(
-        answer.topics.map((it) => [it.name, it.partitions.map((p) => [p.partitionIndex, p.committedOffset, p.metadata, p.errorCode])]),
+        response.topics.map((it) => [it.name, it.partitions.map((p) => [p.partitionIndex, p.committedOffset, p.metadata, p.errorCode])]),
         [
           [
             't',
@@ -154,7 +154,7 @@ describe('OffsetFetch', () => {
         ],
       )
     }
-    const all = await fetch(around, 2, [group('g', null)])
+    const all = await fetch(fixture, 2, [group('g', null)])
     assert.deepEqual(
       all.topics.map((it) => it.name),
       ['t', 'gone'],
@@ -162,25 +162,29 @@ describe('OffsetFetch', () => {
   })
 
   test('a group error is set on each partition in version 1, and at the top level later', async () => {
-    const around = setUp()
-    around.groups.stub = answers
+    const fixture = setUp()
+    fixture.groups.stub = stubOffsets
     const bad = group('bad', [{ name: 't', partitionIndexes: [0] }])
-    const first = await fetch(around, 1, [bad])
+    const first = await fetch(fixture, 1, [bad])
     assert.deepEqual(
       first.topics[0]?.partitions.map((it) => [it.committedOffset, it.metadata, it.errorCode]),
       [[-1, '', NOT_COORDINATOR]],
     )
-    const later = await fetch(around, 2, [bad])
+    const later = await fetch(fixture, 2, [bad])
     assert.deepEqual([later.errorCode, later.topics], [NOT_COORDINATOR, []])
   })
 
   test('several groups are returned in request order, including the empty group id', async () => {
-    const around = setUp()
-    around.groups.stub = answers
+    const fixture = setUp()
+    fixture.groups.stub = stubOffsets
     for (const version of [8, 9]) {
-      const answer = await fetch(around, version, [group('b', []), group('bad', null), group('', [{ name: 't', partitionIndexes: [1] }])])
+      const response = await fetch(fixture, version, [
+        group('b', []),
+        group('bad', null),
+        group('', [{ name: 't', partitionIndexes: [1] }]),
+      ])
       assert.deepEqual(
-        answer.groups.map((it) => [it.groupId, it.errorCode, it.topics.map((t) => t.name)]),
+        response.groups.map((it) => [it.groupId, it.errorCode, it.topics.map((t) => t.name)]),
         [
           ['b', NONE, []],
           ['bad', NOT_COORDINATOR, []],
@@ -191,15 +195,15 @@ describe('OffsetFetch', () => {
   })
 
   test('version 10 uses topic ids: unknown ids come last, and deleted topics are omitted', async () => {
-    const around = setUp()
-    around.groups.stub = answers
+    const fixture = setUp()
+    fixture.groups.stub = stubOffsets
     const wanted = [
       { topicId: otherId, partitionIndexes: [3] },
       { topicId, partitionIndexes: [0] },
     ]
-    const answer = await fetch(around, 10, [group('g', wanted), group('g', null)])
+    const response = await fetch(fixture, 10, [group('g', wanted), group('g', null)])
     assert.deepEqual(
-      answer.groups.map((it) =>
+      response.groups.map((it) =>
         it.topics.map((t) => [t.topicId, t.partitions.map((p) => [p.partitionIndex, p.committedOffset, p.errorCode])]),
       ),
       [
@@ -210,7 +214,7 @@ describe('OffsetFetch', () => {
         [[topicId, [[0, 5, 0]]]],
       ],
     )
-    const command = around.groups.asked[0]?.command
+    const command = fixture.groups.asked[0]?.command
     assert.deepEqual(command?.api === 'offsetFetch' && command.request.groups[0]?.topics, [{ name: 't', topicId, partitionIndexes: [0] }])
   })
 })
@@ -227,15 +231,15 @@ describe('OffsetDelete', () => {
     sent(apis.offsetDelete, 0, await handlers.offsetDelete?.(request(groupId), contextOf(0)))
 
   test('unknown partitions are rejected individually', async () => {
-    const around = setUp()
-    around.groups.stub = () => ({
+    const fixture = setUp()
+    fixture.groups.stub = () => ({
       errorCode: 0,
       throttleTimeMs: 0,
       topics: [{ name: 't', partitions: [{ partitionIndex: 0, errorCode: 0 }] }],
     })
-    const answer = await remove(around, 'g')
+    const response = await remove(fixture, 'g')
     assert.deepEqual(
-      answer.topics.map((it) => [it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])]),
+      response.topics.map((it) => [it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])]),
       [
         [
           't',
@@ -250,10 +254,10 @@ describe('OffsetDelete', () => {
   })
 
   test('a group error replaces the partition results', async () => {
-    const around = setUp()
-    around.groups.stub = () => ({ errorCode: GROUP_ID_NOT_FOUND, throttleTimeMs: 0, topics: [] })
-    const answer = await remove(around, 'g')
-    assert.deepEqual([answer.errorCode, answer.topics], [GROUP_ID_NOT_FOUND, []])
-    assert.equal((await remove(around, '')).errorCode, INVALID_GROUP_ID)
+    const fixture = setUp()
+    fixture.groups.stub = () => ({ errorCode: GROUP_ID_NOT_FOUND, throttleTimeMs: 0, topics: [] })
+    const response = await remove(fixture, 'g')
+    assert.deepEqual([response.errorCode, response.topics], [GROUP_ID_NOT_FOUND, []])
+    assert.equal((await remove(fixture, '')).errorCode, INVALID_GROUP_ID)
   })
 })

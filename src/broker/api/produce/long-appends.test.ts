@@ -16,14 +16,14 @@ test('a large produce is not overtaken by later requests on its connection, and 
   const leader = world.leaderOf('t', 0)
   const [one, other] = [world.peer(leader), world.peer(leader)]
   await world.run(Promise.all([one.connect({ timeoutMs: 1_000 }), other.connect({ timeoutMs: 1_000 })]))
-  const asked = [
+  const requested = [
     produceOver(one, at, batchOf('first', 'x'.repeat(10_000))),
     produceOver(one, at, batchOf('second')),
     produceOver(other, at, batchOf('third')),
     produceOver(one, at, batchOf('fourth')),
   ]
-  const answers = await world.run(Promise.all(asked))
-  assert.ok(answers.every((it) => it.errorCode === 0))
+  const responses = await world.run(Promise.all(requested))
+  assert.ok(responses.every((it) => it.errorCode === 0))
   await world.clock.advance(1_000)
   const [names = [], ...others] = [...world.nodes.keys()].map((id) => textsOf(world.recordsOf(id, 't', 0)).filter((it) => it.length < 10))
   assert.deepEqual(
@@ -55,28 +55,28 @@ test('later requests do not overtake a large produce on its other partitions eit
 })
 
 /** Writes 3,200 bytes ahead in pieces of 800, with each step taking `stepMs`. Returns the bytes written in each slice. */
-async function turnsOf(stepMs: number): Promise<number[]> {
+async function slicesOf(stepMs: number): Promise<number[]> {
   const clock = new ManualClock()
-  const turns = [0]
+  const slices = [0]
   let now = 0
   let left = 3_200
   clock.mono = () => now
   clock.after = (_delay, run) => {
-    turns.push(0)
+    slices.push(0)
     queueMicrotask(run)
     return { cancel: () => {} }
   }
   await writeAhead(clock, left, 800, (bytes) => {
     now += stepMs
-    turns.push((turns.pop() ?? 0) + bytes)
+    slices.push((slices.pop() ?? 0) + bytes)
     left -= bytes
     return left === 0
   })
-  return turns
+  return slices
 }
 
 test('each slice writes one piece ahead, or less if writes are slow', async () => {
-  assert.deepEqual(await turnsOf(0.1), Array(4).fill(800))
-  assert.deepEqual(await turnsOf(1), Array(16).fill(200))
-  assert.deepEqual(await turnsOf(50), Array(32).fill(100))
+  assert.deepEqual(await slicesOf(0.1), Array(4).fill(800))
+  assert.deepEqual(await slicesOf(1), Array(16).fill(200))
+  assert.deepEqual(await slicesOf(50), Array(32).fill(100))
 })

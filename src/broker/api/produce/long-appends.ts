@@ -15,7 +15,7 @@ export const longAppendDefaults: LongAppendOptions = { fromBytes: 16 * 1024 * 10
 
 /** A piece takes ten times as long when the kernel has no free memory, so it is written in steps, with a clock check after each. */
 const stepsPerPiece = 8
-const turnMs: Millis = 2
+const sliceMs: Millis = 2
 const roundsMax = 3
 
 /**
@@ -24,10 +24,10 @@ const roundsMax = 3
  */
 export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number, write: (stepBytes: number) => boolean): Promise<void> {
   const stepBytes = Math.ceil(pieceBytes / stepsPerPiece)
-  const turns = new TimeSlices(clock, turnMs)
+  const slices = new TimeSlices(clock, sliceMs)
   try {
-    for (let left = roundsMax * Math.ceil(bytes / stepBytes); left > 0; await turns.next()) {
-      for (let step = 0; step < stepsPerPiece && !turns.isOver; step += 1) {
+    for (let left = roundsMax * Math.ceil(bytes / stepBytes); left > 0; await slices.next()) {
+      for (let step = 0; step < stepsPerPiece && !slices.isOver; step += 1) {
         if (write(stepBytes)) return
         left -= 1
       }
@@ -65,12 +65,12 @@ export class AppendQueues {
   async inTurn(partition: HostedPartition, work: () => Promise<void>): Promise<void> {
     const before = this.ends.get(partition)
     const end = before === undefined ? work() : before.then(work)
-    const settled = end.catch(() => undefined)
-    this.ends.set(partition, settled)
+    const finished = end.catch(() => undefined)
+    this.ends.set(partition, finished)
     try {
       await end
     } finally {
-      if (this.ends.get(partition) === settled) this.ends.delete(partition)
+      if (this.ends.get(partition) === finished) this.ends.delete(partition)
     }
   }
 }

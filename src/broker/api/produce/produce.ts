@@ -20,7 +20,7 @@ import { internalTopics } from '../../internal-topics.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
 import { AppendQueues, endAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
 
-export interface ProduceSurroundings {
+export interface ProduceDeps {
   readonly clock: Clock
   readonly log: Log
   readonly image: ClusterImage
@@ -37,11 +37,11 @@ type BorrowedRequest = Borrowed<RequestOf<'produce'>>
 type TopicRequest = BorrowedRequest['topicData'][number]
 type PartitionRequest = TopicRequest['partitionData'][number]
 type RetainedPartitionRequest = RequestOf<'produce'>['topicData'][number]['partitionData'][number]
-type Settle = (final: PartitionResult) => void
-type Append = (settle: Settle) => PartitionResult
+type SetResult = (final: PartitionResult) => void
+type Append = (setResult: SetResult) => PartitionResult
 
 /** The target partition and the validation rules for its records. */
-interface Place {
+interface Target {
   readonly partition: HostedPartition
   readonly rules: ProduceRules
 }
@@ -75,39 +75,39 @@ const ordinaryWorkRatio = 16
  * acks=all, the response waits for all in-sync replicas. If the topic sets `flush.messages`, it also waits for the fsync: on the leader
  * with acks=1, and on every in-sync replica with acks=all. Transactions are not supported, so a transactional id is rejected.
  */
-export function produceHandler(around: ProduceSurroundings): Handler<'produce'> {
+export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
   const queues = new AppendQueues()
-  const long = around.longAppends
-  const firstBatches = new FirstBatchOrder(around.clock, around.deletedTopics)
+  const long = deps.longAppends
+  const firstBatches = new FirstBatchOrder(deps.clock, deps.deletedTopics)
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)
   return (request, context) => {
-    const work = new ProduceWork(around, firstBatches, request, context)
+    const work = new ProduceOperation(deps, firstBatches, request, context)
     const bytes = recordBytesOf(request)
-    const waits = !queues.isEmpty && partitionsOf(around, request).some((it) => queues.has(it))
-    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInTurns(work, request, context, queues, long)
+    const waits = !queues.isEmpty && partitionsOf(deps, request).some((it) => queues.has(it))
+    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInSlices(work, request, context, queues, long)
     budget.refund(bytes * ordinaryWorkRatio)
-    return work.answer()
+    return work.finish()
   }
 }
 
 /** Yields to other connections between slices. Later requests on this connection wait, and so do appends to the partition being written. */
-async function produceInTurns(
-  work: ProduceWork,
+async function produceInSlices(
+  work: ProduceOperation,
   request: BorrowedRequest,
   context: RequestContext,
   queues: AppendQueues,
   long: LongAppendOptions,
 ): Promise<ResponseDraftOf<'produce'> | typeof noResponse> {
-  const goOn = context.connection.holdRequests()
+  const resumeRequests = context.connection.holdRequests()
   const own = withOwnRecords(request)
   try {
-    await work.appendInTurns(own, queues, long.pieceBytes)
+    await work.appendInSlices(own, queues, long.pieceBytes)
   } finally {
     releaseRecords(own)
-    goOn()
+    resumeRequests()
   }
-  return work.answer()
+  return work.finish()
 }
 
 function recordBytesOf({ topicData }: BorrowedRequest): number {
@@ -116,7 +116,7 @@ function recordBytesOf({ topicData }: BorrowedRequest): number {
   return bytes
 }
 
-function partitionsOf({ image, hosted }: ProduceSurroundings, { topicData }: BorrowedRequest): HostedPartition[] {
+function partitionsOf({ image, hosted }: ProduceDeps, { topicData }: BorrowedRequest): HostedPartition[] {
   return topicData.flatMap((topic) => {
     const name = nameOf(topic, image)
     return topic.partitionData.flatMap(({ index }) => hosted.byName(name, index) ?? [])
@@ -146,9 +146,9 @@ function nameOrId({ topicId, name }: TopicRequest): string {
   return topicId === NO_UUID ? name : topicId
 }
 
-class ProduceWork {
+class ProduceOperation {
   private firstError: ErrorCode | null = null
-  private readonly around: ProduceSurroundings
+  private readonly deps: ProduceDeps
   private readonly firstBatches: FirstBatchOrder
   private readonly request: BorrowedRequest
   private readonly context: RequestContext
@@ -158,25 +158,25 @@ class ProduceWork {
   private unfinished = 0
   private resolve: ((response: ResponseDraftOf<'produce'>) => void) | null = null
 
-  constructor(around: ProduceSurroundings, firstBatches: FirstBatchOrder, request: BorrowedRequest, context: RequestContext) {
-    this.around = around
+  constructor(deps: ProduceDeps, firstBatches: FirstBatchOrder, request: BorrowedRequest, context: RequestContext) {
+    this.deps = deps
     this.firstBatches = firstBatches
     this.request = request
     this.context = context
-    this.deadline = around.clock.mono() + Math.max(0, request.timeoutMs)
-    const isTold = context.apiVersion >= firstVersionWithHints
-    this.hints = new LeaderHints(() => around.image, context.connection.listenerName, { leaders: isTold, endpoints: isTold })
+    this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
+    const hasHints = context.apiVersion >= firstVersionWithHints
+    this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, { leaders: hasHints, endpoints: hasHints })
   }
 
   /** Appends batches without yielding. Returns false if the budget ran out; `appendInSlices` then starts over with the unfinished batch. */
   appendWithin(budget: WorkBudget): boolean {
     for (const topic of this.request.topicData) {
-      const name = nameOf(topic, this.around.image)
+      const name = nameOf(topic, this.deps.image)
       const results = this.begin(topic)
       for (const data of topic.partitionData) {
         const admitted = this.admit(topic, name, data, budget)
         if (admitted === null) return false
-        this.note(results, topic, data, (settle) => ('partition' in admitted ? this.write(admitted, settle) : admitted))
+        this.recordResult(results, topic, data, (setResult) => ('partition' in admitted ? this.write(admitted, setResult) : admitted))
       }
     }
     return true
@@ -186,28 +186,34 @@ class ProduceWork {
    * Appends the batches that have no result yet, yielding after each `pieceBytes` of work. Waits for other such appends to the same partition.
    * `own` is the request with records that stay valid across yields.
    */
-  async appendInTurns(own: RequestOf<'produce'>, queues: AppendQueues, pieceBytes: number): Promise<void> {
-    const { clock, image } = this.around
+  async appendInSlices(own: RequestOf<'produce'>, queues: AppendQueues, pieceBytes: number): Promise<void> {
+    const { clock, image } = this.deps
     this.unfinished += 1
     for (const [index, topic] of own.topicData.entries()) {
       const name = nameOf(topic, image)
       const results = this.topics[index]?.partitionResponses ?? this.begin(topic)
       for (const data of topic.partitionData.slice(results.length)) {
-        const admitted = await this.admitInTurns(topic, name, data, pieceBytes)
-        const note = (append: Append): void => this.note(results, topic, data, append)
-        if ('partition' in admitted) await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, note, pieceBytes))
-        else note(() => admitted)
+        const admitted = await this.admitInSlices(topic, name, data, pieceBytes)
+        const recordResult = (append: Append): void => this.recordResult(results, topic, data, append)
+        if ('partition' in admitted)
+          await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, recordResult, pieceBytes))
+        else recordResult(() => admitted)
         await yieldToEventLoop(clock)
       }
     }
     this.unfinished -= 1
   }
 
-  private async appendLong(name: string, admitted: Admitted<Buffer>, note: (append: Append) => void, pieceBytes: number): Promise<void> {
+  private async appendLong(
+    name: string,
+    admitted: Admitted<Buffer>,
+    recordResult: (append: Append) => void,
+    pieceBytes: number,
+  ): Promise<void> {
     const { partition, records, now } = admitted
-    await writeAhead(this.around.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
-    note((settle) => this.misplaced(name, partition) ?? this.write(admitted, settle, true))
-    endAhead(partition, this.around.onDiskError)
+    await writeAhead(this.deps.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
+    recordResult((setResult) => this.recheckPartition(name, partition) ?? this.write(admitted, setResult, true))
+    endAhead(partition, this.deps.onDiskError)
   }
 
   private begin(topic: TopicRequest): PartitionResult[] {
@@ -217,7 +223,7 @@ class ProduceWork {
   }
 
   /** `append` returns the provisional result. If the response must wait, the final result arrives later through its callback. */
-  private note(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
+  private recordResult(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
     const at = results.length
     const pending = refused(index, ErrorCode.NONE, null)
     results.push(pending)
@@ -229,7 +235,7 @@ class ProduceWork {
     this.firstError ??= errorOf(results[at])
   }
 
-  answer(): ResponseDraftOf<'produce'> | typeof noResponse | Promise<ResponseDraftOf<'produce'>> {
+  finish(): ResponseDraftOf<'produce'> | typeof noResponse | Promise<ResponseDraftOf<'produce'>> {
     if (this.request.acks === 0) {
       // With acks=0 there is no response for the error. Like KafkaApis, close the connection so that the producer refreshes its metadata.
       if (this.firstError !== null) throw new MalformedError(`produce with acks=0: ${errorName(this.firstError)}`)
@@ -247,7 +253,7 @@ class ProduceWork {
 
   /** Returns null if the validation needs more than one slice. */
   private admit(topic: TopicRequest, name: string, data: PartitionRequest, budget: WorkBudget): Admitted | PartitionResult | null {
-    const place = this.placeOf(topic, name, data.index)
+    const place = this.targetOf(topic, name, data.index)
     if (!('partition' in place)) return place
     const check = checkInPieces(viewBytes(data.records ?? noRecords), place.rules, Infinity, budget)
     const step = check.next()
@@ -256,21 +262,21 @@ class ProduceWork {
     return null
   }
 
-  private async admitInTurns(
+  private async admitInSlices(
     topic: TopicRequest,
     name: string,
     data: RetainedPartitionRequest,
     pieceBytes: number,
   ): Promise<Admitted<Buffer> | PartitionResult> {
-    const place = this.placeOf(topic, name, data.index)
+    const place = this.targetOf(topic, name, data.index)
     if (!('partition' in place)) return place
     const check = checkInPieces(data.records ?? noRecords, place.rules, pieceBytes)
-    return this.admission(topic, place, await runInSlices(this.around.clock, check))
+    return this.admission(topic, place, await runInSlices(this.deps.clock, check))
   }
 
   private admission(
     topic: TopicRequest,
-    { partition, rules }: Place,
+    { partition, rules }: Target,
     found: BatchRefused | BatchAccepted,
   ): Admitted<Buffer> | PartitionResult {
     if ('error' in found) return refusedBatch(partition, found)
@@ -278,14 +284,14 @@ class ProduceWork {
     return outOfOrder === null ? { partition, records: found.records, now: rules.now } : refusedBatch(partition, outOfOrder)
   }
 
-  private placeOf(topic: TopicRequest, name: string, index: number): Place | PartitionResult {
+  private targetOf(topic: TopicRequest, name: string, index: number): Target | PartitionResult {
     const early = this.refusal(topic, name)
     if (early !== null) return refused(index, early.error, early.message)
-    const partition = this.around.hosted.byName(name, index)
-    if (partition === undefined) return this.notHere(name, index)
-    const standing = partition.replica.appendError(this.request.acks)
-    if (standing !== ErrorCode.NONE) return this.refusedHere(partition, standing)
-    const settings = this.around.settings.of(name)
+    const partition = this.deps.hosted.byName(name, index)
+    if (partition === undefined) return this.notHosted(name, index)
+    const leadership = partition.replica.appendError(this.request.acks)
+    if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
+    const settings = this.deps.settings.of(name)
     const rules = {
       apiVersion: this.context.apiVersion,
       maxMessageBytes: settings.log.maxMessageBytes,
@@ -295,23 +301,23 @@ class ProduceWork {
       timestampBeforeMaxMs: settings.log.timestampBeforeMaxMs,
       timestampAfterMaxMs: settings.log.timestampAfterMaxMs,
       compressionType: settings.log.compressionType,
-      now: this.around.clock.wall(),
+      now: this.deps.clock.wall(),
     }
     return { partition, rules }
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */
-  private misplaced(name: string, partition: HostedPartition): PartitionResult | null {
-    if (this.around.hosted.byName(name, partition.partition) !== partition) return this.notHere(name, partition.partition)
-    const standing = partition.replica.appendError(this.request.acks)
-    return standing === ErrorCode.NONE ? null : this.refusedHere(partition, standing)
+  private recheckPartition(name: string, partition: HostedPartition): PartitionResult | null {
+    if (this.deps.hosted.byName(name, partition.partition) !== partition) return this.notHosted(name, partition.partition)
+    const leadership = partition.replica.appendError(this.request.acks)
+    return leadership === ErrorCode.NONE ? null : this.refusedWithHint(partition, leadership)
   }
 
   /**
    * With acks=all, the request holds its memory until the commit anyway. A large batch is therefore lent to the log, so that follower
    * fetches need not read it from disk.
    */
-  private write({ partition, records, now }: Admitted, settle: Settle, isLong = false): PartitionResult {
+  private write({ partition, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
     const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)
@@ -323,21 +329,27 @@ class ProduceWork {
         logAppendTimeMs: outcome.logAppendTime,
         logStartOffset: partition.log.logStartOffset,
       }
-      if (this.request.acks === acksAll) this.awaitCommit(partition, outcome.lastOffset, result, settle, isLent)
-      else if (this.request.acks === acksLeader) this.awaitSettled(partition, outcome.lastOffset, result, settle)
+      if (this.request.acks === acksAll) this.awaitCommit(partition, outcome.lastOffset, result, setResult, isLent)
+      else if (this.request.acks === acksLeader) this.awaitFlush(partition, outcome.lastOffset, result, setResult)
       return result
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.around.onDiskError(partition, error)
+      this.deps.onDiskError(partition, error)
       return refused(partition.partition, ErrorCode.KAFKA_STORAGE_ERROR, error.message)
     }
   }
 
-  private awaitCommit(partition: HostedPartition, lastOffset: number, result: PartitionResult, settle: Settle, isLent: boolean): void {
+  private awaitCommit(
+    partition: HostedPartition,
+    lastOffset: number,
+    result: PartitionResult,
+    setResult: SetResult,
+    isLent: boolean,
+  ): void {
     this.unfinished += 1
     partition.awaitCommit(lastOffset, this.deadline, (error) => {
       if (isLent) partition.log.letGoBelow(lastOffset + 1)
-      settle(error === ErrorCode.NONE ? result : this.refusedHere(partition, error))
+      setResult(error === ErrorCode.NONE ? result : this.refusedWithHint(partition, error))
       this.oneFinished()
     })
   }
@@ -345,10 +357,10 @@ class ProduceWork {
   /**
    * Waits for the leader's fsync if `flush.messages` requires one. There is no timeout, as in Kafka, where the flush is part of the append.
    */
-  private awaitSettled(partition: HostedPartition, lastOffset: number, result: PartitionResult, settle: Settle): void {
+  private awaitFlush(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
     this.unfinished += 1
     partition.awaitSettled(lastOffset + 1, (counts) => {
-      settle(counts ? result : this.refusedHere(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+      setResult(counts ? result : this.refusedWithHint(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER))
       this.oneFinished()
     })
   }
@@ -374,13 +386,13 @@ class ProduceWork {
     return null
   }
 
-  private notHere(name: string, index: number): PartitionResult {
-    const state = this.around.image.topics.byName(name)?.partitions[index]
+  private notHosted(name: string, index: number): PartitionResult {
+    const state = this.deps.image.topics.byName(name)?.partitions[index]
     if (state === undefined) return refused(index, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
     return { ...refused(index, ErrorCode.NOT_LEADER_OR_FOLLOWER, null), currentLeader: this.hints.note(state) }
   }
 
-  private refusedHere(partition: HostedPartition, error: ErrorCode): PartitionResult {
+  private refusedWithHint(partition: HostedPartition, error: ErrorCode): PartitionResult {
     const result = refused(partition.partition, error, null)
     if (error !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
     return { ...result, ...this.hints.ofPartition(partition.topicId, partition.partition) }

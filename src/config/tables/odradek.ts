@@ -2,7 +2,7 @@ import { atLeast, between, long } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
-export const ownRows: readonly ConfigKey[] = [
+export const odradekRows: readonly ConfigKey[] = [
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),
     does:

@@ -22,7 +22,7 @@ export interface BrokerView {
 const GROUP_VERSION = 'group.version'
 
 /** Gives the group state machines access to the broker's metadata, configuration, clock and randomness. */
-export class BrokerGroupsWorld implements GroupsWorld {
+export class BrokerGroupsContext implements GroupsWorld {
   readonly topics: GroupTopics
   private readonly broker: BrokerView
   private known: {
@@ -34,7 +34,7 @@ export class BrokerGroupsWorld implements GroupsWorld {
 
   constructor(broker: BrokerView) {
     this.broker = broker
-    this.topics = new TopicsOfImage(() => broker.image)
+    this.topics = new ImageTopics(() => broker.image)
   }
 
   get entropy(): Entropy {
@@ -61,7 +61,7 @@ export class BrokerGroupsWorld implements GroupsWorld {
   }
 }
 
-class TopicsOfImage implements GroupTopics {
+class ImageTopics implements GroupTopics {
   private readonly image: () => ClusterImage
 
   constructor(image: () => ClusterImage) {

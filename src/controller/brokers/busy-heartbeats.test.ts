@@ -11,7 +11,7 @@ function setUp() {
   controller.up(1, 2, 3)
   controller.register(4)
   const pending: MetadataRecord[] = [newRecord('topic', controller.image.metadataVersion, { name: 'new', topicId: controller.prng.uuid() })]
-  const heartbeat = (brokerId: number, said: object = {}): ControllerCommand => {
+  const heartbeat = (brokerId: number, overrides: object = {}): ControllerCommand => {
     const request = {
       brokerId,
       brokerEpoch: controller.epochs.get(brokerId) ?? -1,
@@ -22,12 +22,12 @@ function setUp() {
     const command = {
       api: 'brokerHeartbeat',
       context: { version: 2, listener: 'CONTROLLER' },
-      request: { offlineLogDirs: [], cordonedLogDirs: null, ...request, ...said },
+      request: { offlineLogDirs: [], cordonedLogDirs: null, ...request, ...overrides },
     }
     return command as unknown as ControllerCommand
   }
-  const beat = (brokerId: number, said: object = {}): ControllerReply | null =>
-    (controller.host.ledger as ControllerStateMachine).meanwhile(controller.now, heartbeat(brokerId, said), pending)
+  const beat = (brokerId: number, overrides: object = {}): ControllerReply | null =>
+    (controller.host.ledger as ControllerStateMachine).respondWhileBusy(controller.now, heartbeat(brokerId, overrides), pending)
   return { controller, pending, beat, heartbeat }
 }
 
@@ -49,11 +49,11 @@ test('a heartbeat waits for a large decision if it changes state or the decision
 test('a heartbeat waits only for the commit of records about its own broker', () => {
   const { controller, heartbeat } = setUp()
   const { host, now } = controller
-  const answered: number[] = []
+  const responded: number[] = []
   host.submit(now, { api: 'fence', brokerId: 2, brokerEpoch: controller.epochs.get(2) ?? -1, why: 'gone' }, () => {})
-  host.submit(now, heartbeat(2, { currentMetadataOffset: 0 }), () => answered.push(2))
-  for (const id of [4, 4, 1]) host.submit(now, heartbeat(id), () => answered.push(id))
-  assert.deepEqual(answered, [1])
+  host.submit(now, heartbeat(2, { currentMetadataOffset: 0 }), () => responded.push(2))
+  for (const id of [4, 4, 1]) host.submit(now, heartbeat(id), () => responded.push(id))
+  assert.deepEqual(responded, [1])
   host.commitTo(controller.log.length)
-  assert.deepEqual(answered, [1, 2, 4, 4])
+  assert.deepEqual(responded, [1, 2, 4, 4])
 })

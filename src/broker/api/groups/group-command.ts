@@ -5,7 +5,7 @@ import { addressBytes } from '../address-bytes.ts'
 const ipv4Bytes = 4
 
 /** Wraps a request in a command for the group coordinator. */
-export function asked<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {
+export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {
   const { apiVersion: version, clientId } = context
   return { api, request, context: { version, clientId, clientHost: clientHostOf(context.connection.clientHost) } }
 }
