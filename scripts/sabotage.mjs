@@ -20,7 +20,7 @@ const resultsPath = join(root, '.build', 'sabotage', 'results.json')
 const isFullRun = values.only === undefined && !values.missing
 /** By mutant name: the definition that was last tested, and its result. */
 const known = new Map(isFullRun || !existsSync(resultsPath) ? [] : JSON.parse(readFileSync(resultsPath, 'utf8')))
-const definitionOf = ({ edits, hunters }) => JSON.stringify({ edits, hunters })
+const definitionOf = ({ edits, detectors }) => JSON.stringify({ edits, detectors })
 const isKnown = (mutant) => known.get(mutant.name)?.as === definitionOf(mutant)
 const chosen = mutants.filter(
   (mutant) =>

@@ -16,7 +16,7 @@ import { storageMutants } from './mutants/storage.mjs'
  *   history: string,
  *   rule: string,
  *   edits: readonly { file: string, find: string, replace: string }[],
- *   hunters: readonly ({ simulation: string, seeds: number, from?: number, overrides?: object } | { test: string })[],
+ *   detectors: readonly ({ simulation: string, seeds: number, from?: number, overrides?: object } | { test: string })[],
  * }} Mutant
  * `history` gives the origin of the bug, and `rule` the invariant that it violates. `edits` apply to files in src/, where each `find` must
  * occur exactly once. Simulations run in the listed order, followed by test files.

@@ -12,10 +12,12 @@ which bugs the simulations can detect. Mutants are edits applied at bundling tim
 - *directed*: the mutant fixes some options, or the whole fault plan, to expose the bug.\n`
 
 const cell = (text) => text.replaceAll('|', '\\|').replaceAll('\n', ' ')
-const budgetOf = ({ hunters }) => hunters.reduce((sum, { seeds = 0 }) => sum + seeds, 0)
+const budgetOf = ({ detectors }) => detectors.reduce((sum, { seeds = 0 }) => sum + seeds, 0)
 
 function rowOf(mutant, { found, wallMs }) {
-  const detector = mutant.hunters.find(({ simulation, overrides }) => simulation === found.simulation && isSame(overrides, found.overrides))
+  const detector = mutant.detectors.find(
+    ({ simulation, overrides }) => simulation === found.simulation && isSame(overrides, found.overrides),
+  )
   const directed = Object.keys(detector?.overrides ?? {}).length === 0 ? '' : ', directed'
   const by = `${found.simulation}${directed}: ${found.rule}`
   const seeds = found.tried === 0 ? 'test' : `${found.tried} of ${budgetOf(mutant)}`

@@ -22,7 +22,7 @@ export async function runMutant(mutant, clean) {
     const isStale = String(error).includes('stale mutant')
     return { outcome: isStale ? 'stale' : 'broken', found: null, why: String(error).split('\n')[0], wallMs: 0 }
   }
-  const simulations = mutant.hunters.filter(({ test }) => test === undefined)
+  const simulations = mutant.detectors.filter(({ test }) => test === undefined)
   const result = simulations.length === 0 ? survivedSoFar : verdict(await run(program, clean, simulations))
   return result.outcome === 'survived' ? byTests(mutant, result) : result
 }
@@ -32,7 +32,7 @@ const survivedSoFar = { outcome: 'survived', found: null, why: 'its tests pass',
 /** Runs the mutant's test files, after no simulation has killed it. */
 async function byTests(mutant, result) {
   let { wallMs } = result
-  for (const { test } of mutant.hunters) {
+  for (const { test } of mutant.detectors) {
     if (test === undefined) continue
     const started = performance.now()
     const failure = await failureOf(await bundleTest(mutant, test))
@@ -57,10 +57,10 @@ function failureOf(program) {
   })
 }
 
-function run(program, clean, hunters) {
+function run(program, clean, detectors) {
   return new Promise((resolve) => {
     const started = performance.now()
-    const child = fork(join(root, 'test', 'sabotage', 'worker.mjs'), [program, clean, JSON.stringify(hunters)], {
+    const child = fork(join(root, 'test', 'sabotage', 'worker.mjs'), [program, clean, JSON.stringify(detectors)], {
       cwd: root,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: ['--disable-proto=throw'],

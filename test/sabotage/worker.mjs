@@ -3,13 +3,13 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
-const [mutated, clean, hunters] = process.argv.slice(2)
+const [mutated, clean, detectors] = process.argv.slice(2)
 const load = async (path) => (await import(pathToFileURL(resolve(path)).href)).detect
 
 /** The first seed that kills the mutant; null if none does. */
 async function first(detect) {
   let tried = 0
-  for (const { simulation, overrides = {}, seeds, from = 1 } of JSON.parse(hunters)) {
+  for (const { simulation, overrides = {}, seeds, from = 1 } of JSON.parse(detectors)) {
     for (let seed = from; seed < from + seeds; seed += 1) {
       tried += 1
       process.send({ type: 'trying', simulation, seed })

@@ -46,10 +46,10 @@ for (const seed of seedsOverEnsemble)
 test('corruption and misdirected writes are never served and are repaired', async () => {
   let corruptions = 0
   for (const seed of [2, 4]) {
-    const faults = ['rot', 'misdirected', 'kill', 'stop'] as const
+    const faults = ['corrupt', 'misdirected', 'kill', 'stop'] as const
     const { report, failure } = await runSeed(seed, { overrides: { durable: false, faults } })
     assert.equal(failure === null ? '' : describeFailure(failure), '')
-    corruptions += (report?.faults.get('rot') ?? 0) + (report?.faults.get('misdirected') ?? 0)
+    corruptions += (report?.faults.get('corrupt') ?? 0) + (report?.faults.get('misdirected') ?? 0)
   }
   assert.ok(corruptions > 0)
 })

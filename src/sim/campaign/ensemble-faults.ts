@@ -27,12 +27,12 @@ export class EnsembleFaults {
     switch (kind) {
       case 'serverKill':
       case 'serverFreeze':
-      case 'serverCutOff':
+      case 'serverIsolate':
         return this.beginServerFault(kind, this.serverOf(target), amount)
       case 'ensembleKill':
       case 'ensembleFreeze':
         return this.beginEnsembleFault(kind)
-      case 'ensembleLate':
+      case 'ensembleLag':
         return this.addLag(Math.min(forMs, Math.ceil(amount * 2_000)))
       case 'controllerRemoved':
         return this.removeController()
@@ -50,7 +50,7 @@ export class EnsembleFaults {
     return this.ensemble.places[at] ?? ''
   }
 
-  private beginServerFault(kind: 'serverKill' | 'serverFreeze' | 'serverCutOff', at: number | null, amount: number): StartedFault | null {
+  private beginServerFault(kind: 'serverKill' | 'serverFreeze' | 'serverIsolate', at: number | null, amount: number): StartedFault | null {
     const { ensemble } = this
     if (at === null || ensemble.members[at]?.isUp !== true) return null
     if (kind === 'serverKill') {
@@ -101,23 +101,23 @@ export class EnsembleFaults {
   }
 
   private beginNodeFault(
-    kind: 'cutFromEnsemble' | 'cutFromEnsembleOneWay' | 'cutFromServer' | 'sessionEnds',
+    kind: 'isolateFromEnsemble' | 'isolateFromEnsembleOneWay' | 'isolateFromServer' | 'sessionExpiry',
     id: NodeId,
     amount: number,
   ): StartedFault | null {
     const { places } = this.ensemble
     const here = [placeOf(id)]
     switch (kind) {
-      case 'cutFromEnsemble':
+      case 'isolateFromEnsemble':
         return this.blockLinks(`node ${id} is isolated from the ensemble`, between(here, places, { cut: true }))
-      case 'cutFromEnsembleOneWay':
+      case 'isolateFromEnsembleOneWay':
         if (amount < 0.5) return this.blockLinks(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { cut: true }))
         return this.blockLinks(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { cut: true }))
-      case 'cutFromServer': {
+      case 'isolateFromServer': {
         const at = Math.floor(amount * places.length)
         return this.blockLinks(`node ${id} is isolated from ZooKeeper server ${at + 1}`, between(here, [this.placeAt(at)], { cut: true }))
       }
-      case 'sessionEnds':
+      case 'sessionExpiry':
         return this.endSession(id, amount)
     }
   }

@@ -47,7 +47,7 @@ export function drawEnsemblePlan(
   const plan: PlannedFault[] = []
   for (let at = prng.between(1, ensemble.pauseMsMax); at < faultsMs; at += prng.between(20, ensemble.pauseMsMax)) {
     const kind = prng.pick(ensemble.faults)
-    const forMs = kind === 'sessionEnds' || kind === 'controllerRemoved' ? 0 : prng.between(20, ensemble.faultMsMax)
+    const forMs = kind === 'sessionExpiry' || kind === 'controllerRemoved' ? 0 : prng.between(20, ensemble.faultMsMax)
     const target = isOfServer(kind) ? drawServer(ensemble, prng) : drawNode(nodes, prng)
     plan.push({ number: first + plan.length, at, forMs, kind, target, amount: prng.fraction() })
   }
@@ -59,7 +59,7 @@ function isOfServer(kind: EnsembleFaultKind): boolean {
 }
 
 function drawServer({ servers }: EnsembleOptions, prng: Prng): Target {
-  return prng.chance(0.4) ? { kind: 'serverThatLeads' } : { kind: 'server', at: prng.below(servers) }
+  return prng.chance(0.4) ? { kind: 'serverLeader' } : { kind: 'server', at: prng.below(servers) }
 }
 
 /** Favours the controller, which uses ZooKeeper the most. */

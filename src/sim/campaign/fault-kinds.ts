@@ -13,10 +13,10 @@ export const faultKinds = [
   'isolateOneWay',
   'halves',
   'bridge',
-  'cutPair',
-  'cutPairOneWay',
-  'cutFromController',
-  'cutFromClients',
+  'partitionPair',
+  'partitionPairOneWay',
+  'isolateFromController',
+  'isolateFromClients',
   'clog',
   'slowLink',
   'narrowLink',
@@ -33,20 +33,20 @@ export const faultKinds = [
 export const durableFaultKinds = ['powerCutAll'] as const
 
 /** Disk faults that return no error (`corruption-faults.ts`). Only seeds without durable topics draw them, from a separate generator. */
-export const silentFaultKinds = ['rot', 'misdirected'] as const
+export const silentFaultKinds = ['corrupt', 'misdirected'] as const
 
 /** Faults in the ZooKeeper ensemble or between it and the nodes (`ensemble-faults.ts`). Only ZooKeeper-mode runs draw them. */
 export const ensembleFaultKinds = [
   'serverKill',
   'serverFreeze',
-  'serverCutOff',
+  'serverIsolate',
   'ensembleKill',
   'ensembleFreeze',
-  'ensembleLate',
-  'cutFromEnsemble',
-  'cutFromEnsembleOneWay',
-  'cutFromServer',
-  'sessionEnds',
+  'ensembleLag',
+  'isolateFromEnsemble',
+  'isolateFromEnsembleOneWay',
+  'isolateFromServer',
+  'sessionExpiry',
   'controllerRemoved',
 ] as const
 export type EnsembleFaultKind = (typeof ensembleFaultKinds)[number]
@@ -66,7 +66,7 @@ export type Target =
   | { readonly kind: 'coordinator' }
   /** A ZooKeeper server; `at` is its index in the ensemble. */
   | { readonly kind: 'server'; readonly at: number }
-  | { readonly kind: 'serverThatLeads' }
+  | { readonly kind: 'serverLeader' }
 
 export interface PlannedFault {
   /** The fault's index in the original plan. */
@@ -94,7 +94,7 @@ export function targetName(target: Target): string {
       return 'the group coordinator'
     case 'server':
       return `ZooKeeper server ${target.at + 1}`
-    case 'serverThatLeads':
+    case 'serverLeader':
       return 'the ZooKeeper leader'
   }
 }

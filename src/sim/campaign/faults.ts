@@ -115,7 +115,7 @@ export class Faults {
       case 'freeze':
       case 'stop':
         return this.beginProcessFault(planned.kind, id)
-      case 'rot':
+      case 'corrupt':
       case 'misdirected':
         return this.corruptionFaults.begin(planned, id)
       case 'killAtWrite':
@@ -138,7 +138,7 @@ export class Faults {
     const { world, topic } = this.deps
     if (target.kind === 'node') return target.id
     if (target.kind === 'controller') return world.activeController()
-    if (target.kind === 'server' || target.kind === 'serverThatLeads') return null
+    if (target.kind === 'server' || target.kind === 'serverLeader') return null
     if (![...world.nodes.values()].some((it) => it.life !== null)) return null
     if (target.kind === 'coordinator') return idOrNull(world.leaderOf('__consumer_offsets', 0))
     const partition = world.partition(topic, target.partition)
@@ -260,13 +260,13 @@ export class Faults {
         return this.halves(amount)
       case 'bridge':
         return this.bridge(id)
-      case 'cutPair':
+      case 'partitionPair':
         return { text: `nodes ${id} and ${other} are partitioned from each other`, links: between(here, [placeOf(other)], { cut: true }) }
-      case 'cutPairOneWay':
+      case 'partitionPairOneWay':
         return { text: `traffic from node ${id} to node ${other} is blocked`, links: oneWay(here, [placeOf(other)], { cut: true }) }
-      case 'cutFromController':
+      case 'isolateFromController':
         return this.isolateFromController(id)
-      case 'cutFromClients':
+      case 'isolateFromClients':
         return { text: `node ${id} is isolated from all clients`, links: between(here, clients, { cut: true }) }
       case 'clog':
         if (forMs > clogMsMax) return { text: `traffic from node ${id} is delayed`, links: oneWay(here, allOthers, { delayMs: clogMsMax }) }

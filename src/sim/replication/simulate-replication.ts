@@ -27,7 +27,7 @@ export interface ReplicationOptions extends BrokerOptions {
   readonly pauses: number
   readonly fences: number
   readonly moves: number
-  readonly cuts: number
+  readonly linkFaults: number
   readonly produceEveryMs: Millis
 }
 
@@ -47,7 +47,7 @@ function drawOptions(prng: Prng): ReplicationOptions {
     pauses: maybe(prng.fraction() * 0.2),
     fences: maybe(prng.fraction() * 0.3),
     moves: maybe(prng.fraction() * 0.5),
-    cuts: maybe(prng.fraction() * 0.2),
+    linkFaults: maybe(prng.fraction() * 0.2),
     produceEveryMs: prng.pick([10, 30, 80]),
     replicaLagTimeMaxMs: prng.pick([100, 300, 1000]),
     fetchWaitMs: prng.pick([20, 100]),
@@ -263,13 +263,13 @@ class Simulation implements BrokerWorld {
   private faultSometimes(): void {
     if (this.isHealed) return
     this.at(this.now + this.prng.fraction() * 100, () => this.faultSometimes())
-    const { crashes, pauses, fences, moves, cuts } = this.options
+    const { crashes, pauses, fences, moves, linkFaults } = this.options
     const broker = this.prng.pick(this.brokers)
     if (this.prng.chance(crashes)) this.crash(broker)
     if (this.prng.chance(pauses)) this.pause(broker)
     if (this.prng.chance(fences)) this.controller.fence(broker.id)
     if (this.prng.chance(moves)) this.controller.move(broker.id)
-    if (this.prng.chance(cuts)) this.blockLink(broker.id, this.prng.between(0, this.options.brokers))
+    if (this.prng.chance(linkFaults)) this.blockLink(broker.id, this.prng.between(0, this.options.brokers))
   }
 
   private crash(broker: SimulatedBroker): void {

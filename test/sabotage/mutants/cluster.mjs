@@ -3,7 +3,7 @@ const cluster = (seeds, overrides) => ({ simulation: 'cluster', seeds, ...(overr
 
 /** Frequent leader changes under constant produce load, and nothing else. */
 const failovers = {
-  faults: ['kill', 'freeze', 'isolate', 'cutFromController', 'cutPair'],
+  faults: ['kill', 'freeze', 'isolate', 'isolateFromController', 'partitionPair'],
   nodes: 3,
   classicMembers: 0,
   consumerMembers: 0,
@@ -34,21 +34,21 @@ export const clusterMutants = [
           'this.truncateTo(Math.min(this.replica.highWatermark, this.log.logEndOffset))\nreturn this.deps.follow(this, effect.leader, effect.epoch)',
       },
     ],
-    hunters: [cluster(40, failovers)],
+    detectors: [cluster(40, failovers)],
   },
   {
     name: 'every epoch ends at the log end offset',
     history: 'KIP-101: the leader does not report where an earlier epoch ended, so followers keep diverged records',
     rule: 'REP-3',
     edits: [{ file: 'log/leader-epoch-cache.ts', find: 'endOffset: next.startOffset }', replace: 'endOffset: logEndOffset }' }],
-    hunters: [cluster(60, failovers)],
+    detectors: [cluster(60, failovers)],
   },
   {
     name: 'a follower never truncates',
     history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
     rule: 'REP-4',
     edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(offset)\n', replace: '' }],
-    hunters: [cluster(60, failovers)],
+    detectors: [cluster(60, failovers)],
   },
   {
     name: 'consumers read uncommitted records',
@@ -61,7 +61,7 @@ export const clusterMutants = [
         replace: 'return fetcher.replicaId > -9 ? hosted.log.logEndOffset : hosted.replica.highWatermark',
       },
     ],
-    hunters: [cluster(60, failovers)],
+    detectors: [cluster(60, failovers)],
   },
   {
     name: 'a fetch session forgets partitions that did not fit into a response',
@@ -74,7 +74,7 @@ export const clusterMutants = [
         replace: 'results.map(',
       },
     ],
-    hunters: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
+    detectors: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
   },
   {
     name: 'an idle follower outside the ISR does not repeat its fetch offset',
@@ -82,7 +82,7 @@ export const clusterMutants = [
       'Found by simulation: a leader learns late that a replica left the ISR and forgets that it caught up, and no later fetch corrects this',
     rule: 'REP-15',
     edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
-    hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
+    detectors: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
     name: 'a coordinator serves requests before it has loaded its log',
@@ -95,7 +95,7 @@ export const clusterMutants = [
         replace: '  while (next < endOffset && next < log.logStartOffset) {',
       },
     ],
-    hunters: [cluster(40, groupFailovers)],
+    detectors: [cluster(40, groupFailovers)],
   },
   {
     name: 'a coordinator serves reads without a lease',
@@ -109,7 +109,7 @@ export const clusterMutants = [
         replace: 'if (this.kind.needsLease(command) && this.options.clock.mono() < 0)',
       },
     ],
-    hunters: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
+    detectors: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
   },
   {
     name: 'responses are sent in completion order',
@@ -123,7 +123,7 @@ export const clusterMutants = [
           'for (let slot = this.slots.find((it) => it.response !== undefined); slot !== undefined; slot = this.slots.find((it) => it.response !== undefined)) {\n      this.slots.splice(this.slots.indexOf(slot), 1)',
       },
     ],
-    hunters: [{ test: 'server/serve.test.ts' }, cluster(10)],
+    detectors: [{ test: 'server/serve.test.ts' }, cluster(10)],
   },
   {
     name: 'a request’s buffer is reused for the next request',
@@ -136,7 +136,7 @@ export const clusterMutants = [
         replace: '(this.pieces[this.ownPieces] ?? empty).subarray(from)',
       },
     ],
-    hunters: [{ test: 'protocol/frame-assembler.test.ts' }],
+    detectors: [{ test: 'protocol/frame-assembler.test.ts' }],
   },
   {
     name: 'the controller’s state depends on a clock',
@@ -149,6 +149,6 @@ export const clusterMutants = [
         replace: 'partitionEpoch: before.partitionEpoch + 1 + (Math.floor(performance.now() * 1000) % 2)',
       },
     ],
-    hunters: [{ test: 'controller/simulation.test.ts' }, cluster(10)],
+    detectors: [{ test: 'controller/simulation.test.ts' }, cluster(10)],
   },
 ]

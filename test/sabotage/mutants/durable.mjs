@@ -15,7 +15,7 @@ export const durableMutants = [
     history: 'NATS, Jepsen 2025: a power loss drops acknowledged records; here in topics with `flush.messages`',
     rule: 'REP-1',
     edits: [{ file: 'replication/leadership.ts', find: 'let least = this.durableOffset', replace: 'let least = this.logEndOffset' }],
-    hunters: durable,
+    detectors: durable,
   },
   {
     name: 'a follower acknowledges before its fsync',
@@ -28,7 +28,7 @@ export const durableMutants = [
         replace: 'this.fetcher.updatePosition(topicId, index, leaderEpoch, positionOf(partition))\n    return',
       },
     ],
-    hunters: durable,
+    detectors: durable,
   },
   {
     name: 'corrupt batches are served',
@@ -41,7 +41,7 @@ export const durableMutants = [
         replace: 'epochMismatch(header, start)',
       },
     ],
-    hunters: corruption,
+    detectors: corruption,
   },
   {
     name: 'the last electable replica is dropped because it is corrupt',
@@ -54,7 +54,7 @@ export const durableMutants = [
         replace: 'const isLast = broker < 0 && ![...partition.isr',
       },
     ],
-    hunters: controller,
+    detectors: controller,
   },
   {
     name: 'a corrupt replica stays electable although others are complete',
@@ -67,7 +67,7 @@ export const durableMutants = [
         replace: 'const isLast = directory === DIRECTORY_LOST',
       },
     ],
-    hunters: controller,
+    detectors: controller,
   },
   {
     name: 'a replica of a durable topic stays electable after its directory was replaced',
@@ -80,7 +80,7 @@ export const durableMutants = [
         replace: '(hasDirectoryOf(state, request, existing, partition) && all) || isDurable(state, partition)',
       },
     ],
-    hunters: controller,
+    detectors: controller,
   },
   {
     name: 'a follower on a full disk keeps fetching',
@@ -98,7 +98,7 @@ export const durableMutants = [
         replace: 'if (effect.leader < 0 || this.isCorrupt)',
       },
     ],
-    hunters: full,
+    detectors: full,
   },
   {
     name: 'a follower acknowledges records that its full disk rejected',
@@ -112,6 +112,6 @@ export const durableMutants = [
           "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.updatePosition(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n",
       },
     ],
-    hunters: [...full, { test: 'broker/cluster-tests/produce-and-fetch.test.ts' }],
+    detectors: [...full, { test: 'broker/cluster-tests/produce-and-fetch.test.ts' }],
   },
 ]

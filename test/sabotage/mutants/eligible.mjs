@@ -20,14 +20,14 @@ export const eligibleMutants = [
         replace: 'return context.version >= 0 || existing.epoch === request.previousBrokerEpoch',
       },
     ],
-    hunters: [replication(200), replication(500, losses)],
+    detectors: [replication(200), replication(500, losses)],
   },
   {
     name: 'a replica that lost records leaves the ISR but stays in the ELR',
     history: 'KIP-966: the ELR may contain only replicas that lost nothing',
     rule: 'REP-11',
     edits: [{ file: change, find: ' && !isr.includes(replica) && !lossy.includes(replica)', replace: ' && !isr.includes(replica)' }],
-    hunters: [replication(200), replication(500, losses)],
+    detectors: [replication(200), replication(500, losses)],
   },
   {
     name: 'the last known leader is elected automatically',
@@ -41,7 +41,7 @@ export const eligibleMutants = [
           'uncleanLeader(partition, goal, election, context) : goal.isr.length + goal.elr.length === 0 && context.isActive(partition.lastKnownElr[0]) ? partition.lastKnownElr[0] : soleReplica(goal, context)',
       },
     ],
-    hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/simulation.test.ts' }],
+    detectors: [{ test: 'controller/partitions/eligible-leaders.test.ts' }, { test: 'controller/simulation.test.ts' }],
   },
   {
     name: 'a replica joins the ELR although the ISR is large enough to commit',
@@ -55,7 +55,7 @@ export const eligibleMutants = [
       },
       { file: change, find: 'const elr = unclean || canCommit(isr, goal.replicas, context) ? [] :', replace: 'const elr = unclean ? [] :' },
     ],
-    hunters: [replication(200)],
+    detectors: [replication(200)],
   },
   {
     name: 'a replica does not join the ELR when the ISR is too small to commit',
@@ -68,7 +68,7 @@ export const eligibleMutants = [
         replace: 'new Set(partition.eligibleLeaderReplicas)',
       },
     ],
-    hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }],
+    detectors: [{ test: 'controller/partitions/eligible-leaders.test.ts' }],
   },
   {
     name: 'a replica stays in the ELR after its directory fails',
@@ -81,6 +81,6 @@ export const eligibleMutants = [
         replace: '    bumpEpoch: true,\n',
       },
     ],
-    hunters: [{ test: 'controller/partitions/eligible-leaders.test.ts' }],
+    detectors: [{ test: 'controller/partitions/eligible-leaders.test.ts' }],
   },
 ]

@@ -9,7 +9,7 @@ const replaced = {
     tickMs: 250,
     electionMs: 50,
     lagMsMax: 60,
-    faults: ['sessionEnds', 'cutFromEnsembleOneWay', 'cutFromEnsemble', 'ensembleLate', 'controllerRemoved', 'controllerRemoved'],
+    faults: ['sessionExpiry', 'isolateFromEnsembleOneWay', 'isolateFromEnsemble', 'ensembleLag', 'controllerRemoved', 'controllerRemoved'],
     pauseMsMax: 600,
     faultMsMax: 2_000,
   },
@@ -45,6 +45,6 @@ export const ensembleMutants = [
         replace: "{ op: 'set', path: paths.log, data, version: -1 }",
       },
     ],
-    hunters: [{ simulation: 'cluster', seeds: 40, overrides: replaced }],
+    detectors: [{ simulation: 'cluster', seeds: 40, overrides: replaced }],
   },
 ]

@@ -25,7 +25,7 @@ export const groupsMutants = [
         replace: '',
       },
     ],
-    hunters: [groups(100, classic)],
+    detectors: [groups(100, classic)],
   },
   {
     name: 'commits without a generation are accepted for a group with members',
@@ -38,7 +38,7 @@ export const groupsMutants = [
         replace: 'if (generation < 0) return ErrorCode.NONE',
       },
     ],
-    hunters: [groups(200)],
+    detectors: [groups(200)],
   },
   {
     name: 'commits from an old member epoch are accepted for any partition',
@@ -51,7 +51,7 @@ export const groupsMutants = [
         replace: 'return epoch >= 0 || isAssignedSince(member, epoch, target) ? ErrorCode.NONE',
       },
     ],
-    hunters: [groups(500, consumer)],
+    detectors: [groups(500, consumer)],
   },
   {
     name: 'a partition is reassigned before its owner has revoked it',
@@ -60,7 +60,7 @@ export const groupsMutants = [
     edits: [
       { file: reconcile, find: 'return owner === null || owner === member.memberId', replace: "return owner === null || owner !== ''" },
     ],
-    hunters: [groups(100, consumer)],
+    detectors: [groups(100, consumer)],
   },
   {
     name: 'a member need not acknowledge a revocation',
@@ -73,7 +73,7 @@ export const groupsMutants = [
         replace: 'if (revoked.size < 0) return assigned(member, memberEpoch',
       },
     ],
-    hunters: [groups(100, consumer)],
+    detectors: [groups(100, consumer)],
   },
   {
     name: 'removing a member does not bump the group epoch',
@@ -86,7 +86,7 @@ export const groupsMutants = [
         replace: 'draft.setEpoch(draft.groupEpoch, metadataHash(draft))',
       },
     ],
-    hunters: [groups(100, consumer)],
+    detectors: [groups(100, consumer)],
   },
   {
     name: 'responses are sent before their records are committed',
@@ -99,7 +99,7 @@ export const groupsMutants = [
         replace: '(this.pendingResponses[ready]?.after ?? Infinity) < Infinity) ready += 1',
       },
     ],
-    hunters: [groups(50)],
+    detectors: [groups(50)],
   },
   {
     name: 'a deposed coordinator still sends its pending responses',
@@ -112,7 +112,7 @@ export const groupsMutants = [
         replace: ": 'reply' in it ? it.reply : this.options.refuse(it.command))",
       },
     ],
-    hunters: [groups(50)],
+    detectors: [groups(50)],
   },
   {
     name: 'a read does not wait for the previous coordinator’s uncommitted records',
@@ -126,7 +126,7 @@ export const groupsMutants = [
           'this.parked.delete(to); this.holdResponse(now, parked, reply, decision.records.length > 0); if (decision.records.length === 0) this.pendingResponses.at(-1).after = this.committedEnd',
       },
     ],
-    hunters: [groups(200)],
+    detectors: [groups(200)],
   },
   {
     name: 'a new coordinator starts no session timers for classic groups',
@@ -139,14 +139,14 @@ export const groupsMutants = [
         replace: '',
       },
     ],
-    hunters: [groups(200, classic)],
+    detectors: [groups(200, classic)],
   },
   {
     name: 'a new coordinator starts no session timers for consumer groups',
     history: 'A member that died with its coordinator is never removed',
     rule: 'G-6',
     edits: [{ file: 'groups/consumer/activation.ts', find: '      renewSession(state, result, group.groupId, member)\n', replace: '' }],
-    hunters: [groups(200, consumer)],
+    detectors: [groups(200, consumer)],
   },
   {
     name: 'a new coordinator keeps a generation that has no assignments',
@@ -159,7 +159,7 @@ export const groupsMutants = [
         replace: 'if (isTooLarge)',
       },
     ],
-    hunters: [
+    detectors: [
       groups(100, classic),
       { test: 'groups/classic/sessions.test.ts' },
       { test: 'groups/classic/replay.test.ts' },
@@ -177,7 +177,7 @@ export const groupsMutants = [
         replace: 'group.applyMetadata({ ...value, generation: Math.max(0, value.generation - 1) }, true)',
       },
     ],
-    hunters: [groups(50, classic)],
+    detectors: [groups(50, classic)],
   },
   {
     name: 'offsets expire while the group is subscribed to the topic',
@@ -190,7 +190,7 @@ export const groupsMutants = [
         replace: 'const isKept = false',
       },
     ],
-    hunters: [groups(200)],
+    detectors: [groups(200)],
   },
   {
     name: 'offset retention counts from the commit, not from when the group became empty',
@@ -203,7 +203,7 @@ export const groupsMutants = [
         replace: 'return commitTimestamp + offsetsRetentionMs',
       },
     ],
-    hunters: [groups(300)],
+    detectors: [groups(300)],
   },
   {
     name: 'a static member’s restart starts a new generation',
@@ -216,7 +216,7 @@ export const groupsMutants = [
         replace: "if (group.state === 'Dead') {",
       },
     ],
-    hunters: [groups(200, classic)],
+    detectors: [groups(200, classic)],
   },
   {
     name: 'sessions expire after half their timeout',
@@ -229,7 +229,7 @@ export const groupsMutants = [
         replace: 'result.now + Math.max(timeoutMs, 0) / 2, {',
       },
     ],
-    hunters: [groups(200, consumer)],
+    detectors: [groups(200, consumer)],
   },
   {
     name: 'a paused coordinator expires sessions before it reads queued heartbeats',
@@ -238,7 +238,7 @@ export const groupsMutants = [
     edits: [
       { file: 'groups/group-state-machine.ts', find: 'if (late > lateWakeMsMin) deadlines.postpone(late + lateWakeMsMin)', replace: '' },
     ],
-    hunters: [groups(100, consumer, frozen)],
+    detectors: [groups(100, consumer, frozen)],
   },
   {
     name: 'a recreated topic inherits the offsets of the deleted one',
@@ -251,6 +251,6 @@ export const groupsMutants = [
         replace: 'return committed.topicId === topicId && topicId !== topicId',
       },
     ],
-    hunters: [groups(200), { test: 'groups/offsets/offset-fetch.test.ts' }, { test: 'groups/offsets/offset-commit.test.ts' }],
+    detectors: [groups(200), { test: 'groups/offsets/offset-fetch.test.ts' }, { test: 'groups/offsets/offset-commit.test.ts' }],
   },
 ]

@@ -26,7 +26,7 @@ export const quorumMutants = [
         replace: '',
       },
     ],
-    hunters: [quorum(500)],
+    detectors: [quorum(500)],
   },
   {
     name: 'a node votes more than once in an epoch',
@@ -39,7 +39,7 @@ export const quorumMutants = [
         replace: '',
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'voters do not compare logs',
@@ -52,7 +52,7 @@ export const quorumMutants = [
         replace: 'return last >= 0 || request.epoch >= 0',
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'voters compare log lengths and ignore epochs',
@@ -65,7 +65,7 @@ export const quorumMutants = [
         replace: 'return last < 0 || request.lastOffset >= core.log.endOffset',
       },
     ],
-    hunters: [quorum(500)],
+    detectors: [quorum(500)],
   },
   {
     name: 'records of earlier epochs are committed by counting replicas',
@@ -78,7 +78,7 @@ export const quorumMutants = [
         replace: 'if (!core.advanceHighWatermark(reached)) return',
       },
     ],
-    hunters: [quorum(1000)],
+    detectors: [quorum(1000)],
   },
   {
     name: 'no pre-vote',
@@ -91,14 +91,14 @@ export const quorumMutants = [
         replace: 'if (core.voters.majority > 0) return becomeCandidate(core, now)',
       },
     ],
-    hunters: [stableMajority],
+    detectors: [stableMajority],
   },
   {
     name: 'a follower grants pre-votes while its leader is alive',
     history: 'KIP-996: the pre-vote checks only the log, so a one-way partition deposes one leader after another',
     rule: 'RAFT-13',
     edits: [{ file: election, find: "if (role.kind === 'follower' && !hasLostLeader(core, now, role)) return false", replace: '' }],
-    hunters: [stableMajority],
+    detectors: [stableMajority],
   },
   {
     name: 'no check-quorum',
@@ -111,7 +111,7 @@ export const quorumMutants = [
         replace: 'if (core.voters.majority > 0) return NEVER\n  const majorityFetchAt',
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'a fetch acknowledges records that are not durable',
@@ -124,7 +124,7 @@ export const quorumMutants = [
         replace: 'const fetchOffset = core.log.endOffset',
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'a leader counts itself before its own log is durable',
@@ -137,14 +137,14 @@ export const quorumMutants = [
         replace: 'return id === core.local.id ? core.log.endOffset',
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'truncation does not lower the persisted offset',
     history: 'Rewritten records count as durable because the truncated ones were',
     rule: 'RAFT-8',
     edits: [{ file: 'raft/writes.ts', find: 'this.persistedEnd = Math.min(this.persistedEnd, endOffset)\n', replace: '' }],
-    hunters: [quorum(500)],
+    detectors: [quorum(500)],
   },
   {
     name: 'a voter truncates by offset and ignores epochs',
@@ -157,7 +157,7 @@ export const quorumMutants = [
         replace: 'return own.epoch === from.epoch ? from.offset : Math.min(from.offset, this.end)',
       },
     ],
-    hunters: [quorum(500)],
+    detectors: [quorum(500)],
   },
   {
     name: 'the quorum leader compares the follower’s offset and ignores its epoch',
@@ -170,7 +170,7 @@ export const quorumMutants = [
         replace: "return this.end >= offset ? { kind: 'valid' }",
       },
     ],
-    hunters: [quorum(200)],
+    detectors: [quorum(200)],
   },
   {
     name: 'the quorum leader accepts fetches from any epoch',
@@ -183,7 +183,7 @@ export const quorumMutants = [
         replace: '',
       },
     ],
-    hunters: [quorum(1000), { test: 'raft/raft.test.ts' }],
+    detectors: [quorum(1000), { test: 'raft/raft.test.ts' }],
   },
   {
     name: 'a majority is half of the voters',
@@ -196,7 +196,7 @@ export const quorumMutants = [
         replace: 'this.majority = Math.max(1, Math.floor(voters.length / 2))',
       },
     ],
-    hunters: [quorum(50)],
+    detectors: [quorum(50)],
   },
   {
     name: 'a leader does not step down when it sees a higher epoch',
@@ -210,7 +210,7 @@ export const quorumMutants = [
           "if (leader !== NO_NODE) follow(core, now)\n    else if (core.role.kind !== 'leader') core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)",
       },
     ],
-    hunters: [quorum(100)],
+    detectors: [quorum(100)],
   },
   {
     name: 'quorum-state is renamed without an fsync of its directory',
@@ -224,7 +224,7 @@ export const quorumMutants = [
           'const path = `${this.directory}/${quorumStateFileName}`\nconst file = this.ports.disk.open(path + ".tmp", { create: true })\nfile.truncate(0)\nfile.write(0, [Buffer.from(formatQuorumState(state, voters))])\nfile.syncNow()\nfile.close()\nthis.ports.disk.rename(path + ".tmp", path)',
       },
     ],
-    hunters: [nodes(200)],
+    detectors: [nodes(200)],
   },
   {
     name: 'quorum-state is written in place',
@@ -238,14 +238,14 @@ export const quorumMutants = [
           'const file = this.ports.disk.open(`${this.directory}/${quorumStateFileName}`, { create: true })\nfile.truncate(0)\nfile.write(0, [Buffer.from(formatQuorumState(state, voters))])\nfile.syncNow()\nfile.close()',
       },
     ],
-    hunters: [nodes(200)],
+    detectors: [nodes(200)],
   },
   {
     name: 'the metadata log is acknowledged without an fsync',
     history: 'KIP-595 requires an fsync before a fetch acknowledges; otherwise records that are only in page caches count as committed',
     rule: 'RAFT-8',
     edits: [{ file: 'quorum/quorum-storage.ts', find: 'await this.log.flush()', replace: '' }],
-    hunters: [nodes(200)],
+    detectors: [nodes(200)],
   },
   {
     name: 'a vote is not persisted',
@@ -254,13 +254,13 @@ export const quorumMutants = [
     edits: [
       { file: 'quorum/quorum-storage.ts', find: 'if (this.unwrittenState !== null) this.writeState(this.unwrittenState)', replace: '' },
     ],
-    hunters: [nodes(200)],
+    detectors: [nodes(200)],
   },
   {
     name: 'a snapshot is renamed before its fsync',
     history: 'KIP-630: after a power loss, the log starts with an empty snapshot',
     rule: 'RAFT-10',
     edits: [{ file: 'quorum/snapshot-file.ts', find: '    await synced(file.sync(), writing)\n', replace: '' }],
-    hunters: [nodes(300)],
+    detectors: [nodes(300)],
   },
 ]

@@ -13,7 +13,7 @@ const doubleFailovers = {
   metadataDelayMax: 300,
   produceEveryMs: 5,
   pauses: 0.3,
-  cuts: 0.2,
+  linkFaults: 0.2,
 }
 const replication = (seeds, overrides) => ({ simulation: 'replication', seeds, ...(overrides === undefined ? {} : { overrides }) })
 
@@ -34,7 +34,7 @@ export const replicationMutants = [
         replace: 'return acks === -1 && isr.length < Math.min(1, effectiveMinIsr) ?',
       },
     ],
-    hunters: [replication(100)],
+    detectors: [replication(100)],
   },
   {
     name: 'a follower truncates to the leader’s offset for an epoch that it never had',
@@ -47,7 +47,7 @@ export const replicationMutants = [
         replace: 'if (own.epoch !== leader.epoch) return Math.min(leader.endOffset, logEndOffset)',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'the leader compares the follower’s offset and ignores its epoch',
@@ -60,7 +60,7 @@ export const replicationMutants = [
         replace: 'return leader.endOffset < fetchOffset ? leader : null',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'the leader accepts fetches from any leader epoch',
@@ -75,7 +75,7 @@ export const replicationMutants = [
       { file: replica, find: 'if (currentLeaderEpoch > this.leaderEpoch) return ErrorCode.UNKNOWN_LEADER_EPOCH', replace: '' },
       { file: replica, find: 'if (input.leaderEpoch !== leadership.epoch) return', replace: '' },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a follower accepts fetch responses from another leader epoch',
@@ -93,7 +93,7 @@ export const replicationMutants = [
         replace: "return this.state === 'ready'",
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'the high watermark ignores followers that have not fetched in this epoch',
@@ -106,7 +106,7 @@ export const replicationMutants = [
         replace: 'if (follower.logEndOffset >= 0 && follower.logEndOffset < least && (follower.inMaximalIsr',
       },
     ],
-    hunters: [replication(500)],
+    detectors: [replication(500)],
   },
   {
     name: 'a leader keeps follower offsets from an earlier epoch',
@@ -119,7 +119,7 @@ export const replicationMutants = [
         replace: 'this.followers = this.followersOf(now, assignment, previous?.followers ?? [])',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a replica joins the ISR below the start of the leader epoch',
@@ -132,7 +132,7 @@ export const replicationMutants = [
         replace: 'if (follower.logEndOffset < this.highWatermark) return false',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a replica joins the ISR below the high watermark',
@@ -145,7 +145,7 @@ export const replicationMutants = [
         replace: 'if (follower.logEndOffset < 0) return false',
       },
     ],
-    hunters: [replication(200)],
+    detectors: [replication(200)],
   },
   {
     name: 'an ISR shrink takes effect before the controller commits it',
@@ -158,7 +158,7 @@ export const replicationMutants = [
         replace: 'follower.inMaximalIsr = isr.includes(follower.brokerId)',
       },
     ],
-    hunters: [replication(500)],
+    detectors: [replication(500)],
   },
   {
     name: 'an ISR expansion takes effect only after the controller commits it',
@@ -171,7 +171,7 @@ export const replicationMutants = [
         replace: 'follower.inMaximalIsr = follower.inIsr',
       },
     ],
-    hunters: [replication(500)],
+    detectors: [replication(500)],
   },
   {
     name: 'an AlterPartition timeout counts as a rejection',
@@ -184,7 +184,7 @@ export const replicationMutants = [
         replace: "if (after === 'ask again') this.withdraw(now, resendAt)",
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'INVALID_UPDATE_VERSION counts as a rejection of the ISR change',
@@ -197,7 +197,7 @@ export const replicationMutants = [
         replace: "if (after === 'wait for metadata') return this.withdraw(now, resendAt)",
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers), { test: 'replication/partition-replica.test.ts' }],
+    detectors: [replication(500), replication(500, doubleFailovers), { test: 'replication/partition-replica.test.ts' }],
   },
   {
     name: 'a rejected AlterPartition retry also cancels earlier attempts',
@@ -210,14 +210,14 @@ export const replicationMutants = [
         replace: 'else if (now < -1)',
       },
     ],
-    hunters: [replication(300), { test: 'replication/partition-replica.test.ts' }],
+    detectors: [replication(300), { test: 'replication/partition-replica.test.ts' }],
   },
   {
     name: 'the high watermark advances while the ISR is below min.insync.replicas',
     history: 'KIP-966: records on a single replica count as committed, and that replica then loses them',
     rule: 'REP-6',
     edits: [{ file: leadership, find: 'if (this.isr.length < this.effectiveMinIsr) return\n', replace: '' }],
-    hunters: [replication(200)],
+    detectors: [replication(200)],
   },
   {
     name: 'acks=all is acknowledged as soon as the leader has the records',
@@ -230,14 +230,14 @@ export const replicationMutants = [
         replace: 'if (lastOffset < this.logEndOffset) this.produceDone',
       },
     ],
-    hunters: [replication(50)],
+    detectors: [replication(50)],
   },
   {
     name: 'the leader accepts a fetch with a stale broker epoch',
     history: 'KIP-903, KAFKA-14139: a broker restarts with lost records, and a fetch from before its crash counts as current',
     rule: 'REP-2',
     edits: [{ file: leadership, find: 'if (brokerEpoch === -1) return false', replace: 'if (brokerEpoch >= -1) return false' }],
-    hunters: [
+    detectors: [
       replication(500),
       replication(500, { isLossy: true, crashes: 0.2, duplicates: 0.3, sessionSlots: 0, minIsr: 2, brokers: 3, produceEveryMs: 10 }),
       { test: 'replication/partition-replica.test.ts' },
@@ -254,7 +254,7 @@ export const replicationMutants = [
         replace: 'const highWatermark = leaderHighWatermark',
       },
     ],
-    hunters: [replication(200)],
+    detectors: [replication(200)],
   },
   {
     name: 'pending produce requests survive the loss of leadership',
@@ -267,7 +267,7 @@ export const replicationMutants = [
         replace: "this.state = { kind: 'follower'",
       },
     ],
-    hunters: [replication(200)],
+    detectors: [replication(200)],
   },
   {
     name: 'a replica applies metadata with an older partition epoch',
@@ -276,7 +276,7 @@ export const replicationMutants = [
     edits: [
       { file: replica, find: "else if (before.kind !== 'none' && assignment.partitionEpoch <= this.partitionEpoch) return", replace: '' },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'the controller changes the ISR without comparing partition epochs',
@@ -289,7 +289,7 @@ export const replicationMutants = [
         replace: '',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'the controller accepts an ISR change from a leader of an earlier epoch',
@@ -308,7 +308,7 @@ export const replicationMutants = [
         replace: '',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a fenced broker joins the ISR',
@@ -321,14 +321,14 @@ export const replicationMutants = [
         replace: 'if (broker === undefined) return false',
       },
     ],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a broker with a stale broker epoch joins the ISR',
     history: 'KIP-903, KAFKA-14139: the broker restarted with an empty disk while AlterPartition was in flight',
     rule: 'REP-8',
     edits: [{ file: alterPartition, find: 'return brokerEpoch === -1 || brokerEpoch === broker.epoch', replace: 'return true' }],
-    hunters: [replication(500), replication(500, doubleFailovers)],
+    detectors: [replication(500), replication(500, doubleFailovers)],
   },
   {
     name: 'a leader is elected from all replicas',
@@ -341,6 +341,6 @@ export const replicationMutants = [
         replace: 'const isValid = canLead',
       },
     ],
-    hunters: [replication(100)],
+    detectors: [replication(100)],
   },
 ]

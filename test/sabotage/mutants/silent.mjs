@@ -1,7 +1,7 @@
 // Bugs in the handling of silent disk corruption.
 const cluster = (seeds) => ({ simulation: 'cluster', seeds, overrides: silent })
 const silent = {
-  faults: ['rot', 'misdirected', 'misdirected', 'killAll'],
+  faults: ['corrupt', 'misdirected', 'misdirected', 'killAll'],
   durable: false,
   nodes: 3,
   classicMembers: 0,
@@ -25,21 +25,21 @@ export const silentMutants = [
         replace: 'epochMismatch(header, start)',
       },
     ],
-    hunters: [{ ...cluster(300), overrides: { ...silent, scrubMs: 8_000, readers: 3 } }],
+    detectors: [{ ...cluster(300), overrides: { ...silent, scrubMs: 8_000, readers: 3 } }],
   },
   {
     name: 'the scrubber ignores corruption',
     history: 'Latent sector errors: unread data goes bad on one disk, and then on the next',
     rule: 'S-4',
     edits: [{ file: 'log/scrubbing/scrubbing.ts', find: 'checkCrc: true', replace: 'checkCrc: false' }],
-    hunters: [cluster(40)],
+    detectors: [cluster(40)],
   },
   {
     name: 'a cleanly closed log takes its end offset from its last batch',
     history: 'No checksum covers a batch’s offset, so one flipped bit moves the log end offset',
     rule: 'S-4',
     edits: [{ file: 'log/log-loader.ts', find: ' || end.nextOffset !== recovery.recoveryPoint) return', replace: ') return' }],
-    hunters: [{ test: 'log/misdirected-write.test.ts' }],
+    detectors: [{ test: 'log/misdirected-write.test.ts' }],
   },
   {
     name: 'a log that cannot open on a full disk counts as lost',
@@ -53,7 +53,7 @@ export const silentMutants = [
         replace: 'return failed.length === 0 && !failed.some(({ error }) => isOutOfSpace(error))',
       },
     ],
-    hunters: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
+    detectors: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
   },
   {
     name: 'a negative leader epoch skips the epoch check',
@@ -71,7 +71,7 @@ export const silentMutants = [
         replace: 'if (epoch < 0 || header.leaderEpoch < 0 || header.leaderEpoch === epoch) return null',
       },
     ],
-    hunters: [{ test: 'broker/log-dirs/corruption.test.ts' }],
+    detectors: [{ test: 'broker/log-dirs/corruption.test.ts' }],
   },
   {
     name: 'an index entry may point beyond its segment',
@@ -84,7 +84,7 @@ export const silentMutants = [
         replace: 'const isInvalid = entry === null',
       },
     ],
-    hunters: index,
+    detectors: index,
   },
   {
     name: 'time index entries are not verified',
@@ -97,7 +97,7 @@ export const silentMutants = [
         replace: 'return read === header.length ? entry : null',
       },
     ],
-    hunters: index,
+    detectors: index,
   },
   {
     name: 'a follower whose last epoch never existed must retry forever',
@@ -111,7 +111,7 @@ export const silentMutants = [
         replace: "return 'out of range'",
       },
     ],
-    hunters: [{ test: 'replication/truncation.test.ts' }],
+    detectors: [{ test: 'replication/truncation.test.ts' }],
   },
   {
     name: 'a voter votes although corruption has shortened its log',
@@ -124,6 +124,6 @@ export const silentMutants = [
         replace: 'const granted = request.preVote ? wouldVote(core, now, request) : mayVote(core, request)',
       },
     ],
-    hunters: [{ simulation: 'quorum', seeds: 1000 }],
+    detectors: [{ simulation: 'quorum', seeds: 1000 }],
   },
 ]
