@@ -1,6 +1,6 @@
 // npm run bench: benchmarks Odradek side by side with Apache Kafka (bench/). It needs an idle machine, Java 17, Kafka's jars (node
 // scripts/peers.mjs) and about 2.5 hours.
-//   npm run bench                             all cases, three rounds; writes docs/reference/benchmarks.md
+//   npm run bench                             all cases, three rounds; writes .build/bench/benchmarks.md
 //   npm run bench -- --quick                  a two-minute smoke test: a few short cases, one round
 //   npm run bench -- --only raw,java-1k       cases with these name prefixes; --list prints the names
 //   npm run bench -- --rounds 5 --systems odradek     or kafka, or bare: a no-op baseline that shows the machine's limit
