@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { jarsFolder, log4j } from '../test/rig/peers.mjs'
-import { spawnBound, temporaryFolder } from '../test/rig/processes.mjs'
+import { jarsDirectory, log4j } from '../test/rig/peers.mjs'
+import { spawnBound, temporaryDirectory } from '../test/rig/processes.mjs'
 
 const heap = '512m'
 const classes = {
@@ -19,7 +19,7 @@ export const jvm = ['java', `-Xmx${heap}`, `-Xms${heap}`, '-XX:+UseG1GC', '-XX:M
 
 /** Runs a tool and returns its standard output. @param {JavaTool} tool @param {readonly string[]} args @returns {Promise<string>} */
 export async function runTool(tool, args) {
-  const argv = [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', join(jarsFolder(), '*'), classes[tool], ...args]
+  const argv = [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', join(jarsDirectory(), '*'), classes[tool], ...args]
   const child = spawnBound(argv, { stdio: ['ignore', 'pipe', 'pipe'] })
   const texts = { out: '', err: '' }
   child.stdout?.on('data', (chunk) => (texts.out += String(chunk)))
@@ -43,7 +43,7 @@ const newline = 10
 export function payloads(recordSize) {
   const text = randomBytes(payloadCount * (recordSize + 1))
   for (const [at, byte] of text.entries()) text[at] = (at + 1) % (recordSize + 1) === 0 ? newline : firstLetter + (byte % letters)
-  const file = join(temporaryFolder('payloads'), 'records')
+  const file = join(temporaryDirectory('payloads'), 'records')
   writeFileSync(file, text)
   return file
 }

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { optionsOf } from '../scripts/options.mjs'
 import { dist } from '../test/rig/build.mjs'
 import { startCluster } from '../test/rig/cluster.mjs'
-import { temporaryFolder } from '../test/rig/processes.mjs'
+import { temporaryDirectory } from '../test/rig/processes.mjs'
 import { generate } from './generator/generator.mjs'
 import { properties, Subject } from './subject.mjs'
 
@@ -161,7 +161,7 @@ async function main() {
   })
   if (!['fetch', 'idle', 'start'].includes(values.load) && !(values.load in batches))
     throw new Error(`--load must be ${Object.keys(batches).join(', ')}, fetch, idle or start`)
-  const directory = values.keep === undefined ? temporaryFolder('profile') : resolve(values.keep)
+  const directory = values.keep === undefined ? temporaryDirectory('profile') : resolve(values.keep)
   const cluster = await startProfiled(directory)
   const subject = new Subject('odradek', cluster)
   const partitions = values.partitions === undefined ? undefined : Number(values.partitions)

@@ -53,7 +53,7 @@ export class Subject {
 
   /** The brokers' log directories. */
   get directories() {
-    return this.cluster.nodes.map(({ id }) => join(this.cluster.folder, `data-${id}`))
+    return this.cluster.nodes.map(({ id }) => join(this.cluster.dataDir, `data-${id}`))
   }
 
   /**
@@ -125,7 +125,7 @@ export class Subject {
    * @param {object} body
    */
   controllerCall(api, version, body) {
-    const [node] = this.cluster.answering
+    const [node] = this.cluster.responsive
     if (node === undefined) throw new Error('no node is up')
     return ask(node.port, api, version, body, topicTimeoutMs)
   }

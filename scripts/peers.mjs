@@ -7,7 +7,7 @@ import {
   franzBinary,
   javaClassPath,
   jarsComplete,
-  makePython,
+  createPythonEnvironment,
   oldPythonRequirements,
   onPath,
   python,
@@ -39,10 +39,10 @@ step("Kafka 3.9's jars, for its znode decoders", () => {
 step('Java programs of test/java', () => javaClassPath())
 step('franz-go program of test/go', () => franzBinary())
 step('Python packages of test/python', () => {
-  if (python() === undefined) makePython()
+  if (python() === undefined) createPythonEnvironment()
 })
 step('kafka-python 2.0.2', () => {
-  if (python(oldPythonRequirements) === undefined) makePython(oldPythonRequirements)
+  if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
 })
 step('kcat', () => {
   if (onPath('kcat') === undefined) throw new Error(String(without('kcat')))

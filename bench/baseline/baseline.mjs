@@ -1,6 +1,6 @@
 // The no-op baseline: the benchmark's workloads run against three Node processes that only write and forward bytes. A broker with three
 // replicas must do at least this work, so the baseline shows the limit of the machine.
-import { removeFolder, temporaryFolder } from '../../test/rig/processes.mjs'
+import { removeDirectory, temporaryDirectory } from '../../test/rig/processes.mjs'
 import { replicas } from '../subject.mjs'
 import { OffloadedCluster } from './offloaded-cluster.mjs'
 import { ProcessGroup } from './process-group.mjs'
@@ -18,7 +18,7 @@ export async function startBaseline({ tool, needsJava, settings }) {
   if (needsJava) return OffloadedCluster.startWithProxies(tool === 'consumer-perf')
   const { batchBytes } = settings
   const processSettings = Array.from({ length: replicas }, () => ({
-    directory: temporaryFolder('baseline'),
+    directory: temporaryDirectory('baseline'),
     ...(typeof batchBytes === 'number' ? { batchBytes } : {}),
   }))
   const group = await ProcessGroup.start(processSettings)
@@ -95,6 +95,6 @@ class Baseline {
 
   async stop() {
     await this.group.stop()
-    this.directories.forEach(removeFolder)
+    this.directories.forEach(removeDirectory)
   }
 }

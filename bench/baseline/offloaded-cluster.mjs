@@ -1,7 +1,7 @@
 // The no-op baseline for Kafka's own tools, which need a real cluster. A baseline process sits in front of each Odradek broker and serves
 // Produce and Fetch itself (`offload-proxy.mjs`).
 import { startCluster } from '../../test/rig/cluster.mjs'
-import { freePorts, removeFolder, temporaryFolder } from '../../test/rig/processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory } from '../../test/rig/processes.mjs'
 import { properties, replicas, Subject } from '../subject.mjs'
 import { ProcessGroup } from './process-group.mjs'
 
@@ -20,7 +20,7 @@ export class OffloadedCluster extends Subject {
     const advertised = ports.map((port) => ({ 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` }))
     const cluster = await startCluster({ kind: 'odradek', properties, perNode: () => Promise.resolve(advertised) })
     const processSettings = cluster.nodes.map(({ port }, at) => ({
-      directory: temporaryFolder('baseline'),
+      directory: temporaryDirectory('baseline'),
       offload: { brokerPort: port, port: ports[at] ?? 0, replays },
     }))
     return new OffloadedCluster(cluster, await ProcessGroup.start(processSettings), processSettings)
@@ -45,6 +45,6 @@ export class OffloadedCluster extends Subject {
   async stop() {
     await super.stop()
     await this.group.stop()
-    for (const { directory } of this.processSettings) removeFolder(directory)
+    for (const { directory } of this.processSettings) removeDirectory(directory)
   }
 }

@@ -43,7 +43,7 @@ export class BufferPool {
   }
 
   /** `block` must be a whole block from `take`. */
-  giveBack(block: Buffer): void {
+  release(block: Buffer): void {
     markReleased(block)
     const power = powerOf(block.length)
     if (!this.keeps(block.length) || block.length !== 2 ** power || !this.makeCapacityFor(block)) return

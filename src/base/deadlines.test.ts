@@ -56,7 +56,7 @@ test('deferring to a time moves earlier deadlines to it and leaves later ones un
   const deadlines = new Deadlines<string>()
   deadlines.set('a', 10, 'a')
   deadlines.set('b', 200, 'b')
-  deadlines.putOff(100)
+  deadlines.deferUntil(100)
   assert.equal(deadlines.take(99), null)
   assert.equal(deadlines.take(100), 'a')
   assert.equal(deadlines.wakeAt(), 200)

@@ -80,7 +80,7 @@ export class Deadlines<T> {
   }
 
   /** Moves all earlier deadlines to `time`, as a grace period for peers that could not be heard. */
-  putOff(time: Millis): void {
+  deferUntil(time: Millis): void {
     this.move((at) => Math.max(at, time))
   }
 

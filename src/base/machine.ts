@@ -17,7 +17,7 @@ export type Ticket = number
 
 export interface Decision<LogRecord, Reply> {
   readonly records: readonly LogRecord[]
-  readonly answers: readonly { readonly to: Ticket; readonly reply: Reply }[]
+  readonly replies: readonly { readonly to: Ticket; readonly reply: Reply }[]
 }
 
 /**

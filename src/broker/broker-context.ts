@@ -4,7 +4,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import type { MetadataView } from './metadata/metadata-view.ts'
-import type { SettingsOfTopics } from './replicas/topic-settings.ts'
+import type { TopicSettingsCache } from './replicas/topic-settings.ts'
 import type { WakeQueue } from './replicas/wake-queue.ts'
 
 /** The state that all subsystems of one broker share. */
@@ -17,6 +17,6 @@ export interface BrokerContext {
   /** The entries of `log.dirs` that could be opened. */
   readonly directories: readonly LogDirectory[]
   readonly view: MetadataView
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
 }

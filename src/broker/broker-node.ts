@@ -18,7 +18,7 @@ import { MetadataManager } from './metadata/metadata-manager.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
-import { SettingsOfTopics } from './replicas/topic-settings.ts'
+import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
 
 /** Memory for the log tails (the caches of recent batches): of all partitions together, and of a single partition. */
@@ -124,7 +124,7 @@ export class BrokerNode {
       onOffline: (path, error) => this.logDirs.onOffline(path, error),
       onCorruption: (topic, partition, error) => this.replicas.hosted.onCorruption(topic, partition, error),
     })
-    const settings = new SettingsOfTopics(() => view.image, config)
+    const settings = new TopicSettingsCache(() => view.image, config)
     const wakeQueue = new WakeQueue(ports.clock)
     return { ports: { ...ports, containedErrors }, config, options, identity, directories, view, settings, wakeQueue }
   }

@@ -111,7 +111,7 @@ export class Link {
     try {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && !this.lost; frame = this.assembler.next()) this.take(frame)
-      this.assembler.settle()
+      this.assembler.copyUnread()
       this.noTimeoutBefore = this.assembler.incompleteBytes > 0 ? this.clock.mono() + arrivalPauseMsMax : -Infinity
     } catch (error) {
       if (!(error instanceof MalformedError)) throw error

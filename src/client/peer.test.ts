@@ -32,7 +32,7 @@ class Broker {
           const response = this.response(request.id, request.version, request.key)
           if (response !== null) connection.write(response)
         }
-        assembler.settle()
+        assembler.copyUnread()
       },
       onDrain: () => {},
       onClose: () => {},

@@ -113,7 +113,7 @@ export class Peer {
   }
 
   /** Like `request`, without copying the response. `take` receives it in the receive buffer, and must not keep its bytes. */
-  requestInTurn<Req extends Schema, Res extends Schema, T>(
+  requestInPlace<Req extends Schema, Res extends Schema, T>(
     api: Api<Req, Res>,
     version: number,
     body: Draft<Req>,

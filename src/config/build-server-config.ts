@@ -4,7 +4,7 @@ import { groupConfigsOf } from './group-configs.ts'
 import { parseConnectionOverrides } from './listeners.ts'
 import type { ConfigLayer, Role, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
-import { topicConfigOf } from './topic-config.ts'
+import { topicConfigOf } from './effective-topic-config.ts'
 import { noLayer } from './layers.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
 
@@ -18,7 +18,7 @@ export function buildServerConfig(
 ): ServerConfig {
   const logDirs = values.list('log.dirs').length > 0 ? values.list('log.dirs') : values.list('log.dir')
   return {
-    given: withNodeId(staticConfig, nodeId),
+    staticConfig: withNodeId(staticConfig, nodeId),
     processRoles: roles,
     nodeId,
     brokerRack: values.text('broker.rack'),

@@ -9,7 +9,7 @@ import {
 } from './alter.ts'
 import { describeTopic } from './effective.ts'
 import { validateGroupConfigs } from './group-rules.ts'
-import { merged, noLayer, topicValue } from './layers.ts'
+import { mergeLayers, noLayer, topicValue } from './layers.ts'
 import type { ConfigLayer } from './server-config.ts'
 import { keyOf, topicConfigs } from './topic-configs.ts'
 import { canonical } from './values.ts'
@@ -26,7 +26,7 @@ const invalidRequest = (message: string | null): Problem | null => (message === 
  * Implements the controller's `ConfigRules` interface. `staticConfig` is the `server.properties` of the controller's node, which supplies
  * the topic defaults. Messages are those of ControllerConfigurationValidator.
  */
-export function configRules(given: ConfigLayer) {
+export function configRules(staticConfig: ConfigLayer) {
   return {
     applyAlterOp(type: number, name: string, current: string | undefined, operation: number, operand: string | null) {
       if (!isResourceType(type)) return { problem: `Unknown resource type ${type}.` }
@@ -46,20 +46,20 @@ export function configRules(given: ConfigLayer) {
         case ResourceType.GROUP:
           return name === ''
             ? invalidRequest('Default group resources are not allowed.')
-            : invalidConfig(validateGroupConfigs(values, given))
+            : invalidConfig(validateGroupConfigs(values, staticConfig))
         default:
           return invalidRequest(`Unknown resource type ${type}`)
       }
     },
 
     topicValue(name: string, topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer): string {
-      const broker = merged({ given, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
+      const broker = mergeLayers({ staticConfig, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
       const value = topicValue(topicOverrides, broker, name)
       return value === null ? '' : canonical(value, keyOf(topicConfigs, name).type)
     },
 
     topicConfigs(topicOverrides: ConfigLayer, clusterDefaults: ConfigLayer) {
-      return describeTopic(topicOverrides, { given, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
+      return describeTopic(topicOverrides, { staticConfig, dynamicDefault: clusterDefaults, dynamicBroker: noLayer })
     },
   }
 }

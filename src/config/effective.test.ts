@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ConfigSource, describeBroker, describeClientMetrics, describeDefaultBroker, describeGroup, describeTopic } from './effective.ts'
-import { type BrokerLayers, merged, noLayer } from './layers.ts'
-import { logSettings, topicConfigOf } from './topic-config.ts'
+import { type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
+import { logSettings, topicConfigOf } from './effective-topic-config.ts'
 
 type Pairs = Readonly<Record<string, string>>
 const layer = (pairs: Pairs) => new Map(Object.entries(pairs))
 
 function layers(parts: { readonly staticConfig?: Pairs; readonly dynamicDefault?: Pairs; readonly dynamicBroker?: Pairs }): BrokerLayers {
   return {
-    given: layer(parts.staticConfig ?? {}),
+    staticConfig: layer(parts.staticConfig ?? {}),
     dynamicDefault: layer(parts.dynamicDefault ?? {}),
     dynamicBroker: layer(parts.dynamicBroker ?? {}),
   }
@@ -89,7 +89,7 @@ describe('effective configuration', () => {
 
   test('a dynamic value removes its synonyms from lower layers', () => {
     assert.deepEqual(
-      [...merged(layers({ staticConfig: { 'log.retention.minutes': '5' }, dynamicDefault: { 'log.retention.ms': '6' } }))],
+      [...mergeLayers(layers({ staticConfig: { 'log.retention.minutes': '5' }, dynamicDefault: { 'log.retention.ms': '6' } }))],
       [['log.retention.ms', '6']],
     )
   })
@@ -105,7 +105,7 @@ describe('effective configuration', () => {
       dynamicDefault: { 'log.segment.bytes': '3000000', 'message.max.bytes': '5' },
       dynamicBroker: { 'message.max.bytes': '6' },
     })
-    const config = topicConfigOf(layer({ 'index.interval.bytes': '2', 'flush.ms': 'unreadable' }), merged(broker))
+    const config = topicConfigOf(layer({ 'index.interval.bytes': '2', 'flush.ms': 'unreadable' }), mergeLayers(broker))
     assert.deepEqual(config.cleanupPolicy, ['compact'])
     assert.deepEqual(
       [config.minInsyncReplicas, config.segmentBytes, config.maxMessageBytes, config.indexIntervalBytes, config.flushMs],

@@ -1,6 +1,6 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs } from './broker-configs.ts'
 import { type ConfigKey, type ConfigType, isSensitive } from './config-key.ts'
-import { brokerKey, type BrokerLayers, brokerText, merged, noLayer, topicValue } from './layers.ts'
+import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from './layers.ts'
 import type { ConfigLayer } from './server-config.ts'
 import { clientMetricsConfigs, groupConfigs, isPublic, serverSynonym, topicConfigs } from './topic-configs.ts'
 import { canonical, parseValue } from './values.ts'
@@ -59,7 +59,7 @@ export function documentationOf(key: ConfigKey | undefined): string {
 
 /** Describes a topic's configs, following ConfigHelper.createTopicConfigEntry. */
 export function describeTopic(topic: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
-  const broker = merged(layers)
+  const broker = mergeLayers(layers)
   const names = [...topicConfigs.values()].filter((key) => isPublic(key) || topic.has(key.name))
   return names.map((key) => {
     const value = topicValue(topic, broker, key.name)
@@ -72,7 +72,7 @@ export function describeTopic(topic: ConfigLayer, layers: BrokerLayers): readonl
 
 /** Describes all configs of this broker (ConfigHelper.createBrokerConfigEntry). */
 export function describeBroker(layers: BrokerLayers): readonly DescribedConfig[] {
-  const all = merged(layers)
+  const all = mergeLayers(layers)
   const names = new Set([...brokerConfigs.values()].filter(isPublic).map((key) => key.name))
   for (const name of all.keys()) names.add(name)
   return [...names].map((name) => {
@@ -83,7 +83,7 @@ export function describeBroker(layers: BrokerLayers): readonly DescribedConfig[]
 
 /** Describes only the keys set in the dynamic cluster-wide default. */
 export function describeDefaultBroker(dynamicDefault: ConfigLayer): readonly DescribedConfig[] {
-  const layers = { dynamicBroker: noLayer, dynamicDefault, given: noLayer }
+  const layers = { dynamicBroker: noLayer, dynamicDefault, staticConfig: noLayer }
   return [...dynamicDefault].map(([name, value]) => {
     const synonyms = brokerLayerSynonyms(name, layers).filter((it) => it.source === ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)
     return described(name, brokerKey(name), value, isReadOnly(name), synonyms)
@@ -93,7 +93,7 @@ export function describeDefaultBroker(dynamicDefault: ConfigLayer): readonly Des
 const groupPrefix = 'group.'
 
 export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
-  const broker = merged(layers)
+  const broker = mergeLayers(layers)
   return [...groupConfigs.values()].map((key) => {
     const server = brokerConfigs.has(groupPrefix + key.name) ? groupPrefix + key.name : undefined
     const fallback = server === undefined ? (key.default ?? null) : brokerText(broker, server)
@@ -169,7 +169,7 @@ function brokerLayerSynonyms(name: string, layers: BrokerLayers): readonly Confi
   const all = [
     ...layerSynonyms(names, layers.dynamicBroker, ConfigSource.DYNAMIC_BROKER_CONFIG),
     ...layerSynonyms(names, layers.dynamicDefault, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG),
-    ...layerSynonyms(names, layers.given, ConfigSource.STATIC_BROKER_CONFIG),
+    ...layerSynonyms(names, layers.staticConfig, ConfigSource.STATIC_BROKER_CONFIG),
     ...names.flatMap((it) => defaultSynonym(it, brokerConfigs.get(it))),
   ]
   const first = all.findIndex((it) => it.name === name)

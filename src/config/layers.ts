@@ -11,7 +11,7 @@ export interface BrokerLayers {
   /** The dynamic cluster-wide default (resource BROKER with an empty name). */
   readonly dynamicDefault: ConfigLayer
   /** `server.properties`. */
-  readonly given: ConfigLayer
+  readonly staticConfig: ConfigLayer
 }
 
 export const noLayer: ConfigLayer = new Map()
@@ -28,8 +28,8 @@ export function brokerKey(name: string): ConfigKey | undefined {
  * Merges the three layers. A dynamic value removes its synonyms from lower layers, so that none of them can shadow it
  * (DynamicBrokerConfig.overrideProps).
  */
-export function merged(layers: BrokerLayers): ConfigLayer {
-  const out = new Map(layers.given)
+export function mergeLayers(layers: BrokerLayers): ConfigLayer {
+  const out = new Map(layers.staticConfig)
   for (const layer of [layers.dynamicDefault, layers.dynamicBroker]) {
     for (const name of layer.keys()) for (const synonym of brokerSynonyms(name)) out.delete(synonym)
     for (const [name, value] of layer) out.set(name, value)

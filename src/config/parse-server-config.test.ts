@@ -47,7 +47,7 @@ describe('server.properties', () => {
     assert.equal(config.interBrokerListenerName, 'PLAINTEXT')
     assert.equal(config.metadataLogDir, 'data')
     assert.equal(config.controllerQuorumVoters.length, 3)
-    assert.equal(config.given.get('broker.id'), '1')
+    assert.equal(config.staticConfig.get('broker.id'), '1')
   })
 
   test('an unknown key is reported with its line and a suggestion', () => {

@@ -1,7 +1,7 @@
 import { type Addresses, type ReportProblem, readAddresses } from './addresses.ts'
 import { brokerConfigs, isPluginConfig } from './broker-configs.ts'
 import { crossCheck } from './cross-checks.ts'
-import { brokerKey, type BrokerLayers, merged, noLayer } from './layers.ts'
+import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
 import { buildServerConfig } from './build-server-config.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
@@ -37,7 +37,7 @@ export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServ
 /** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
 export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, dynamicBroker: ConfigLayer): ServerConfig {
   const layers: BrokerLayers = {
-    given: config.given,
+    staticConfig: config.staticConfig,
     dynamicDefault: dynamicallyUpdatable(dynamicDefault),
     dynamicBroker: dynamicallyUpdatable(dynamicBroker),
   }
@@ -49,7 +49,7 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
     interBrokerListenerName: config.interBrokerListenerName,
     controllerListenerNames: config.controllerListenerNames,
   }
-  return buildServerConfig(config.given, new ServerValues(merged(layers)), config.processRoles, config.nodeId, addresses)
+  return buildServerConfig(config.staticConfig, new ServerValues(mergeLayers(layers)), config.processRoles, config.nodeId, addresses)
 }
 
 function dynamicallyUpdatable(layer: ConfigLayer): ConfigLayer {

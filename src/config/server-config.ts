@@ -58,7 +58,7 @@ export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
  */
 export interface ServerConfig extends TopicDefaults, GroupConfigs {
   /** The unparsed properties: the static layer of DescribeConfigs. */
-  readonly given: ConfigLayer
+  readonly staticConfig: ConfigLayer
 
   readonly processRoles: readonly Role[]
   readonly nodeId: NodeId

@@ -2,7 +2,7 @@ import { assert, unreachable } from '../base/assert.ts'
 import type { Decision, Ticket } from '../base/machine.ts'
 import type { Entropy } from '../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset } from '../base/units.ts'
-import type { HostedLedger } from '../state-machine/state-machine-host.ts'
+import type { HostedStateMachine } from '../state-machine/state-machine-host.ts'
 import { isActive } from '../metadata/brokers-image.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../metadata/record-types.ts'
@@ -56,7 +56,7 @@ const lateWakeMsMin: Millis = 100
  * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
  * would wake every node of an idle cluster twice a second.
  */
-export class ControllerStateMachine implements HostedLedger<ControllerCommand, MetadataRecord, ControllerReply> {
+export class ControllerStateMachine implements HostedStateMachine<ControllerCommand, MetadataRecord, ControllerReply> {
   readonly image = new ClusterImage()
   private readonly state: ControllerState & { nextOffset: Offset }
   private isActive = false
@@ -85,7 +85,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     const out = this.newBatch()
     const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
-    return { records: out.records, answers: [{ to: ticket, reply }] }
+    return { records: out.records, replies: [{ to: ticket, reply }] }
   }
 
   /**
@@ -165,7 +165,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
   wake(now: Millis): Decision<MetadataRecord, ControllerReply> {
     const out = this.newBatch()
     const due = this.wakeAt()
-    if (now < due) return { records: [], answers: [] }
+    if (now < due) return { records: [], replies: [] }
     const { sessions, settings } = this.state
     const late = now - due
     const expired = this.nextExpiry()
@@ -180,7 +180,7 @@ export class ControllerStateMachine implements HostedLedger<ControllerCommand, M
       const more = electUncleanLeaders(this.state, out)
       this.nextUncleanRound = more ? now : now + this.state.settings.uncleanElectionIntervalMs
     }
-    return { records: out.records, answers: [] }
+    return { records: out.records, replies: [] }
   }
 
   private fenceSilent(id: NodeId, out: RecordBatch): void {

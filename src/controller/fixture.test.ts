@@ -54,14 +54,14 @@ export class TestController {
     }
     const rules = configRules(options.given ?? new Map())
     this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      make: () => new ControllerStateMachine(this.settings, rules, this.prng),
+      create: () => new ControllerStateMachine(this.settings, rules, this.prng),
       refuse: ControllerStateMachine.refuse,
     })
     this.lead(options.elr === true ? [METADATA_VERSION, ELR_VERSION] : null)
   }
 
   get image(): ClusterImage {
-    return (this.host.ledger as ControllerStateMachine).image
+    return (this.host.stateMachine as ControllerStateMachine).image
   }
 
   lead(features: readonly string[] | null = null): void {

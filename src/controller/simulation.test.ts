@@ -4,7 +4,7 @@ import { Prng } from '../base/prng.ts'
 import { isActive } from '../metadata/brokers-image.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import { DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, type PartitionImage } from '../metadata/partition-image.ts'
-import { BothWays, canonical } from '../znodes/fixture.test.ts'
+import { ImageAndZnodes, canonical } from '../znodes/fixture.test.ts'
 import { directory, formatPartition, TestController } from './fixture.test.ts'
 
 /**
@@ -21,7 +21,7 @@ class RandomRun {
   private before = new Map<string, PartitionImage>()
   private readonly elr: boolean
   private readonly copies = new AcknowledgedCopies()
-  private readonly znodes = new BothWays()
+  private readonly znodes = new ImageAndZnodes()
   private inZnodes = 0
   private mayAddTo = false
   private uncleanAsked = false
@@ -224,7 +224,7 @@ class RandomRun {
 
   private minIsr(topic: string): number {
     const { configs } = this.controller.image
-    return Number(configs.ofTopic(topic).get('min.insync.replicas') ?? configs.ofAllBrokers().get('min.insync.replicas'))
+    return Number(configs.ofTopic(topic).get('min.insync.replicas') ?? configs.clusterDefaults().get('min.insync.replicas'))
   }
 
   private check(action: string): void {

@@ -113,7 +113,7 @@ function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
   const known = state.topicRules.get(name)
   if (known !== undefined) return known
   const value = (config: string): string =>
-    state.rules.topicValue(config, state.image.configs.ofTopic(name), state.image.configs.ofAllBrokers())
+    state.rules.topicValue(config, state.image.configs.ofTopic(name), state.image.configs.clusterDefaults())
   const found = {
     minIsr: Number(value('min.insync.replicas')),
     uncleanElection: value('unclean.leader.election.enable') === 'true',

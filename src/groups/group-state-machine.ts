@@ -2,7 +2,7 @@ import { unreachable } from '../base/assert.ts'
 import { Deadlines } from '../base/deadlines.ts'
 import type { Decision, Ticket } from '../base/machine.ts'
 import type { Millis, Offset } from '../base/units.ts'
-import type { HostedLedger } from '../state-machine/state-machine-host.ts'
+import type { HostedStateMachine } from '../state-machine/state-machine-host.ts'
 import { activateClassicGroups } from './classic/activation.ts'
 import { onClassicDeadline } from './classic/deadlines.ts'
 import { describeGroups } from './classic/describe.ts'
@@ -29,9 +29,9 @@ import { offsetDelete } from './offsets/offset-delete.ts'
 import { offsetFetch } from './offsets/offset-fetch.ts'
 import { OffsetStore } from './offsets/offset-store.ts'
 import { replayOffset } from './offsets/replay.ts'
-import type { GroupFact } from './records/fact.ts'
+import type { GroupLogRecord } from './records/group-record.ts'
 import { ResultBuilder } from './result-builder.ts'
-import type { GroupDeadline, GroupsState, GroupsWorld } from './state.ts'
+import type { GroupDeadline, GroupsState, GroupsDeps } from './state.ts'
 
 /** A wake-up later than this is not timer jitter: the node itself was paused and could not read heartbeats. */
 const lateWakeMsMin: Millis = 1_000
@@ -49,10 +49,10 @@ const postponeMaxMs: Millis = 30_000
  *  4. A group has one type at a time, which selects the handler. While a consumer group has members, classic requests go to
  *     `consumer/classic/` (KIP-848 migration).
  */
-export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, GroupReply> {
+export class GroupStateMachine implements HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply> {
   private readonly state: GroupsState
 
-  constructor(deps: GroupsWorld) {
+  constructor(deps: GroupsDeps) {
     this.state = { deps, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<GroupDeadline>() }
   }
 
@@ -60,7 +60,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
     // Group records do not depend on their log offset
   }
 
-  replay(record: GroupFact): void {
+  replay(record: GroupLogRecord): void {
     const { state } = this
     switch (record.type) {
       case 'offsetCommit':
@@ -75,7 +75,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
     }
   }
 
-  decide(now: Millis, ticket: Ticket, command: GroupCommand): Decision<GroupFact, GroupReply> {
+  decide(now: Millis, ticket: Ticket, command: GroupCommand): Decision<GroupLogRecord, GroupReply> {
     const result = new ResultBuilder(now)
     const { state } = this
     switch (command.api) {
@@ -88,7 +88,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
         deleteOffsetsOfTopics(state, result, command.names)
         break
       case 'postpone':
-        state.deadlines.putOff(now + Math.min(command.byMs, postponeMaxMs))
+        state.deadlines.deferUntil(now + Math.min(command.byMs, postponeMaxMs))
         break
       case 'expire':
         expireOffsets(state, result, command.wallTime)
@@ -140,7 +140,7 @@ export class GroupStateMachine implements HostedLedger<GroupCommand, GroupFact, 
     return this.state.deadlines.wakeAt()
   }
 
-  wake(now: Millis): Decision<GroupFact, GroupReply> {
+  wake(now: Millis): Decision<GroupLogRecord, GroupReply> {
     const result = new ResultBuilder(now)
     const { deadlines } = this.state
     const late = now - deadlines.wakeAt()

@@ -2,7 +2,7 @@ import type { Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 import type { ClassicGroup } from './classic/classic-group.ts'
 import type { ConsumerGroup } from './consumer/consumer-group.ts'
-import type { GroupRecord } from './records/fact.ts'
+import type { GroupRecord } from './records/group-record.ts'
 
 /** The sender of an offset commit or fetch, as given in the request. */
 export interface OffsetsCaller {

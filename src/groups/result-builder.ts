@@ -1,7 +1,7 @@
 import type { Decision, Ticket } from '../base/machine.ts'
 import type { Millis } from '../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupReply } from './commands.ts'
-import type { GroupFact, GroupRecord } from './records/fact.ts'
+import type { GroupLogRecord, GroupRecord } from './records/group-record.ts'
 
 /** A client's command with the ticket for its response, which may be sent now or by a later operation. */
 export interface TicketedCommand<K extends GroupApi> extends ApiCommandOf<K> {
@@ -9,11 +9,11 @@ export interface TicketedCommand<K extends GroupApi> extends ApiCommandOf<K> {
 }
 
 /** Collects the records and responses of one operation, like Kafka's CoordinatorResult. */
-export class ResultBuilder implements Decision<GroupFact, GroupReply> {
+export class ResultBuilder implements Decision<GroupLogRecord, GroupReply> {
   /** Monotonic time. */
   readonly now: Millis
   readonly records: GroupRecord[] = []
-  readonly answers: { readonly to: Ticket; readonly reply: GroupReply }[] = []
+  readonly replies: { readonly to: Ticket; readonly reply: GroupReply }[] = []
 
   constructor(now: Millis) {
     this.now = now
@@ -24,6 +24,6 @@ export class ResultBuilder implements Decision<GroupFact, GroupReply> {
   }
 
   respond(to: Ticket, reply: GroupReply): void {
-    this.answers.push({ to, reply })
+    this.replies.push({ to, reply })
   }
 }

@@ -25,7 +25,7 @@ export interface GroupTopics {
 }
 
 /** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */
-export interface GroupsWorld {
+export interface GroupsDeps {
   readonly settings: GroupSettings
   consumerConfig(groupId: string): ConsumerGroupConfig
   readonly topics: GroupTopics
@@ -41,7 +41,7 @@ export type GroupDeadline = ClassicDeadline | ConsumerDeadline | OffsetsDeadline
  * Group objects also hold in-memory state, such as rebalance progress and pending responses. `deadlines` is in memory only.
  */
 export interface GroupsState {
-  readonly deps: GroupsWorld
+  readonly deps: GroupsDeps
   readonly groups: Map<string, Group>
   readonly offsets: OffsetStore
   readonly deadlines: Deadlines<GroupDeadline>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryDisk } from '../sim/memory-disk.ts'
-import { asRead, LogWorld, makeBatch, readAll, StillClock } from '../sim/log-world.ts'
+import { asRead, LogWorld, buildTestBatch, readAll, FixedClock } from '../sim/log-world.ts'
 import { OpenFiles } from './open-files.ts'
 import { TailBudget } from './tail.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
@@ -36,7 +36,7 @@ test('OpenFiles keeps a frequently used file open', () => {
 })
 
 async function yieldTimes(count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await yieldToEventLoop(new StillClock())
+  for (let i = 0; i < count; i++) await yieldToEventLoop(new FixedClock())
 }
 
 test('OpenFiles closes cached files on EMFILE, and fails only when it has none left', () => {
@@ -56,7 +56,7 @@ test('a log can be truncated and flushed while cached files hold all descriptors
   const files = new OpenFiles(disk, 100)
   const tail = new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, disk)
   const log = await world.open({ shared: { files, tail } })
-  for (let i = 0; i < 30; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
+  for (let i = 0; i < 30; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i }), 1, 0)
   const holdAll = (): void => {
     disk.openFilesMax = Infinity
     for (let i = 0; i < 20; i++) files.use(`held-${i}`, true)
@@ -66,7 +66,7 @@ test('a log can be truncated and flushed while cached files hold all descriptors
   log.truncateTo(12)
   assert.deepEqual([log.logEndOffset, log.failure], [12, null])
   holdAll()
-  log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: 12 }), 2, 0)
+  log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: 12 }), 2, 0)
   const flushed = log.flush().catch(() => undefined)
   await Promise.race([flushed, yieldTimes(100)])
   log.abandon()
@@ -76,7 +76,7 @@ test('a log can be truncated and flushed while cached files hold all descriptors
 test('startup completes or removes the files of an interrupted compaction or deletion', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+  for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
   await log.close()
   const [first, second] = world.disk.list('logs/t-0').filter((name) => name.endsWith('.log'))
   assert.ok(first !== undefined && second !== undefined)
@@ -99,7 +99,7 @@ test('a timestamp lookup finds the first record at or after the timestamp, even 
   const times: number[] = []
   for (let i = 0; i < 200; i++) {
     const timestamp = 1_000_000 + ((i * 37) % 100) + i * 5
-    log.appendAsLeader(makeBatch({ timestamp, records: 2 }), 3, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp, records: 2 }), 3, 0)
     times.push(timestamp, timestamp + 1)
   }
   for (let wanted = 1_000_000; wanted < 1_001_120; wanted += 13) {
@@ -119,7 +119,7 @@ test('an index lookup finds the same batch as a full scan for every offset', asy
   const bases: number[] = []
   for (let i = 0; i < 150; i++) {
     const base = log.logEndOffset + (i % 9 === 0 ? 4 : 0)
-    log.appendAsFollower(makeBatch({ baseOffset: base, leaderEpoch: 1, records: 1 + (i % 5), valueBytes: i % 50 }), 1)
+    log.appendAsFollower(buildTestBatch({ baseOffset: base, leaderEpoch: 1, records: 1 + (i % 5), valueBytes: i % 50 }), 1)
     for (let offset = bases.length; offset < log.logEndOffset; offset++) bases.push(base)
   }
   for (let offset = 0; offset < log.logEndOffset; offset++) {

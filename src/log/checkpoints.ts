@@ -106,7 +106,7 @@ function propertiesIn(text: string): ReadonlyMap<string, string> {
 }
 
 /** Parses version 0 of meta.properties, which Kafka writes in ZooKeeper mode. Returns null for other versions. */
-export function parseEarlierMetaProperties(text: string): Pick<DirectoryIdentity, 'clusterId' | 'nodeId'> | null {
+export function parseMetaPropertiesV0(text: string): Pick<DirectoryIdentity, 'clusterId' | 'nodeId'> | null {
   const properties = propertiesIn(text)
   const clusterId = properties.get('cluster.id')
   if (properties.get('version') !== '0') return null

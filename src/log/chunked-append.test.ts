@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
 const chunkBytes = 300
-const long = (): Buffer => makeBatch({ valueBytes: 2000 })
+const long = (): Buffer => buildTestBatch({ valueBytes: 2000 })
 
 async function opened(): Promise<{ readonly world: LogWorld; readonly log: PartitionLog }> {
   const world = new LogWorld({ segmentBytes: 100_000 }).withoutTail()
   const log = await world.open()
-  for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
+  for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
   return { world, log }
 }
 
@@ -26,11 +26,11 @@ describe('a chunked append', () => {
     const expected = await readAll(plain.log)
 
     const records = long()
-    while (!leader.log.writeAheadAsLeader(records, 1, 0, chunkBytes));
+    while (!leader.log.writeChunkAsLeader(records, 1, 0, chunkBytes));
     leader.log.appendAsLeader(records, 1, 0)
 
-    const copies = makeBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
-    while (!follower.log.writeAheadAsFollower(copies, 1, chunkBytes));
+    const copies = buildTestBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
+    while (!follower.log.writeChunkAsFollower(copies, 1, chunkBytes));
     follower.log.appendAsFollower(copies, 1)
 
     for (const { world, log } of [leader, follower]) {
@@ -44,29 +44,29 @@ describe('a chunked append', () => {
     for (let pieces = 1; pieces < 9; pieces++) {
       const { world, log } = await opened()
       const records = long()
-      for (let i = 0; i < pieces; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
+      for (let i = 0; i < pieces; i++) log.writeChunkAsLeader(records, 1, 0, chunkBytes)
       assert.equal(log.logEndOffset, 3)
-      assert.equal((await readAll(log)).length, 3 * makeBatch().length)
+      assert.equal((await readAll(log)).length, 3 * buildTestBatch().length)
       assert.equal((await afterCrash(world)).logEndOffset, 3, `${pieces} chunks`)
     }
   })
 
   const meanwhile: readonly (readonly [string, (log: PartitionLog) => unknown])[] = [
-    ['another append', (log) => log.appendAsLeader(makeBatch({ fill: 0x62 }), 1, 0)],
+    ['another append', (log) => log.appendAsLeader(buildTestBatch({ fill: 0x62 }), 1, 0)],
     ['a truncation', (log) => log.truncateTo(2)],
     ['a full truncation', (log) => log.truncateFullyAndStartAt(100)],
     ['a roll', (log) => log.roll(0)],
     ['the deletion of all records', (log) => log.advanceLogStartOffset(3)],
-    ['an explicit abort', (log) => log.forgetAhead()],
+    ['an explicit abort', (log) => log.abortChunkedAppend()],
   ]
   for (const [name, change] of meanwhile) {
     test(`starts over after ${name}`, async () => {
       const { world, log } = await opened()
       const records = long()
-      for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
+      for (let i = 0; i < 4; i++) log.writeChunkAsLeader(records, 1, 0, chunkBytes)
       change(log)
       const before = await readAll(log)
-      while (!log.writeAheadAsLeader(records, 2, 0, chunkBytes));
+      while (!log.writeChunkAsLeader(records, 2, 0, chunkBytes));
       const outcome = log.appendAsLeader(records, 2, 0)
       assert.equal(outcome.kind, 'appended')
       assert.deepEqual(await readAll(log), Buffer.concat([before, records]))
@@ -78,7 +78,7 @@ describe('a chunked append', () => {
   test('leaves no chunks behind after a clean shutdown', async () => {
     const { world, log } = await opened()
     const records = long()
-    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
+    for (let i = 0; i < 4; i++) log.writeChunkAsLeader(records, 1, 0, chunkBytes)
     await log.close()
     world.disk.kill()
     const again = await world.open({ cleanShutdown: true, recoveryPoint: 3 })
@@ -88,9 +88,9 @@ describe('a chunked append', () => {
 
   test('is rejected by the final append, and leaves the log unchanged', async () => {
     const { log } = await opened()
-    const records = makeBatch({ valueBytes: 2000, producerId: 5, baseSequence: 7 })
-    log.appendAsLeader(makeBatch({ producerId: 5 }), 1, 0)
-    assert.equal(log.writeAheadAsLeader(records, 1, 0, chunkBytes), true)
+    const records = buildTestBatch({ valueBytes: 2000, producerId: 5, baseSequence: 7 })
+    log.appendAsLeader(buildTestBatch({ producerId: 5 }), 1, 0)
+    assert.equal(log.writeChunkAsLeader(records, 1, 0, chunkBytes), true)
     assert.equal(log.appendAsLeader(records, 1, 0).kind, 'refused')
     assert.equal(log.logEndOffset, 4)
   })
@@ -99,11 +99,11 @@ describe('a chunked append', () => {
     for (const at of [100, 1_900]) {
       const { world, log } = await opened()
       const before = await readAll(log)
-      const records = makeBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
+      const records = buildTestBatch({ valueBytes: 2000, baseOffset: 3, leaderEpoch: 1 })
       records[at] = (records[at] ?? 0) ^ 1
-      while (!log.writeAheadAsFollower(records, 1, chunkBytes));
+      while (!log.writeChunkAsFollower(records, 1, chunkBytes));
       assert.equal(log.appendAsFollower(records, 1).kind, 'refused')
-      log.forgetAhead()
+      log.abortChunkedAppend()
       assert.deepEqual(await readAll(log), before)
       assert.deepEqual(await readAll(await afterCrash(world)), before)
     }
@@ -112,21 +112,21 @@ describe('a chunked append', () => {
   test('leaves no chunks behind on a full disk, and can be retried', async () => {
     const { world, log } = await opened()
     const records = long()
-    log.writeAheadAsLeader(records, 1, 0, chunkBytes)
+    log.writeChunkAsLeader(records, 1, 0, chunkBytes)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
-    assert.throws(() => log.writeAheadAsLeader(records, 1, 0, chunkBytes), { code: 'ENOSPC' })
+    assert.throws(() => log.writeChunkAsLeader(records, 1, 0, chunkBytes), { code: 'ENOSPC' })
     world.disk.fault = () => null
-    while (!log.writeAheadAsLeader(records, 1, 0, chunkBytes));
+    while (!log.writeChunkAsLeader(records, 1, 0, chunkBytes));
     log.appendAsLeader(records, 1, 0)
     assert.equal((await afterCrash(world)).logEndOffset, 4)
   })
 
   test('is discarded by the next append if a full disk prevented the abort', async () => {
     const { world, log } = await opened()
-    const [records, other] = [long(), makeBatch()]
-    for (let i = 0; i < 4; i++) log.writeAheadAsLeader(records, 1, 0, chunkBytes)
+    const [records, other] = [long(), buildTestBatch()]
+    for (let i = 0; i < 4; i++) log.writeChunkAsLeader(records, 1, 0, chunkBytes)
     world.disk.fault = (action) => (action === 'write' ? 'ENOSPC' : null)
-    assert.throws(() => log.forgetAhead(), { code: 'ENOSPC' })
+    assert.throws(() => log.abortChunkedAppend(), { code: 'ENOSPC' })
     assert.throws(() => log.appendAsLeader(other, 1, 0), { code: 'ENOSPC' })
     world.disk.fault = () => null
     const before = await readAll(log)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
-import { asRead, LogWorld, makeBatch } from '../sim/log-world.ts'
+import { asRead, LogWorld, buildTestBatch } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
 const batches = 40
@@ -14,9 +14,9 @@ const start = 1_000_000
 async function closedSegment() {
   const world = new LogWorld({ indexIntervalBytes: 0, segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
-  for (let i = 0; i < batches; i++) log.appendAsLeader(makeBatch({ timestamp: start + i * 10 }), 1, 0)
+  for (let i = 0; i < batches; i++) log.appendAsLeader(buildTestBatch({ timestamp: start + i * 10 }), 1, 0)
   log.roll(start)
-  log.appendAsLeader(makeBatch({ timestamp: start + batches * 10 }), 1, 0)
+  log.appendAsLeader(buildTestBatch({ timestamp: start + batches * 10 }), 1, 0)
   await log.flush()
   return { world, log }
 }
@@ -86,7 +86,7 @@ test('truncation and later appends work despite corrupt indexes', async () => {
     const end = prng.between(1, batches - 1)
     log.truncateTo(end)
     assert.equal(log.logEndOffset, end, `seed ${seed}`)
-    for (let i = end; i < batches; i++) log.appendAsLeader(makeBatch({ timestamp: start + i * 10 }), 2, 0)
+    for (let i = end; i < batches; i++) log.appendAsLeader(buildTestBatch({ timestamp: start + i * 10 }), 2, 0)
     await everyOffsetIsFound(log, `seed ${seed}, truncated to ${end}`)
   }
 })

@@ -3,17 +3,17 @@ import { describe, test } from 'node:test'
 import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
-import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'
 
 describe('disk failures', () => {
   test('ENOSPC during an append leaves the log unchanged, and appends resume once space is free', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
-    for (let i = 0; i < 20; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
+    for (let i = 0; i < 20; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i }), 1, 0)
     const before = { content: await readAll(log), described: log.describe(), producers: log.describeProducers() }
     world.disk.spaceBytes = (world.disk.space().total === Infinity ? before.content.length : 0) + 150
     assert.throws(
-      () => log.appendAsLeader(makeBatch({ valueBytes: 5000, producerId: 7, baseSequence: 20 }), 2, 0),
+      () => log.appendAsLeader(buildTestBatch({ valueBytes: 5000, producerId: 7, baseSequence: 20 }), 2, 0),
       (error) => error instanceof DiskError && error.code === 'ENOSPC',
     )
     assert.deepEqual(log.describe(), before.described)
@@ -21,7 +21,7 @@ describe('disk failures', () => {
     assert.equal(log.failure, null)
     assert.deepEqual(await readAll(log), before.content)
     world.disk.spaceBytes = Infinity
-    assert.equal(log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: 20 }), 2, 0).kind, 'appended')
+    assert.equal(log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: 20 }), 2, 0).kind, 'appended')
     world.disk.kill()
     assert.equal((await world.open()).logEndOffset, 21)
   })
@@ -31,11 +31,11 @@ describe('disk failures', () => {
     const world = new LogWorld({}, disk)
     const failures: string[] = []
     const log = await world.open({ onFailure: (error) => failures.push(error.code) })
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     disk.fault = (action, path) => (path.endsWith('.log') && (action === 'write' || action === 'truncate') ? 'EIO' : null)
-    assert.throws(() => log.appendAsLeader(makeBatch(), 1, 0), { code: 'EIO' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch(), 1, 0), { code: 'EIO' })
     disk.fault = () => null
-    assert.throws(() => log.appendAsLeader(makeBatch(), 1, 0), { code: 'EIO' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch(), 1, 0), { code: 'EIO' })
     assert.deepEqual(failures, ['EIO'])
     assert.equal(log.logEndOffset, 1)
   })
@@ -44,12 +44,12 @@ describe('disk failures', () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)
     const log = await world.open()
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     disk.fault = (action) => (action === 'sync' ? 'EIO' : null)
     await assert.rejects(log.flush(), { code: 'EIO' })
     disk.fault = () => null
     await assert.rejects(log.flush(), { code: 'EIO' })
-    assert.throws(() => log.appendAsLeader(makeBatch(), 1, 0), { code: 'EIO' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch(), 1, 0), { code: 'EIO' })
     assert.equal(log.flushedOffset, 0)
   })
 
@@ -58,7 +58,7 @@ describe('disk failures', () => {
       const disk = new MemoryDisk()
       const world = new LogWorld({ segmentBytes: 300 }, disk)
       const log = await world.open()
-      for (let i = 0; i < 5; i++) log.appendAsLeader(makeBatch(), 1, 0)
+      for (let i = 0; i < 5; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
       wasReached = false
       let syncs = 0
       disk.fault = (action) => {
@@ -78,11 +78,11 @@ describe('disk failures', () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({}, disk)
     const log = await world.open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     disk.fault = (action) => (action === 'truncate' ? 'EIO' : null)
     assert.throws(() => log.truncateTo(30), { code: 'EIO' })
     disk.fault = () => null
-    assert.throws(() => log.appendAsLeader(makeBatch(), 2, 0), { code: 'EIO' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch(), 2, 0), { code: 'EIO' })
     disk.kill()
     const again = await world.open()
     assert.ok(again.logEndOffset >= 30 && again.logEndOffset <= 100)
@@ -92,12 +92,12 @@ describe('disk failures', () => {
     const disk = new MemoryDisk()
     const world = new LogWorld({ segmentBytes: 400 }, disk)
     const log = await world.open()
-    log.appendAsLeader(makeBatch({ valueBytes: 250 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ valueBytes: 250 }), 1, 0)
     disk.fault = (action, path) => (action === 'create' && path.endsWith('.log') ? 'ENOSPC' : null)
-    assert.throws(() => log.appendAsLeader(makeBatch({ valueBytes: 250 }), 1, 0), { code: 'ENOSPC' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch({ valueBytes: 250 }), 1, 0), { code: 'ENOSPC' })
     assert.equal(log.segmentCount, 1)
     disk.fault = () => null
-    assert.equal(log.appendAsLeader(makeBatch({ valueBytes: 250 }), 1, 0).kind, 'appended')
+    assert.equal(log.appendAsLeader(buildTestBatch({ valueBytes: 250 }), 1, 0).kind, 'appended')
     assert.equal(log.segmentCount, 2)
   })
 })
@@ -106,7 +106,7 @@ describe('invalid bytes on disk', () => {
   test('are truncated above the recovery point; below it the log fails to open, unless truncation is allowed', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 })
     const log = await world.open()
-    for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
+    for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
     const batchBytes = log.sizeBytes / 10
     await log.flush()
     world.disk.kill()
@@ -114,14 +114,14 @@ describe('invalid bytes on disk', () => {
     world.recoveryPoint = 3
     assert.equal((await world.open({ onCorruption: 'refuse' })).logEndOffset, 5)
     world.recoveryPoint = 8
-    await assert.rejects(world.open({ onCorruption: 'refuse' }), { name: 'CorruptLogError', soundUntil: 5 })
+    await assert.rejects(world.open({ onCorruption: 'refuse' }), { name: 'CorruptLogError', validUntil: 5 })
     assert.equal((await world.open({ onCorruption: 'truncate' })).logEndOffset, 5)
   })
 
   test('in an index cause a rebuild, even after a clean shutdown', async () => {
     const world = new LogWorld()
     const log = await world.open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     const content = await readAll(log)
     await log.close()
     for (const name of world.disk.list('logs/t-0')) {

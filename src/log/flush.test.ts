@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Offset } from '../base/units.ts'
-import { LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
 async function drainMicrotasks(): Promise<void> {
@@ -14,11 +14,11 @@ test('a second flush does not report data as durable while the first is still sy
   const world = new LogWorld()
   const log = await world.open()
   const waiting: (() => void)[] = []
-  world.disk.settle = () => new Promise((resolve) => waiting.push(resolve))
-  log.appendAsLeader(makeBatch(), 1, 0)
+  world.disk.completion = () => new Promise((resolve) => waiting.push(resolve))
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   const first = log.flush()
   await drainMicrotasks()
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   const second = log.flush()
   let firstIsOver = false
   void first.then(() => (firstIsOver = true))
@@ -29,7 +29,7 @@ test('a second flush does not report data as durable while the first is still sy
     await drainMicrotasks()
   }
   assert.equal(log.flushedOffset, 1)
-  world.disk.settle = () => Promise.resolve()
+  world.disk.completion = () => Promise.resolve()
   for (const go of waiting) go()
   await second
   assert.equal(log.flushedOffset, 2)
@@ -39,15 +39,15 @@ test('a blocking flush syncs everything itself while an asynchronous flush is in
   const world = new LogWorld()
   const log = await world.open()
   let go = (): void => {}
-  world.disk.settle = () => new Promise((resolve) => (go = resolve))
+  world.disk.completion = () => new Promise((resolve) => (go = resolve))
   world.disk.syncsLate = true
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   const slow = log.flush().catch(() => {})
   await drainMicrotasks()
   log.flushNow()
   assert.equal(log.flushedOffset, 1)
   world.disk.crash(new Prng(1))
-  world.disk.settle = () => Promise.resolve()
+  world.disk.completion = () => Promise.resolve()
   go()
   await slow
   assert.equal((await world.open()).logEndOffset, 1)
@@ -56,7 +56,7 @@ test('a blocking flush syncs everything itself while an asynchronous flush is in
 test('after a failed fsync, no flush, close or append touches the disk', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   world.disk.fault = (action) => (action === 'sync' ? 'EIO' : null)
   const beside = log.flush()
   await Promise.all([assert.rejects(log.flush(), { code: 'EIO' }), assert.rejects(beside, { code: 'EIO' })])
@@ -66,7 +66,7 @@ test('after a failed fsync, no flush, close or append touches the disk', async (
   await assert.rejects(log.flushRolled(), { code: 'EIO' })
   await assert.rejects(log.close(), { code: 'EIO' })
   assert.throws(() => log.flushNow(), { code: 'EIO' })
-  assert.throws(() => log.appendAsLeader(makeBatch(), 1, 0), { code: 'EIO' })
+  assert.throws(() => log.appendAsLeader(buildTestBatch(), 1, 0), { code: 'EIO' })
   assert.equal(world.disk.changes, changes, 'nothing more was written')
 })
 
@@ -79,7 +79,7 @@ async function durableWork(log: PartitionLog, prng: Prng): Promise<Offset> {
   const flushes: Promise<void>[] = []
   for (let i = 0; i < 24 && !failed; i++) {
     try {
-      log.appendAsLeader(makeBatch({ valueBytes: 150, fill: i }), 1 + Math.floor(i / 9), 0)
+      log.appendAsLeader(buildTestBatch({ valueBytes: 150, fill: i }), 1 + Math.floor(i / 9), 0)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       break

@@ -9,7 +9,7 @@ import {
   parseOffsets,
   parsePartitionMetadata,
 } from './checkpoints.ts'
-import { LogWorld, makeBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
 import { append, clean, compactedWorld, start } from './compaction/fixture.test.ts'
 import { LeaderEpochCache } from './leader-epoch-cache.ts'
 
@@ -71,7 +71,7 @@ test('a flipped bit in leader-epoch-checkpoint is repaired at startup or found b
   const filled = async () => {
     const world = new LogWorld()
     const log = await world.open()
-    for (let i = 0; i < 30; i++) log.appendAsLeader(makeBatch(), [2, 3, 5][Math.floor(i / 10)] ?? 0, 0)
+    for (let i = 0; i < 30; i++) log.appendAsLeader(buildTestBatch(), [2, 3, 5][Math.floor(i / 10)] ?? 0, 0)
     await log.close()
     return world
   }
@@ -88,8 +88,8 @@ test('a flipped bit in leader-epoch-checkpoint is repaired at startup or found b
       const epochs = [0, 9, 10, 19, 20, 29].map((offset) => log.epochForOffset(offset))
       if (epochs.join() === '2,2,3,3,5,5') continue
       assert.equal(epochs[5], 5, 'startup repairs the epoch of the last batch')
-      const { rot } = await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
-      assert.match(rot?.message ?? '', /leader epoch/, `byte ${at}, bit ${bit}: ${epochs.join()}`)
+      const { corruption } = await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
+      assert.match(corruption?.message ?? '', /leader epoch/, `byte ${at}, bit ${bit}: ${epochs.join()}`)
     }
   }
 })
@@ -102,7 +102,7 @@ test('after a crash, the scrubber finds a batch whose epoch has changed to the a
   ] as const) {
     const world = new LogWorld()
     const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
-    for (let i = 0; i < 20; i++) log.appendAsLeader(makeBatch(), i < 10 ? 2 : 3, 0)
+    for (let i = 0; i < 20; i++) log.appendAsLeader(buildTestBatch(), i < 10 ? 2 : 3, 0)
     log.saveEpochs()
     log.abandon()
     const path = `logs/t-0/${'0'.repeat(20)}.log`
@@ -111,20 +111,20 @@ test('after a crash, the scrubber finds a batch whose epoch has changed to the a
     file.close()
     const again = await world.open({ pageCacheSurvived: true })
     assert.equal(again.logEndOffset, 20)
-    const { rot } = await again.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
-    assert.equal(rot === null, batch === 0, `batch ${batch}: ${rot?.message}`)
+    const { corruption } = await again.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
+    assert.equal(corruption === null, batch === 0, `batch ${batch}: ${corruption?.message}`)
   }
 })
 
 test('a log start offset that a crash has moved back is not reported as corruption', async () => {
   const world = new LogWorld({ segmentBytes: 1_000_000 })
   const log = await world.open()
-  for (let i = 0; i < 200; i++) log.appendAsLeader(makeBatch(), i < 150 ? 0 : 1, 0)
+  for (let i = 0; i < 200; i++) log.appendAsLeader(buildTestBatch(), i < 150 ? 0 : 1, 0)
   log.advanceLogStartOffset(100)
   log.saveEpochs()
   world.disk.kill()
   const again = await world.open({ pageCacheSurvived: true })
-  assert.deepEqual([again.logStartOffset, again.doubt], [0, null])
+  assert.deepEqual([again.logStartOffset, again.suspectedCorruption], [0, null])
 })
 
 test('an epoch whose first batches were compacted away is not reported as corruption', async () => {
@@ -135,7 +135,7 @@ test('an epoch whose first batches were compacted away is not reported as corrup
   append(log, ['b=1'], { epoch: 1 })
   const { cleanedOffset } = await clean(world, log)
   world.disk.kill()
-  assert.equal((await world.open({ pageCacheSurvived: true, cleanedOffset })).doubt, null)
+  assert.equal((await world.open({ pageCacheSurvived: true, cleanedOffset })).suspectedCorruption, null)
 })
 
 test('a copy of a compacted log may lack the first batches of an epoch, but a batch must not precede its epoch', async () => {
@@ -145,11 +145,11 @@ test('a copy of a compacted log may lack the first batches of an epoch, but a ba
   ] as const) {
     const world = new LogWorld()
     const log = await world.open()
-    for (const baseOffset of [0, 3]) log.appendAsFollower(makeBatch({ baseOffset, leaderEpoch: baseOffset === 3 ? epoch : 0 }), 1)
-    log.appendAsFollower(makeBatch({ baseOffset: 7, leaderEpoch: 1 }), 1)
+    for (const baseOffset of [0, 3]) log.appendAsFollower(buildTestBatch({ baseOffset, leaderEpoch: baseOffset === 3 ? epoch : 0 }), 1)
+    log.appendAsFollower(buildTestBatch({ baseOffset: 7, leaderEpoch: 1 }), 1)
     log.abandon()
     world.disk.replaceSmallSync('logs/t-0/leader-epoch-checkpoint', '0\n2\n0 0\n1 5\n')
     const again = await world.open({ pageCacheSurvived: true, cleanedOffset: 0 })
-    assert.equal(again.doubt === null, isValid, `epoch ${epoch}`)
+    assert.equal(again.suspectedCorruption === null, isValid, `epoch ${epoch}`)
   }
 })

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { asFatal } from '../base/containment.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
-import type { BatchSums } from '../protocol/records/batch-sums.ts'
+import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
 import { LeaderEpochCache } from './leader-epoch-cache.ts'
@@ -10,7 +10,7 @@ import type { LogConfig } from './log-config.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
-import { producerAppendOf } from './producers/end-marker.ts'
+import { producerAppendOf } from './producers/producer-append.ts'
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
 import { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
@@ -39,7 +39,7 @@ interface ChunkedAppend {
   /** The append must pass this same Buffer object. */
   readonly records: Buffer
   /** Verifies the CRCs of a follower's batches chunk by chunk. Null on a leader, which has verified them already. */
-  readonly sums: BatchSums | null
+  readonly sums: IncrementalCrcCheck | null
   written: number
   /** The chunks were truncated, or may have been. */
   isTruncated: boolean
@@ -261,7 +261,7 @@ export class LocalLog {
    *
    * Throws DiskError, UndoError.
    */
-  beginChunkedAppend(records: Buffer, sums: BatchSums | null, plan: AppendPlan, now: Timestamp): void {
+  beginChunkedAppend(records: Buffer, sums: IncrementalCrcCheck | null, plan: AppendPlan, now: Timestamp): void {
     this.abortChunkedAppend(now)
     this.maybeRoll(plan, now)
     this.chunked = { segment: this.active, records, sums, written: 0, isTruncated: false }
@@ -476,7 +476,7 @@ export class LocalLog {
   private lowerFlushedOffset(offset: Offset): void {
     for (const flush of this.flushes) flush.target = Math.min(flush.target, offset)
     if (offset >= this.flushed) return
-    this.options.beforeLowering?.(offset)
+    this.options.beforeLoweringRecoveryPoint?.(offset)
     this.flushed = offset
   }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, mock, test } from 'node:test'
 import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
-import { makeBatch } from '../sim/log-world.ts'
+import { buildTestBatch } from '../sim/log-world.ts'
 import { config, topicId, World } from './directory/fixture.test.ts'
 
 const identity = { clusterId: 'Cluster:1 = x', nodeId: 2, directoryId: 'DirectoryIdDirectoryIA' }
@@ -24,7 +24,7 @@ describe('a log directory', () => {
     const world = new World()
     const directory = await world.opened()
     const old = await directory.create('a', 0, 'dG9waWMtaWQtb25lLS0tLQ', config)
-    old.appendAsLeader(makeBatch({}), 1, 0)
+    old.appendAsLeader(buildTestBatch({}), 1, 0)
     await old.close()
     directory.abandon()
     const again = world.open()
@@ -44,7 +44,7 @@ describe('a log directory', () => {
     }
     assert.equal(await writesWith(0), 3)
     assert.equal(await writesWith(0), 0)
-    log.appendAsLeader(makeBatch({}), 4, 0)
+    log.appendAsLeader(buildTestBatch({}), 4, 0)
     assert.equal(await writesWith(1), 1)
     assert.equal(await writesWith(1), 0)
     directory.abandon()
@@ -56,7 +56,7 @@ describe('a log directory', () => {
     const directory = await world.opened()
     assert.equal(directory.cleanShutdown, false)
     const log = await directory.create('a.b-1', 3, topicId, config)
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 4, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 4, 0)
     log.advanceLogStartOffset(10)
     await directory.create('empty', 0, topicId, config)
     await directory.closeCleanly(() => 77, 12)
@@ -76,7 +76,7 @@ describe('a log directory', () => {
       const world = new World()
       const directory = await world.opened()
       const log = await directory.create('t', 0, topicId, config)
-      for (let i = 0; i < 60; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+      for (let i = 0; i < 60; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
       await directory.flushRolled()
       await directory.writeCheckpoints(() => 50)
       const { flushedOffset } = log
@@ -94,7 +94,7 @@ describe('a log directory', () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
-    for (let i = 0; i < 60; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 60; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     await log.flush()
     await directory.writeCheckpoints(() => null)
     log.truncateTo(20)
@@ -110,7 +110,7 @@ describe('a log directory', () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
-    for (let i = 0; i < 60; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 60; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     await log.flush()
     await directory.writeCheckpoints(() => 60)
     directory.remove('t', 0)
@@ -144,7 +144,7 @@ describe('a log directory', () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     world.disk.fault = (action) => (action === 'sync' ? 'EIO' : null)
     await assert.rejects(log.flush(), { code: 'EIO' })
     world.disk.fault = () => null
@@ -165,7 +165,7 @@ describe('a log directory', () => {
     const directory = await world.opened()
     for (const topic of ['a', 'b']) {
       const log = await directory.create(topic, 0, topicId, config)
-      for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
+      for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
       await log.flush()
     }
     await directory.writeCheckpoints(() => null)
@@ -182,11 +182,11 @@ describe('a log directory', () => {
       const world = new World()
       const directory = await world.opened()
       const log = await directory.create('t', 0, topicId, config)
-      for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
+      for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
       await log.flush()
       await directory.writeCheckpoints(() => null)
       log.roll(0)
-      log.appendAsLeader(makeBatch(), 1, 0)
+      log.appendAsLeader(buildTestBatch(), 1, 0)
       world.disk.kill()
       world.files.closeAll()
       const file = world.disk.open('data/t-0/00000000000000000000.log', { create: false })
@@ -207,10 +207,10 @@ describe('a log directory', () => {
   test('does not truncate corruption found above the recovery point, even after a later power failure', async () => {
     const world = new World()
     const directory = await world.opened()
-    await directory.noteRunning(5)
+    await directory.markRunning(5)
     const log = await directory.create('t', 0, topicId, config)
     await directory.writeCheckpoints(() => null)
-    for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
+    for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
     await log.flush()
     world.disk.kill()
     world.files.closeAll()
@@ -229,10 +229,10 @@ describe('a log directory', () => {
     const directory = await world.opened()
     for (const topic of ['t', 'u']) {
       const log = await directory.create(topic, 0, topicId, config)
-      for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch(), 1, 0)
+      for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
       log.advanceLogStartOffset(5)
-      log.noteCleanedSource(3)
-      await directory.noteCleaned(log)
+      log.markCopyOfCompactedLog(3)
+      await directory.checkpointCleanedOffset(log)
       await log.flush()
     }
     await directory.writeCheckpoints(() => 8)
@@ -268,7 +268,7 @@ describe('a log directory', () => {
       const world = new World()
       const directory = await world.opened()
       const log = await directory.create('t', 0, topicId, config)
-      log.appendAsLeader(makeBatch(), 0, 0)
+      log.appendAsLeader(buildTestBatch(), 0, 0)
       directory.abandon()
       world.disk.kill()
       world.disk.removeTree('data/t-0/00000000000000000000.index')
@@ -303,7 +303,7 @@ describe('a log directory', () => {
     const calls = [...world.disk.calls.values()].reduce((sum, count) => sum + count, 0)
     assert.ok(calls <= 10_000, `${calls} calls`)
     assert.equal(world.files.size, 0)
-    for (let i = 0; i < 1000; i++) directory.logs.get(`many-${i}`)?.appendAsLeader(makeBatch(), 1, 0)
+    for (let i = 0; i < 1000; i++) directory.logs.get(`many-${i}`)?.appendAsLeader(buildTestBatch(), 1, 0)
     assert.ok(world.files.size <= 50)
   })
 })
@@ -313,7 +313,7 @@ describe('a failed fsync takes the directory offline', () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     await log.flush()
     const file = world.disk.open('data/t-0/00000000000000000000.log', { create: false })
     file.write(file.size(), [Buffer.alloc(30, 1)])
@@ -332,7 +332,7 @@ describe('a failed fsync takes the directory offline', () => {
     const world = new World()
     const directory = await world.opened()
     const log = await directory.create('t', 0, topicId, config)
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     log.roll(0)
     await log.flush()
     await directory.writeCheckpoints(() => 1)

@@ -30,7 +30,7 @@ export interface LogDirectoryOptions {
   /** The number of logs opened or recovered concurrently (num.recovery.threads.per.data.dir). */
   readonly openConcurrency: number
   /** Called when corruption is found in an open log (`PartitionLogOptions.onCorruptionDetected`). */
-  readonly onRot?: (topic: string, partition: number, error: CorruptLogError) => void
+  readonly onCorruptionDetected?: (topic: string, partition: number, error: CorruptLogError) => void
   /** Called once, when the directory goes offline. */
   readonly onOffline?: (error: DiskError) => void
 }
@@ -209,7 +209,7 @@ export class LogDirectory {
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
       // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
-      this.setAside(topic, partition)
+      this.quarantine(topic, partition)
       return await this.create(topic, partition, topicId, config)
     } catch (error) {
       // The next startup would mistake a directory without a topic id for a log of another topic.
@@ -287,7 +287,7 @@ export class LogDirectory {
   }
 
   /** Throws ENOSPC unless `bytes` are free. Call this before an operation that must not fail halfway. */
-  demandRoom(bytes: number): void {
+  requireFreeSpace(bytes: number): void {
     if (this.ports.disk.space(this.path).free < bytes) throw new DiskError('ENOSPC', this.path, 'write to')
   }
 
@@ -301,14 +301,14 @@ export class LogDirectory {
   }
 
   /** Renames a partition's directory, open or not, to a `-stray` name, so that a new log can take its place. Throws DiskError. */
-  setAside(topic: string, partition: number): void {
+  quarantine(topic: string, partition: number): void {
     const name = partitionName(topic, partition)
     this.strays.quarantine(name, this.open.get(name) ?? null)
     this.open.delete(name)
   }
 
   /** Queues the logs that were quarantined before `before` for deletion. Throws DiskError. */
-  expireSetAside(before: Timestamp): void {
+  expireQuarantined(before: Timestamp): void {
     for (const path of this.strays.quarantinedBefore(before)) if (!this.pendingDeletions.includes(path)) this.pendingDeletions.push(path)
   }
 
@@ -349,7 +349,7 @@ export class LogDirectory {
   }
 
   /** Records the epoch with which the broker has registered (`ShutdownMarkers`). */
-  noteRunning(brokerEpoch: number): Promise<void> {
+  markRunning(brokerEpoch: number): Promise<void> {
     return this.failure === null ? this.markers.markRunning(brokerEpoch) : Promise.resolve()
   }
 
@@ -378,7 +378,7 @@ export class LogDirectory {
   }
 
   /** Durably checkpoints the log's cleaned offset. Rejects with DiskError. */
-  async noteCleaned(log: PartitionLog): Promise<void> {
+  async checkpointCleanedOffset(log: PartitionLog): Promise<void> {
     if (log.cleanedOffset === null || !this.isOpen(log)) return
     await this.guard(this.cleanerCheckpoint.raise(checkpointEntry(log, log.cleanedOffset)))
   }
@@ -443,9 +443,9 @@ export class LogDirectory {
       onCorruption: this.options.onCorruption,
       onFailure: (error) => this.goOffline(error),
       // Corruption in a future log is not reported, because the current log still has the data.
-      onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onRot?.(topic, partition, error) : undefined),
+      onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onCorruptionDetected?.(topic, partition, error) : undefined),
       cleanedOffset: this.cleanerCheckpoint.offsetOf(name),
-      beforeLowering: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
+      beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.

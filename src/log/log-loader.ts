@@ -2,7 +2,7 @@ import { DiskError, isOutOfFiles } from '../base/ports.ts'
 import { NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
-import { producerAppendOf } from './producers/end-marker.ts'
+import { producerAppendOf } from './producers/producer-append.ts'
 import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
 import { segmentBases, cleanUpLeftovers } from './segments/leftovers.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
@@ -114,7 +114,7 @@ function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: Readon
 /** The index of the first segment to recover, or the number of segments if none needs it. */
 function firstToRecover(recovery: Recovery): number {
   const { segments, options } = recovery
-  if (options.checksAll === true) return 0
+  if (options.verifyAll === true) return 0
   const insane = segments.findIndex((segment) => !indexesAreSane(segment))
   if (insane < 0 && options.cleanShutdown) return segments.length
   return Math.min(insane < 0 ? segments.length : insane, firstUnflushed(recovery))
@@ -138,10 +138,10 @@ function firstUnflushed({ segments, options }: Recovery): number {
  */
 function lowerRecoveryPoint(recovery: Recovery, first: number): void {
   const base = recovery.segments[first]?.baseOffset
-  if (recovery.options.checksAll === true || base === undefined || base >= recovery.recoveryPoint) return
+  if (recovery.options.verifyAll === true || base === undefined || base >= recovery.recoveryPoint) return
   const next = recovery.segments[first + 1]?.baseOffset ?? Infinity
   if (next > recovery.recoveryPoint) return
-  recovery.options.beforeLowering?.(base)
+  recovery.options.beforeLoweringRecoveryPoint?.(base)
   recovery.recoveryPoint = base
 }
 

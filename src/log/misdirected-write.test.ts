@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LogWorld, makeBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
 
 /** Builds a crashed log of ten equal-sized batches in one segment, in which batch `from` has overwritten batch `to`. */
 async function crashed(from: number, to: number, keep = 10) {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
-  for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
+  for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i }), 1, 0)
   log.abandon()
   const [name] = world.disk.list('logs/t-0').filter((it) => it.endsWith('.log'))
   const file = world.disk.open(`logs/t-0/${name ?? ''}`, { create: false })
@@ -31,7 +31,7 @@ test('recovery truncates the log at a batch that a misdirected write has overwri
     const log = await world.open({ recoveryPoint: 0 })
     assert.deepEqual([log.logStartOffset, log.logEndOffset], [0, end], `batch ${from} over batch ${to}`)
     assert.equal(log.describeProducers()[0]?.lastSequence, end - 1, 'the producer state matches the log end')
-    assert.equal(log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: end }), 1, 0).kind, 'appended')
+    assert.equal(log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: end }), 1, 0).kind, 'appended')
   }
 })
 
@@ -49,7 +49,7 @@ test('a misdirected write below the recovery point is corruption, and nothing is
 async function renumbered(baseOffset: bigint, stop: 'crash' | 'clean') {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
-  for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
+  for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i }), 1, 0)
   if (stop === 'clean') await log.close()
   else log.abandon()
   const [name] = world.disk.list('logs/t-0').filter((it) => it.endsWith('.log'))
@@ -82,31 +82,31 @@ test('an emptied segment is reported as corruption, not skipped as an offset gap
   const world = new LogWorld({ segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
   for (let i = 0; i < 3; i++) {
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     log.roll(0)
   }
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   await log.close()
   const file = world.disk.open(`logs/t-0/${'1'.padStart(20, '0')}.log`, { create: false })
   file.truncate(0)
   file.close()
   const again = await world.open({ recoveryPoint: 4, cleanShutdown: true })
   await assert.rejects(async () => again.read(1, 1000, 4, true), /the segment ends at offset 1, not at 2/)
-  const { rot } = await again.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
-  assert.match(rot?.message ?? '', /the segment ends at offset 1, not at 2/)
+  const { corruption } = await again.scrub({ pause: () => Promise.resolve(), isStopped: () => false })
+  assert.match(corruption?.message ?? '', /the segment ends at offset 1, not at 2/)
 })
 
 test('a new log without a segment file passes the scrubber', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, rot: null })
+  assert.deepEqual(await log.scrub({ pause: () => Promise.resolve(), isStopped: () => false }), { bytes: 0, corruption: null })
 })
 
 test('recovery accepts the offset gaps that a follower has copied from a compacted log', async () => {
   const world = new LogWorld()
   const log = await world.open()
   for (const baseOffset of [0, 10, 20, 30])
-    assert.equal(log.appendAsFollower(makeBatch({ baseOffset, leaderEpoch: 1 }), 1).kind, 'appended')
+    assert.equal(log.appendAsFollower(buildTestBatch({ baseOffset, leaderEpoch: 1 }), 1).kind, 'appended')
   world.disk.kill()
   assert.equal((await world.open({ pageCacheSurvived: true })).logEndOffset, 31)
 })
@@ -114,9 +114,9 @@ test('recovery accepts the offset gaps that a follower has copied from a compact
 test('recovery ends the log at a rolled segment that has lost its last batch, even in a compacted topic', async () => {
   const world = new LogWorld({ cleanupCompact: true, segmentBytes: 1_000_000 })
   const log = await world.open()
-  for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
+  for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
   log.roll(0)
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   world.disk.kill()
   const file = world.disk.open(`logs/t-0/${'0'.repeat(20)}.log`, { create: false })
   file.truncate((file.size() / 3) * 2)
@@ -126,7 +126,7 @@ test('recovery ends the log at a rolled segment that has lost its last batch, ev
 test('recovery accepts a gap that is wider than the offset range of a segment', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  for (const baseOffset of [0, 2 ** 32]) log.appendAsFollower(makeBatch({ baseOffset, leaderEpoch: 1 }), 1)
+  for (const baseOffset of [0, 2 ** 32]) log.appendAsFollower(buildTestBatch({ baseOffset, leaderEpoch: 1 }), 1)
   world.disk.kill()
   assert.equal((await world.open()).logEndOffset, 2 ** 32 + 1)
 })

@@ -68,7 +68,7 @@ for (const [magic, valueBytes] of [
     test('fails reads and compaction with an error that names the format and one warning, while later segments are served', async () => {
       const { world, content, corruptions, open } = await logStartingWith(() => message(0))
       const log = await open()
-      assert.equal(log.doubt, null)
+      assert.equal(log.suspectedCorruption, null)
       await assert.rejects(async () => log.read(0, 1000, 3, true), namesFormat)
       assert.equal(asRead(await log.read(1, 1000, 3, true)).endOffset, 2)
       const outcome = await tryToClean(world, log)
@@ -80,11 +80,11 @@ for (const [magic, valueBytes] of [
     test('is skipped by the scrubber, which still finds corruption after it', async () => {
       const { world, corruptions, open } = await logStartingWith(() => message(0))
       const log = await open()
-      assert.equal((await log.scrub(scrubbing)).rot, null)
+      assert.equal((await log.scrub(scrubbing)).corruption, null)
       assert.deepEqual([corruptions, world.warnings], [[], ['message-format-unsupported']])
       const damaged = Buffer.from(world.disk.readSmall(segmentPath(1)))
       overwrite(world, segmentPath(1), damaged.fill(0x55, damaged.length - 2))
-      assert.equal((await log.scrub(scrubbing)).rot?.path, segmentPath(1))
+      assert.equal((await log.scrub(scrubbing)).corruption?.path, segmentPath(1))
     })
 
     test('from a leader is rejected with an error that names the format', async () => {

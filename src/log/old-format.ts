@@ -18,7 +18,7 @@ export class OldFormatError extends CorruptLogError {}
  * Without a free file descriptor the cause stays unknown, and the DiskError is returned so that the caller does not act on a guess.
  */
 export function explainUnreadable(files: OpenFiles, error: CorruptLogError): CorruptLogError | DiskError {
-  const { path, position, soundUntil } = error
+  const { path, position, validUntil } = error
   if (error instanceof OldFormatError || !path.endsWith('.log')) return error
   try {
     const file = files.use(path)
@@ -26,7 +26,7 @@ export function explainUnreadable(files: OpenFiles, error: CorruptLogError): Cor
       const bytes = Buffer.allocUnsafe(length)
       return bytes.subarray(0, file.read(at, bytes))
     }, position)
-    return magic === null ? error : new OldFormatError(path, position, soundUntil, `${describeOldFormat(magic)}. ${remedy}`)
+    return magic === null ? error : new OldFormatError(path, position, validUntil, `${describeOldFormat(magic)}. ${remedy}`)
   } catch (failure) {
     if (!(failure instanceof DiskError)) throw failure
     return isOutOfFiles(failure) ? failure : error

@@ -41,7 +41,7 @@ export interface PartitionLogOptions {
   /** `producer.id.expiration.ms` */
   readonly producerIdExpirationMs: number
   /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */
-  readonly checksAll?: boolean
+  readonly verifyAll?: boolean
   /** The handling of invalid bytes below the recovery point: reject with CorruptLogError, or truncate them as Kafka does. */
   readonly onCorruption: 'refuse' | 'truncate'
   /**
@@ -62,7 +62,7 @@ export interface PartitionLogOptions {
    * Called before a truncation or an index rebuild below the recovery point. It must durably lower the stored recovery point to
    * `recoveryPoint`, or the next startup would report data loss. Throws DiskError.
    */
-  readonly beforeLowering?: (recoveryPoint: Offset) => void
+  readonly beforeLoweringRecoveryPoint?: (recoveryPoint: Offset) => void
   /**
    * Called before a truncation below the cleaned offset. It must durably lower the cleaner checkpoint to `cleanedOffset`. Throws DiskError.
    */

@@ -98,13 +98,13 @@ export class CorruptLogError extends Error {
   readonly path: string
   readonly position: number
   /** The log is valid below this offset. */
-  readonly soundUntil: Offset
+  readonly validUntil: Offset
   readonly reason: string
   constructor(path: string, position: number, validUntil: Offset, reason: string) {
     super(`${path} at byte ${position}: ${reason}`)
     this.path = path
     this.position = position
-    this.soundUntil = validUntil
+    this.validUntil = validUntil
     this.reason = reason
   }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../protocol/errors.ts'
-import { asRead, LogWorld, makeBatch, readAll } from '../sim/log-world.ts'
+import { asRead, LogWorld, buildTestBatch, readAll } from '../sim/log-world.ts'
 
 describe('appending and reading', () => {
   test('a leader assigns offsets and its epoch to batches, and reads them back from memory and from the file', async () => {
@@ -9,7 +9,7 @@ describe('appending and reading', () => {
       const log = await world.open()
       const written: Buffer[] = []
       for (let i = 0; i < 100; i++) {
-        const batch = makeBatch({ records: 1 + (i % 3), valueBytes: 30 + i, timestamp: 1_000_000 + i })
+        const batch = buildTestBatch({ records: 1 + (i % 3), valueBytes: 30 + i, timestamp: 1_000_000 + i })
         const outcome = log.appendAsLeader(batch, 3, world.clock.now)
         assert.equal(outcome.kind, 'appended')
         written.push(batch)
@@ -25,7 +25,7 @@ describe('appending and reading', () => {
   test('a read begins with the batch that holds the offset and stops before one that reaches the bound', async () => {
     for (const world of [new LogWorld(), new LogWorld().withoutTail()]) {
       const log = await world.open()
-      for (let i = 0; i < 10; i++) log.appendAsLeader(makeBatch({ records: 10 }), 0, world.clock.now)
+      for (let i = 0; i < 10; i++) log.appendAsLeader(buildTestBatch({ records: 10 }), 0, world.clock.now)
       const read = asRead(await log.read(15, 1e6, 45, false))
       assert.deepEqual([read.startOffset, read.endOffset], [10, 40])
       assert.equal(Buffer.concat(read.records).readBigInt64BE(0), 10n)
@@ -39,8 +39,8 @@ describe('appending and reading', () => {
   test('a first batch larger than maxBytes is returned only with minOneMessage', async () => {
     for (const world of [new LogWorld({ segmentBytes: 1 << 20 }), new LogWorld({ segmentBytes: 1 << 20 }).withoutTail()]) {
       const log = await world.open()
-      log.appendAsLeader(makeBatch({ valueBytes: 50_000 }), 0, world.clock.now)
-      log.appendAsLeader(makeBatch({ valueBytes: 50_000 }), 0, world.clock.now)
+      log.appendAsLeader(buildTestBatch({ valueBytes: 50_000 }), 0, world.clock.now)
+      log.appendAsLeader(buildTestBatch({ valueBytes: 50_000 }), 0, world.clock.now)
       assert.equal(asRead(await log.read(0, 100, 2, false)).sizeBytes, 0)
       const read = asRead(await log.read(1, 100, 2, true))
       assert.deepEqual([read.startOffset, read.endOffset, read.records.length], [1, 2, 1])
@@ -49,7 +49,7 @@ describe('appending and reading', () => {
 
   test('an out-of-range offset is distinguished from an empty read', async () => {
     const log = await new LogWorld().open()
-    log.appendAsLeader(makeBatch(), 0, 0)
+    log.appendAsLeader(buildTestBatch(), 0, 0)
     assert.equal((await log.read(2, 100, 9, true)).kind, 'out-of-range')
     assert.equal((await log.read(1, 100, 9, true)).kind, 'read')
     log.advanceLogStartOffset(1)
@@ -59,7 +59,7 @@ describe('appending and reading', () => {
   test('LogAppendTime overwrites the timestamp and updates the CRC', async () => {
     const world = new LogWorld({ timestampType: 'LogAppendTime' })
     const log = await world.open()
-    const outcome = log.appendAsLeader(makeBatch({ timestamp: 5 }), 0, 777)
+    const outcome = log.appendAsLeader(buildTestBatch({ timestamp: 5 }), 0, 777)
     assert.equal(outcome.kind === 'appended' && outcome.logAppendTime, 777)
     const again = await (await reopened(world)).read(0, 1000, 1, true)
     assert.equal(asRead(again).sizeBytes > 0, true)
@@ -67,7 +67,7 @@ describe('appending and reading', () => {
 
   test('an oversized batch is rejected and leaves the log unchanged', async () => {
     const log = await new LogWorld({ maxMessageBytes: 500 }).open()
-    const outcome = log.appendAsLeader(makeBatch({ valueBytes: 600 }), 0, 0)
+    const outcome = log.appendAsLeader(buildTestBatch({ valueBytes: 600 }), 0, 0)
     assert.equal(outcome.kind === 'refused' && outcome.error, ErrorCode.MESSAGE_TOO_LARGE)
     assert.equal(log.logEndOffset, 0)
   })
@@ -77,7 +77,7 @@ describe('appending and reading', () => {
     const log = await world.open()
     const written: Buffer[] = []
     for (let i = 0; i < 400; i++) {
-      const batch = makeBatch({ valueBytes: 5000, fill: i & 0xff })
+      const batch = buildTestBatch({ valueBytes: 5000, fill: i & 0xff })
       written.push(batch)
       log.appendAsLeader(batch, 0, 0)
     }
@@ -93,8 +93,8 @@ async function reopened(world: LogWorld): ReturnType<LogWorld['open']> {
 describe('a follower', () => {
   test("keeps the leader's offsets, gaps and epochs, and ignores an incomplete last batch", async () => {
     const log = await new LogWorld().open()
-    const batches = [makeBatch({ baseOffset: 0, leaderEpoch: 1 }), makeBatch({ baseOffset: 5, leaderEpoch: 2, records: 2 })]
-    const outcome = log.appendAsFollower(Buffer.concat([...batches, makeBatch({ baseOffset: 7, leaderEpoch: 2 }).subarray(0, 70)]), 2)
+    const batches = [buildTestBatch({ baseOffset: 0, leaderEpoch: 1 }), buildTestBatch({ baseOffset: 5, leaderEpoch: 2, records: 2 })]
+    const outcome = log.appendAsFollower(Buffer.concat([...batches, buildTestBatch({ baseOffset: 7, leaderEpoch: 2 }).subarray(0, 70)]), 2)
     assert.equal(outcome.kind === 'appended' && outcome.batches, 2)
     assert.equal(log.logEndOffset, 7)
     assert.deepEqual(log.endOffsetForEpoch(1), { epoch: 1, endOffset: 5 })
@@ -104,7 +104,7 @@ describe('a follower', () => {
 
   test('skips batches whose epoch is later than the epoch of its fetch', async () => {
     const log = await new LogWorld().open()
-    const batches = [makeBatch({ baseOffset: 0, leaderEpoch: 1 }), makeBatch({ baseOffset: 1, leaderEpoch: 2 })]
+    const batches = [buildTestBatch({ baseOffset: 0, leaderEpoch: 1 }), buildTestBatch({ baseOffset: 1, leaderEpoch: 2 })]
     const outcome = log.appendAsFollower(Buffer.concat(batches), 1)
     assert.equal(outcome.kind === 'appended' && outcome.skippedBatches, 1)
     assert.equal(log.logEndOffset, 1)
@@ -112,12 +112,12 @@ describe('a follower', () => {
 
   test('rejects a CRC mismatch and an offset below its log end offset', async () => {
     const log = await new LogWorld().open()
-    const bad = makeBatch({ leaderEpoch: 0 })
+    const bad = buildTestBatch({ leaderEpoch: 0 })
     bad[bad.length - 1] = 0x7a
     const corrupt = log.appendAsFollower(bad, 5)
     assert.equal(corrupt.kind === 'refused' && corrupt.error, ErrorCode.CORRUPT_MESSAGE)
-    log.appendAsFollower(makeBatch({ baseOffset: 0, leaderEpoch: 0, records: 3 }), 5)
-    const late = log.appendAsFollower(makeBatch({ baseOffset: 2, leaderEpoch: 0 }), 5)
+    log.appendAsFollower(buildTestBatch({ baseOffset: 0, leaderEpoch: 0, records: 3 }), 5)
+    const late = log.appendAsFollower(buildTestBatch({ baseOffset: 2, leaderEpoch: 0 }), 5)
     assert.equal(late.kind === 'refused' && late.error, ErrorCode.OFFSET_OUT_OF_RANGE)
     assert.equal(log.logEndOffset, 3)
   })
@@ -127,13 +127,13 @@ describe('truncation', () => {
   test('across segments drops later epochs, and appends continue at the new end', async () => {
     const world = new LogWorld()
     const log = await world.open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), i < 50 ? 1 : 2, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), i < 50 ? 1 : 2, 0)
     const before = await readAll(log)
     log.truncateTo(30)
     assert.equal(log.logEndOffset, 30)
     assert.equal(log.latestEpoch, 1)
     assert.deepEqual(await readAll(log), before.subarray(0, 30 * (before.length / 100)))
-    log.appendAsLeader(makeBatch(), 7, 0)
+    log.appendAsLeader(buildTestBatch(), 7, 0)
     assert.deepEqual(log.endOffsetForEpoch(1), { epoch: 1, endOffset: 30 })
     const size = (await readAll(log)).length
     assert.equal((await readAll(await reopened(world))).length, size)
@@ -141,15 +141,15 @@ describe('truncation', () => {
 
   test('within a batch removes the whole batch', async () => {
     const log = await new LogWorld().open()
-    log.appendAsLeader(makeBatch({ records: 10 }), 1, 0)
-    log.appendAsLeader(makeBatch({ records: 10 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ records: 10 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ records: 10 }), 1, 0)
     log.truncateTo(15)
     assert.equal(log.logEndOffset, 10)
   })
 
   test('at or above the end only drops epochs that begin there', async () => {
     const log = await new LogWorld().open()
-    log.appendAsLeader(makeBatch(), 1, 0)
+    log.appendAsLeader(buildTestBatch(), 1, 0)
     log.assignEpochStart(2, 1)
     log.truncateTo(1)
     assert.equal(log.latestEpoch, 1)
@@ -159,22 +159,22 @@ describe('truncation', () => {
   test('of the whole log restarts it at the given offset, which survives a restart', async () => {
     const world = new LogWorld()
     const log = await world.open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     log.truncateFullyAndStartAt(5000)
     assert.deepEqual([log.logStartOffset, log.logEndOffset, log.latestEpoch], [5000, 5000, -1])
     const again = await reopened(world)
     assert.deepEqual([again.logStartOffset, again.logEndOffset], [5000, 5000])
-    again.appendAsFollower(makeBatch({ baseOffset: 5000, leaderEpoch: 4 }), 4)
+    again.appendAsFollower(buildTestBatch({ baseOffset: 5000, leaderEpoch: 4 }), 4)
     assert.equal(again.logEndOffset, 5001)
   })
 
   test('during a file read makes the read return only the remaining batches', async () => {
     const world = new LogWorld({ segmentBytes: 1 << 20 }).withoutTail()
     const log = await world.open()
-    for (let i = 0; i < 50; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 50; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     const reading = log.read(20, 10_000, 50, true)
     log.truncateTo(25)
-    log.appendAsLeader(makeBatch({ fill: 0x7a }), 2, 0)
+    log.appendAsLeader(buildTestBatch({ fill: 0x7a }), 2, 0)
     const read = asRead(await reading)
     assert.deepEqual([read.startOffset, read.endOffset], [20, 25])
     assert.equal(asRead(await log.read(25, 10_000, 50, true)).endOffset, 26)
@@ -189,7 +189,7 @@ describe('epochs', () => {
       [4, 3],
       [7, 3],
     ] as const) {
-      for (let i = 0; i < count; i++) log.appendAsLeader(makeBatch(), epoch, 0)
+      for (let i = 0; i < count; i++) log.appendAsLeader(buildTestBatch(), epoch, 0)
     }
     const table: readonly (readonly [number, number, number])[] = [
       [-1, -1, -1],
@@ -213,7 +213,7 @@ describe('retention', () => {
   test('deletes whole old segments below the high watermark and raises the log start', async () => {
     const world = new LogWorld({ retentionMs: 1000 })
     const log = await world.open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100, timestamp: 1_000_000 + i * 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100, timestamp: 1_000_000 + i * 100 }), 1, 0)
     assert.equal(log.deleteOldSegments(0, 1_020_000), 0)
     assert.ok(log.deleteOldSegments(60, 1_005_000) > 0)
     assert.ok(log.logStartOffset > 0 && log.logStartOffset <= 40)
@@ -225,14 +225,14 @@ describe('retention', () => {
 
   test('by size keeps at least retention.bytes', async () => {
     const log = await new LogWorld({ retentionMs: -1, retentionBytes: 6000 }).open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     log.deleteOldSegments(100, 0)
     assert.ok(log.sizeBytes >= 6000 && log.sizeBytes < 6000 + 4096)
   })
 
   test('advancing the log start offset deletes the segments entirely below it', async () => {
     const log = await new LogWorld().open()
-    for (let i = 0; i < 100; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 100; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     assert.equal(log.advanceLogStartOffset(50), true)
     assert.equal(log.advanceLogStartOffset(40), false)
     assert.equal(log.logStartOffset, 50)
@@ -245,18 +245,18 @@ describe('retention', () => {
 describe('rolling', () => {
   test('by time counts from the first batch of the segment', async () => {
     const log = await new LogWorld({ segmentMs: 1000 }).open()
-    log.appendAsLeader(makeBatch({ timestamp: 1_000_000 }), 1, 0)
-    log.appendAsLeader(makeBatch({ timestamp: 1_000_900 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp: 1_000_000 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp: 1_000_900 }), 1, 0)
     assert.equal(log.segmentCount, 1)
-    log.appendAsLeader(makeBatch({ timestamp: 1_001_100 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp: 1_001_100 }), 1, 0)
     assert.equal(log.segmentCount, 2)
   })
 
   test('happens when offsets grow beyond what an index can hold, as compaction may leave them', async () => {
     const log = await new LogWorld({ cleanupCompact: true }).open()
-    log.appendAsFollower(makeBatch({ baseOffset: 3_000_000_000, leaderEpoch: 1 }), 1)
+    log.appendAsFollower(buildTestBatch({ baseOffset: 3_000_000_000, leaderEpoch: 1 }), 1)
     assert.equal(log.activeBaseOffset, 3_000_000_000)
-    log.appendAsFollower(makeBatch({ baseOffset: 6_000_000_000, leaderEpoch: 1 }), 1)
+    log.appendAsFollower(buildTestBatch({ baseOffset: 6_000_000_000, leaderEpoch: 1 }), 1)
     assert.deepEqual([log.segmentCount, log.activeBaseOffset], [2, 6_000_000_000])
     assert.equal(asRead(await log.read(3_000_000_001, 1e4, 7e9, true)).startOffset, 6_000_000_000)
   })
@@ -267,16 +267,16 @@ describe('a deleted log', () => {
     const world = new LogWorld({ segmentBytes: 400 }).withoutTail()
     const failures: string[] = []
     const log = await world.open({ onFailure: (error) => failures.push(error.code) })
-    for (let i = 0; i < 20; i++) log.appendAsLeader(makeBatch({ valueBytes: 100 }), 1, 0)
+    for (let i = 0; i < 20; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 100 }), 1, 0)
     const flushing = log.flush()
     const reading = Promise.resolve(log.read(5, 100, 20, true))
     log.deleteOnDisk()
     const other = await world.open()
-    for (let i = 0; i < 20; i++) other.appendAsLeader(makeBatch({ valueBytes: 100, fill: 0x7a }), 1, 0)
+    for (let i = 0; i < 20; i++) other.appendAsLeader(buildTestBatch({ valueBytes: 100, fill: 0x7a }), 1, 0)
     await assert.rejects(flushing, { code: 'ENOENT' })
     await assert.rejects(reading, { code: 'ENOENT' })
     assert.throws(() => log.read(5, 100, 20, true), { code: 'ENOENT' })
-    assert.throws(() => log.appendAsLeader(makeBatch(), 1, 0), { code: 'ENOENT' })
+    assert.throws(() => log.appendAsLeader(buildTestBatch(), 1, 0), { code: 'ENOENT' })
     assert.deepEqual(failures, [])
     assert.equal(log.failure, null)
   })
@@ -284,15 +284,15 @@ describe('a deleted log', () => {
 
 test('a lent buffer is read in place until it is released, and from the file afterwards', async () => {
   const log = await new LogWorld({ segmentBytes: 1 << 20 }).open()
-  const lent = makeBatch({ valueBytes: 200_000 })
-  log.appendAsLeader(makeBatch(), 1, 0)
+  const lent = buildTestBatch({ valueBytes: 200_000 })
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   log.appendAsLeader(lent, 1, 0, true)
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   const all = await readAll(log)
   const inMemory = log.read(1, 1_000, 3, true)
   assert.ok(!(inMemory instanceof Promise))
   assert.equal(asRead(inMemory).records[0]?.buffer, lent.buffer)
-  log.letGoBelow(2)
+  log.releaseLentBelow(2)
   const fromFile = asRead(await log.read(1, 1_000, 3, true))
   assert.notEqual(fromFile.records[0]?.buffer, lent.buffer)
   assert.deepEqual(fromFile.records, asRead(inMemory).records)
@@ -301,7 +301,7 @@ test('a lent buffer is read in place until it is released, and from the file aft
 
 test('replicas receive large batches from the tail without a copy, and consumers receive a copy', async () => {
   const log = await new LogWorld({ segmentBytes: 1 << 20 }).open()
-  for (const valueBytes of [20_000, 100]) log.appendAsLeader(makeBatch({ valueBytes }), 1, 0)
+  for (const valueBytes of [20_000, 100]) log.appendAsLeader(buildTestBatch({ valueBytes }), 1, 0)
   const memoryOf = (offset: number, isToReplica: boolean): unknown => {
     const read = log.readToSend(offset, 1_000, 2, true, isToReplica)
     assert.ok(!(read instanceof Promise))
@@ -322,7 +322,7 @@ test('a log that has always been empty writes no leader-epoch-checkpoint', async
   assert.ok(!world.disk.exists('logs/t-0/leader-epoch-checkpoint'))
   const again = await world.open({ cleanShutdown: true })
   again.assignEpochStart(4, 0)
-  again.appendAsLeader(makeBatch(), 4, 0)
+  again.appendAsLeader(buildTestBatch(), 4, 0)
   await again.close()
   assert.match(world.disk.readSmall('logs/t-0/leader-epoch-checkpoint').toString(), /\n4 0\n$/)
 })

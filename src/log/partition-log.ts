@@ -3,11 +3,11 @@ import { FatalError } from '../base/containment.ts'
 import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
-import { BatchSums } from '../protocol/records/batch-sums.ts'
+import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { maxTimestampOf, planFollowerAppend, planLeaderAppend, assignOffsets } from './append-plan.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
-import type { CleaningMeans } from './compaction/cleaning-run.ts'
-import { type CleaningOutcome, cleanLog } from './compaction/cleaning.ts'
+import type { CleanerOptions } from './compaction/cleaning-run.ts'
+import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
 import { renamedPath, renameAside } from './directory-names.ts'
 import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
@@ -21,10 +21,10 @@ import type {
   ReadOutcome,
   TimestampedOffset,
 } from './outcomes.ts'
-import { LogReader } from './reader.ts'
+import { LogReader } from './log-reader.ts'
 import { loadLog } from './log-loader.ts'
 import { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
-import { type ScrubResult, scrubLog, type ScrubbingMeans } from './scrubbing/scrubbing.ts'
+import { type ScrubResult, scrubLog, type ScrubControl } from './scrubbing/scrubber.ts'
 import { repairMetadataFiles } from './scrubbing/metadata-files.ts'
 import type { Segment } from './segments/segment.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
@@ -126,7 +126,7 @@ export class PartitionLog {
   }
 
   /** Evidence of corruption that did not prevent the log from opening. The replica should fetch the log again. */
-  get doubt(): CorruptLogError | null {
+  get suspectedCorruption(): CorruptLogError | null {
     return this.local.suspectedCorruption
   }
 
@@ -167,7 +167,7 @@ export class PartitionLog {
   }
 
   /** Ends the loan of the buffers that were appended below `offset`. Later reads of those offsets use the file. */
-  letGoBelow(offset: Offset): void {
+  releaseLentBelow(offset: Offset): void {
     this.local.tail.dropBelow(offset)
   }
 
@@ -199,7 +199,7 @@ export class PartitionLog {
    * append the same buffer, or call `abortChunkedAppend`. Readers see nothing before that append. It also returns true if the records
    * cannot be chunked, or if the append will be rejected.
    */
-  writeAheadAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, chunkBytes: number): boolean {
+  writeChunkAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, chunkBytes: number): boolean {
     const { local } = this
     return local.guarded(() => {
       if (!local.isWritingChunks(records)) {
@@ -214,21 +214,21 @@ export class PartitionLog {
   }
 
   /** Like `writeChunkAsLeader`. CRCs are verified chunk by chunk, and the final append reports a mismatch. */
-  writeAheadAsFollower(records: Buffer, maxEpoch: Epoch, chunkBytes: number): boolean {
+  writeChunkAsFollower(records: Buffer, maxEpoch: Epoch, chunkBytes: number): boolean {
     const { local } = this
     return local.guarded(() => {
       const now = local.ports.clock.wall()
       if (!local.isWritingChunks(records)) {
         const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, true)
         if (plan.kind === 'refused' || plan.bytes < records.length) return true
-        local.beginChunkedAppend(records, new BatchSums(records), plan, now)
+        local.beginChunkedAppend(records, new IncrementalCrcCheck(records), plan, now)
       }
       return local.writeChunk(chunkBytes)
     })
   }
 
   /** Discards the chunks of an append that will not be completed. */
-  forgetAhead(): void {
+  abortChunkedAppend(): void {
     const { local } = this
     if (!local.hasChunkedAppend || local.closed || local.failure !== null) return
     local.guarded(() => local.abortChunkedAppend(local.ports.clock.wall()))
@@ -369,17 +369,17 @@ export class PartitionLog {
   }
 
   /** Runs one compaction pass. The log stays in use; a truncation, a segment deletion or a close aborts the pass. Calls must not overlap. */
-  clean(options: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+  clean(options: CleanerOptions, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
     return cleanLog(this.local, options, highWatermark, now)
   }
 
   /** Call this before copying from a log that is compacted below `offset`, so that offset gaps do not count as corruption. */
-  noteCleanedSource(offset: Offset): void {
+  markCopyOfCompactedLog(offset: Offset): void {
     if (this.cleanedOffset === null) this.local.markCleaned(offset)
   }
 
   /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */
-  async scrub(options: ScrubbingMeans): Promise<ScrubResult> {
+  async scrub(options: ScrubControl): Promise<ScrubResult> {
     await repairMetadataFiles(this.local, this.id, () => options.pause(0))
     return scrubLog(this.local, this.indexRebuilder, options)
   }

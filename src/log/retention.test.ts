@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LogWorld, makeBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
 
 /** A log of three full segments, the first of which Apache Kafka's cleaner has emptied. */
 async function emptiedByKafka() {
   const world = new LogWorld({ segmentBytes: 1_000_000, retentionMs: 1000 })
   const log = await world.open()
   for (let i = 0; i < 3; i++) {
-    log.appendAsLeader(makeBatch({ timestamp: 1_000_000 }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp: 1_000_000 }), 1, 0)
     log.roll(0)
   }
   await log.close()

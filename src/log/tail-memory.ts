@@ -1,7 +1,7 @@
 import { type BorrowedBytes, markReleased, viewBytes } from '../base/borrowed.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { Disk } from '../base/ports.ts'
-import { hold, largeFrames, letGo } from '../protocol/frame-memory.ts'
+import { retainFrameBlock, largeFrames, releaseFrameBlock } from '../protocol/frame-memory.ts'
 
 const blockBytesMax = 1024 * 1024
 const blockBytesMin = 4 * 1024
@@ -20,7 +20,7 @@ interface Block {
 }
 
 /** The location of a cached append: a copy, or the frame in which it arrived. */
-export interface Place {
+export interface TailLocation {
   readonly records: BorrowedBytes
   /** Null for a lent buffer (`Tail.lend`). */
   readonly block: Block | null
@@ -30,7 +30,7 @@ export interface Place {
 export type Sender = Pick<Disk, 'watchSent'>
 
 /** Retains `places` until a connection has sent `slices`, one slice of each, and returns the slices as Buffers for that write. */
-export function retainForSend(locations: readonly Place[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
+export function retainForSend(locations: readonly TailLocation[], slices: readonly BorrowedBytes[]): readonly Buffer[] {
   for (const { records, block } of locations) {
     if (block === null) largeFrames.retain(records)
     else block.unsent += 1
@@ -50,7 +50,7 @@ export class TailMemory {
   private readonly heldBytesMax: number
   private readonly pool: BufferPool
   private readonly sender: Sender
-  private readonly giveToPool = (memory: Buffer): void => this.pool.giveBack(memory)
+  private readonly giveToPool = (memory: Buffer): void => this.pool.release(memory)
   private current: Block | null = null
   private heldBytes = 0
 
@@ -66,9 +66,9 @@ export class TailMemory {
     return this.heldBytes > this.heldBytesMax
   }
 
-  keep(records: Buffer): Place {
-    const frame = hold(records)
-    if (frame !== null) return { records, block: this.begin(frame, letGo, 1) }
+  keep(records: Buffer): TailLocation {
+    const frame = retainFrameBlock(records)
+    if (frame !== null) return { records, block: this.begin(frame, releaseFrameBlock, 1) }
     const block = this.blockFor(records.length)
     const from = block.used
     block.used += records.length
@@ -81,12 +81,12 @@ export class TailMemory {
    * Uses the buffer without copying it. If it lies in a large frame, that frame is not reused until the append is evicted and all its
    * slices are sent.
    */
-  borrow(records: Buffer): Place {
+  borrow(records: Buffer): TailLocation {
     if (largeFrames.retain(records)) this.sender.watchSent(records, () => largeFrames.release(records))
     return { records, block: null }
   }
 
-  release({ records, block }: Place): void {
+  release({ records, block }: TailLocation): void {
     if (block === null) return largeFrames.release(records)
     block.live -= 1
     if (block.live > 0) return

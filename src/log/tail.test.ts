@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { viewBytes } from '../base/borrowed.ts'
 import { Prng } from '../base/prng.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
-import { type Place, type Sender, retainForSend } from './tail-memory.ts'
+import { type TailLocation, type Sender, retainForSend } from './tail-memory.ts'
 import { Tail, TailBudget } from './tail.ts'
 
 /** Reports slices as sent when the test calls `sent`. */
@@ -14,7 +14,7 @@ class Connections implements Sender {
     this.watched.set(memory.buffer, onSent)
   }
 
-  sent(places: readonly Place[]): void {
+  sent(places: readonly TailLocation[]): void {
     for (const { records } of places) this.watched.get(viewBytes(records).buffer)?.()
   }
 }
@@ -92,7 +92,7 @@ test('a slice is not overwritten until it is sent, and its memory is then reused
   const connections = new Connections()
   const tail = new Tail(new TailBudget({ tailBytesMax: 1 << 18, tailBytesPerLogMax: 1 << 18 }, connections))
   const random = new Prng(7)
-  const unsent: { readonly places: readonly Place[]; readonly offset: number }[] = []
+  const unsent: { readonly places: readonly TailLocation[]; readonly offset: number }[] = []
   for (let offset = 0; offset < 2_000; offset++) {
     tail.push(offset, offset, Buffer.alloc(1 + random.below(20_000), offset & 0xff))
     const { appends } = tail.take(offset, 1)

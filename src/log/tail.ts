@@ -1,5 +1,5 @@
 import type { Offset } from '../base/units.ts'
-import { type Place, type Sender, TailMemory } from './tail-memory.ts'
+import { type TailLocation, type Sender, TailMemory } from './tail-memory.ts'
 
 /** The approximate overhead of one entry. It bounds the number of tiny batches. */
 const entryOverheadBytes = 256
@@ -7,7 +7,7 @@ const entryOverheadBytes = 256
 /** One cached append. The entries of all logs form a linked list in append order. */
 export interface TailEntry {
   readonly lastOffset: Offset
-  readonly location: Place
+  readonly location: TailLocation
   /** The total size of the earlier appends to this tail. */
   readonly bytesBefore: number
   readonly owner: Tail
@@ -65,7 +65,7 @@ function entryBytes({ location }: TailEntry): number {
 
 /** Consecutive appends, of which the first holds or follows the requested offset. */
 export interface TailRange {
-  readonly appends: readonly Place[]
+  readonly appends: readonly TailLocation[]
   /**
    * True for a single lent append, which is not overwritten until it is sent (`retainForSend`). Other appends are valid only until the next
    * append to any log.
@@ -103,7 +103,7 @@ export class Tail {
     this.add(baseOffset, lastOffset, this.budget.memory.borrow(records))
   }
 
-  private add(baseOffset: Offset, lastOffset: Offset, location: Place): void {
+  private add(baseOffset: Offset, lastOffset: Offset, location: TailLocation): void {
     if (this.entries.length === 0) this.from = baseOffset
     const entry: TailEntry = {
       lastOffset,
@@ -145,7 +145,7 @@ export class Tail {
 
   /** Returns at least one append, and about `bytesMax` bytes, starting with the one that holds or follows `offset`. */
   take(offset: Offset, bytesMax: number): TailRange {
-    const taken: Place[] = []
+    const taken: TailLocation[] = []
     let bytes = 0
     for (let i = this.indexOf(offset); i < this.entries.length && (taken.length === 0 || bytes < bytesMax); i++) {
       const location = this.entries[i]?.location

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { LogWorld, makeBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
 
 const batches = 10
 
@@ -8,7 +8,7 @@ const batches = 10
 async function crashed(change: (content: Buffer, size: number) => Buffer) {
   const world = new LogWorld()
   const log = await world.open({ config: { ...world.config, segmentBytes: 1_000_000 } })
-  for (let i = 0; i < batches; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i }), 1, 0)
+  for (let i = 0; i < batches; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i }), 1, 0)
   log.abandon()
   const [name] = world.disk.list('logs/t-0').filter((it) => it.endsWith('.log'))
   const file = world.disk.open(`logs/t-0/${name ?? ''}`, { create: false })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
-import { LogWorld, makeBatch } from '../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../sim/log-world.ts'
 import type { PartitionLog } from './partition-log.ts'
 
 test('a log that ends below the truncation offset reopens after a crash', async () => {
@@ -12,7 +12,7 @@ test('a log that ends below the truncation offset reopens after a crash', async 
   ] as const) {
     const world = new LogWorld()
     const log = await world.open({ config: { ...world.config, cleanupCompact: true } })
-    for (const baseOffset of [0, 5, 10, 40, 45]) log.appendAsFollower(makeBatch({ baseOffset, records: 5, leaderEpoch: 1 }), 1)
+    for (const baseOffset of [0, 5, 10, 40, 45]) log.appendAsFollower(buildTestBatch({ baseOffset, records: 5, leaderEpoch: 1 }), 1)
     await log.flush()
     world.recoveryPoint = log.recoveryPoint
     log.truncateTo(offset)
@@ -31,7 +31,7 @@ async function written(prng: Prng, batches: number) {
     const producer = producers[producerId] ?? { producerEpoch: 0, baseSequence: 0 }
     if (prng.chance(0.01)) Object.assign(producer, { producerEpoch: producer.producerEpoch + 1, baseSequence: 0 })
     const records = prng.between(1, 3)
-    log.appendAsLeader(makeBatch({ producerId, ...producer, records, timestamp: 1_000_000 + i }), 1, 0)
+    log.appendAsLeader(buildTestBatch({ producerId, ...producer, records, timestamp: 1_000_000 + i }), 1, 0)
     producer.baseSequence += records
     if (prng.chance(0.01)) log.roll(1_000_000)
   }
@@ -48,14 +48,14 @@ test('the producer state after a truncation equals the state rebuilt from the lo
     const known = byId(log)
     log.abandon()
     for (const name of world.disk.list('logs/t-0')) if (name.endsWith('.snapshot')) world.disk.remove(`logs/t-0/${name}`)
-    assert.deepEqual(known, byId(await world.open({ checksAll: true })), `seed ${seed}`)
+    assert.deepEqual(known, byId(await world.open({ verifyAll: true })), `seed ${seed}`)
   }
 })
 
 test('a short truncation does not read the whole segment', async () => {
   const world = new LogWorld({ segmentBytes: 1 << 30 }).withoutTail()
   const log = await world.open()
-  for (let i = 0; i < 3000; i++) log.appendAsLeader(makeBatch({ producerId: 7, baseSequence: i, valueBytes: 2000 }), 1, 0)
+  for (let i = 0; i < 3000; i++) log.appendAsLeader(buildTestBatch({ producerId: 7, baseSequence: i, valueBytes: 2000 }), 1, 0)
   let reads = 0
   world.disk.readFault = (path) => {
     if (path.endsWith('.log')) reads += 1

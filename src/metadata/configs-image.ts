@@ -29,7 +29,7 @@ export class ConfigsImage {
   }
 
   /** The cluster-wide broker defaults. */
-  ofAllBrokers(): ReadonlyMap<string, string> {
+  clusterDefaults(): ReadonlyMap<string, string> {
     return this.of(ResourceType.BROKER, '')
   }
 

@@ -128,7 +128,7 @@ function directoriesAfter(before: PartitionImage, change: PartitionChangeRecord)
 }
 
 /** Whether the replica is in the ISR or the ELR (KIP-966), and so must have all acknowledged records. */
-export function isTrusted({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
+export function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
   return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
 }
 

@@ -14,7 +14,7 @@ const selfExplanatoryErrors: ReadonlySet<string> = new Set([
   'EnsembleUnreachableError',
   'ZooKeeperSettingError',
   'NoStoppedClusterError',
-  'HandOverError',
+  'MigrationTargetError',
   'ZnodeError',
 ])
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
-import { manyPartitions } from '../broker/replicas/openings.ts'
+import { burstPartitionsMin } from '../broker/replicas/open-queue.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
@@ -129,7 +129,7 @@ export function lockWorkingDirectories(lock: (path: string) => void, config: Ser
 export function isLargeCleanStart(disk: Disk, { logDirs }: ServerConfig): boolean {
   try {
     const names = logDirs.map((directory) => disk.list(directory))
-    return names.every((it) => it.includes(cleanShutdownName)) && names.flat().length >= manyPartitions
+    return names.every((it) => it.includes(cleanShutdownName)) && names.flat().length >= burstPartitionsMin
   } catch (error) {
     // The error is reported when the broker opens the directory.
     if (error instanceof DiskError) return false

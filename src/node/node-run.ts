@@ -2,7 +2,7 @@ import type { Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
-import { insisting } from '../log/ballast/ballasted-disk.ts'
+import { withBallastRetry } from '../log/ballast/ballasted-disk.ts'
 import { beforeLoadingPackages } from '../protocol/compression/native-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
@@ -47,7 +47,7 @@ export class NodeRun {
     beforeLoadingPackages((name) => descriptors.waitingIfShort(() => descriptors.checkAvailable(name)))
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
-    lockWorkingDirectories((path) => insisting(ballast, () => ports.disk.lockEarly(path)), config)
+    lockWorkingDirectories((path) => withBallastRetry(ballast, () => ports.disk.lockEarly(path)), config)
     collectPeriodically(ports.clock, () => largeFrames.hasUncounted)
     const optimize = isLargeCleanStart(ports.disk, config) ? suspendOptimizer() : null
     // Start both concurrently. The broker waits for the cluster metadata anyway.

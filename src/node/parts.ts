@@ -21,7 +21,7 @@ export async function createController(ports: Ports, start: ThreadStart): Promis
     import('../quorum/controller-node.ts'),
     import('../config/config-rules.ts'),
   ])
-  const options = { ...start, rules: configRules(start.config.given) }
+  const options = { ...start, rules: configRules(start.config.staticConfig) }
   const { zookeeper } = start.config
   if (zookeeper === null) return new ControllerNode(ports, options)
   const [{ quorumFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), withEnsembleDialer(ports, zookeeper)])

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { copyBytes, viewBytes } from '../base/borrowed.ts'
 import { Prng } from '../base/prng.ts'
 import { FrameAssembler } from './frame-assembler.ts'
-import { hold, letGo } from './frame-memory.ts'
+import { retainFrameBlock, releaseFrameBlock } from './frame-memory.ts'
 
 const counting = Buffer.alloc(1 << 20, Buffer.from(Array.from({ length: 256 }, (_, at) => at)))
 
@@ -36,7 +36,7 @@ test('frames are intact however the stream is split, even though the receive buf
       assembler.push(received.subarray(0, length))
       // A paused connection consumes its frames later.
       take(random.below(4))
-      assembler.settle()
+      assembler.copyUnread()
       received.fill(0xdb)
       at += length
     }
@@ -60,7 +60,7 @@ test('large frames are intact whether or not they are received in place, and a h
     const seen: Buffer[] = []
     const take = (atMost: number): void => {
       for (let taken = 0, frame = null; taken < atMost && (frame = assembler.next()) !== null; taken += 1) {
-        const block = hold(viewBytes(frame))
+        const block = retainFrameBlock(viewBytes(frame))
         if (block !== null) held.push({ block, part: viewBytes(frame), number: seed + seen.length })
         seen.push(copyBytes(frame))
       }
@@ -72,14 +72,14 @@ test('large frames are intact whether or not they are received in place, and a h
       stream.copy(place, 0, at, at + length)
       assembler.push(place.subarray(0, length))
       take(random.below(6) === 0 ? 0 : Infinity)
-      assembler.settle()
+      assembler.copyUnread()
       received.fill(0xdb)
       if (offered !== null) met.inPlace += 1
       at += length
       while (held.length > random.below(12)) {
         const oldest = held.shift()
         assert.ok(oldest !== undefined && isWhole(oldest), `seed ${seed}: a held frame has changed`)
-        letGo(oldest.block)
+        releaseFrameBlock(oldest.block)
         met.held += 1
       }
     }

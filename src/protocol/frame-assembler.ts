@@ -1,5 +1,5 @@
 import { type BorrowedBytes, viewBytes } from '../base/borrowed.ts'
-import { letGo, sharedBytesMax, takeForFrame } from './frame-memory.ts'
+import { releaseFrameBlock, sharedBytesMax, takeForFrame } from './frame-memory.ts'
 import { frameSizeBytes } from './frames.ts'
 import { MalformedError } from './reader.ts'
 
@@ -56,7 +56,7 @@ export class FrameAssembler {
   }
 
   /** Copies the unread bytes. Call it before the memory of the pushed pieces is reused. */
-  settle(): void {
+  copyUnread(): void {
     this.release()
     for (; this.ownPieces < this.pieces.length; this.ownPieces += 1) {
       const from = this.ownPieces === 0 ? this.at : 0
@@ -106,7 +106,7 @@ export class FrameAssembler {
   /** Releases the buffer of the frame that was returned last. */
   private release(): void {
     if (this.size !== -1 || this.assembled === empty) return
-    letGo(this.assembled)
+    releaseFrameBlock(this.assembled)
     this.assembled = empty
   }
 
@@ -168,7 +168,7 @@ export class FrameAssembler {
   private grow(needed: number, receivedBytes: number): void {
     const larger = takeForFrame(this.capacityFor(needed))
     this.assembled.copy(larger, 0, 0, receivedBytes)
-    if (this.assembled !== empty) letGo(this.assembled)
+    if (this.assembled !== empty) releaseFrameBlock(this.assembled)
     this.assembled = larger
   }
 }

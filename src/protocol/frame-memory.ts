@@ -32,7 +32,7 @@ export function takeForFrame(bytes: number): Buffer {
  * Retains and returns the block that contains `part`, until `releaseFrameBlock`. Returns null if a copy is better: the part is small, fills
  * at most half of its block, or is still in the receive buffer.
  */
-export function hold(part: Buffer): Buffer | null {
+export function retainFrameBlock(part: Buffer): Buffer | null {
   const { buffer } = part
   if (part.length < heldBytesMin || part.length * 2 <= buffer.byteLength) return null
   const before = users.get(buffer)
@@ -42,9 +42,9 @@ export function hold(part: Buffer): Buffer | null {
 }
 
 /** Releases a block from `takeForFrame` or `retainFrameBlock`. The last release returns it to the pool. */
-export function letGo(block: Buffer): void {
+export function releaseFrameBlock(block: Buffer): void {
   if (block.length > sharedBytesMax) return largeFrames.release(block)
   const others = (users.get(block.buffer) ?? 1) - 1
   if (others > 0) users.set(block.buffer, others)
-  else pool.giveBack(block)
+  else pool.release(block)
 }

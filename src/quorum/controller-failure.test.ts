@@ -12,8 +12,8 @@ test('a controller exits when its log fails during a request, and another contro
   const client = world.client()
   const topic = { name: 't', partitions: 1, replicationFactor: 3 }
   const created = client.createTopics([topic], { timeoutMs: 20_000 })
-  await world.until(() => node.life?.failure !== null, 1_000)
-  assert.match(node.life?.failure ?? '', /^DiskError: write \/metadata/)
+  await world.until(() => node.incarnation?.failure !== null, 1_000)
+  assert.match(node.incarnation?.failure ?? '', /^DiskError: write \/metadata/)
   world.kill(active)
   await world.run(created)
   assert.ok(world.activeController() !== active)
@@ -31,7 +31,7 @@ test('a controller exits when the fsync of a snapshot fails, because other write
     const topic = { name: `t${i}`, partitions: 3, replicationFactor: 3 }
     await world.run(client.createTopics([topic], { timeoutMs: 20_000 }))
   }
-  await world.until(() => node.life?.failure !== null, 5_000)
-  assert.match(node.life?.failure ?? '', /^DiskError: sync \/metadata.*part: EIO/)
+  await world.until(() => node.incarnation?.failure !== null, 5_000)
+  assert.match(node.incarnation?.failure ?? '', /^DiskError: sync \/metadata.*part: EIO/)
   client.close()
 })

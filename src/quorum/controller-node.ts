@@ -36,7 +36,7 @@ export interface ControllerNodeOptions {
   /** The metadata quorum. Defaults to the KRaft quorum in the configuration. */
   readonly quorum?: ControllerQuorum
   /** The most records to process per event-loop iteration. Defaults to 1,000 on the active controller and 100 on a standby. */
-  readonly recordsPerTurn?: number
+  readonly recordsPerSlice?: number
 }
 
 const stopGraceMs = 1_000
@@ -99,11 +99,11 @@ export class ControllerNode {
       uncleanElectionIntervalMs: config.uncleanLeaderElectionIntervalMs,
     }
     this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      make: () => new ControllerStateMachine(settings, rules, ports.entropy),
+      create: () => new ControllerStateMachine(settings, rules, ports.entropy),
       refuse: notController,
       onCommandError: (command, error) => this.onCommandError(command, error),
-      recordsPerTurn: options.recordsPerTurn ?? recordsPerSliceDefault,
-      standby: { recordsPerTurn: options.recordsPerTurn ?? standbyRecordsPerSlice, restMs: standbyPauseMs },
+      recordsPerSlice: options.recordsPerSlice ?? recordsPerSliceDefault,
+      standby: { recordsPerSlice: options.recordsPerSlice ?? standbyRecordsPerSlice, pauseMs: standbyPauseMs },
     })
     this.watch = new BrokerWatch(ports, (id) => this.watchedBroker(id), {
       onGone: (broker, silentForMs) => this.fence(broker, silentForMs),
@@ -124,11 +124,11 @@ export class ControllerNode {
   }
 
   get image(): ClusterImage {
-    return (this.host.ledger as ControllerStateMachine).image
+    return (this.host.stateMachine as ControllerStateMachine).image
   }
 
   get isFullyReplayed(): boolean {
-    return this.host.isWhole
+    return this.host.isFullyApplied
   }
 
   /** The exclusive end offset of the records that `image` contains. */
@@ -146,7 +146,7 @@ export class ControllerNode {
   }
 
   /** This voter's epoch and offsets, for monitoring. Throws before the log is open. */
-  get standing(): { readonly epoch: Epoch; readonly highWatermark: Offset; readonly logEndOffset: Offset } {
+  get quorumStatus(): { readonly epoch: Epoch; readonly highWatermark: Offset; readonly logEndOffset: Offset } {
     const { epoch, highWatermark, logEndOffset } = this.quorum
     return { epoch, highWatermark, logEndOffset }
   }
@@ -191,7 +191,7 @@ export class ControllerNode {
 
   private async shutDown(): Promise<void> {
     // Finish the last batch first. It is often large, because it moves the leaderships away from this node's broker.
-    this.host.workThrough()
+    this.host.finishSlices()
     // The snapshot may be slow, so the controller keeps running while it is written.
     await this.snapshots.stop()
     this.stopped = true
@@ -263,7 +263,7 @@ export class ControllerNode {
     let ahead: Buffer[] = []
     this.host.lead({
       nextOffset: () => this.quorum.logEndOffset,
-      leads: () => this.quorum.leads(epoch),
+      isLeader: () => this.quorum.leads(epoch),
       prepare: (records) => {
         // If encoding throws, the records encoded so far must not become part of the next append.
         const encoded = ahead
@@ -306,7 +306,7 @@ export class ControllerNode {
     this.watch.deactivate()
     this.eventLog.onResigned()
     this.epoch = -1
-    if (this.host.resign().mustRefold) this.quorum.redeliver()
+    if (this.host.resign().mustReload) this.quorum.redeliver()
   }
 
   /** Rebuilds the committed state and continues in the same epoch. Only the request that wrote the rejected batch fails. */
@@ -315,7 +315,7 @@ export class ControllerNode {
     const respond = (command: ControllerCommand): ControllerReply =>
       'request' in command ? failedReply(command, 'UNKNOWN_SERVER_ERROR', reason) : { api: command.api, response: { done: false } }
     this.resubmissions = resubmissions
-    this.host.resign({ endOffset, answer: respond })
+    this.host.resign({ endOffset, respond: respond })
     this.resubmissions = null
     this.eventLog.onRolledBack()
     this.quorum.redeliver()
@@ -339,11 +339,11 @@ export class ControllerNode {
     this.timer = this.ports.clock.after(Math.max(0, at - this.ports.clock.mono()), () => {
       this.timer = null
       this.timerAt = NEVER
-      const wasFullyReplayed = this.host.isWhole
+      const wasFullyReplayed = this.host.isFullyApplied
       this.host.wake(this.ports.clock.mono())
       this.armTimer()
       // A snapshot was not possible when these records were committed, because their replay was incomplete.
-      if (!wasFullyReplayed && this.host.isWhole) this.snapshots.onCommitted()
+      if (!wasFullyReplayed && this.host.isFullyApplied) this.snapshots.onCommitted()
     })
   }
 
@@ -354,8 +354,8 @@ export class ControllerNode {
 
   /** The endpoints to probe: the inter-broker listener if this node knows its name, because any other may be a proxy. */
   private endpointsToProbe({ endpoints }: BrokerImage): BrokerImage['endpoints'] {
-    const { processRoles, given, interBrokerListenerName } = this.options.config
-    const isKnown = processRoles.includes('broker') || given.has('inter.broker.listener.name')
+    const { processRoles, staticConfig, interBrokerListenerName } = this.options.config
+    const isKnown = processRoles.includes('broker') || staticConfig.has('inter.broker.listener.name')
     const own = endpoints.filter((it) => isKnown && it.name === interBrokerListenerName)
     return own.length > 0 ? own : endpoints
   }

@@ -83,7 +83,7 @@ test('a controller that is stopped during the replay of a large batch writes a s
   await world.startAll()
   await world.clock.advance(3_000) // controllers register
   const standby = world.activeController() === 1 ? 2 : 1
-  const controller = world.node(standby).life?.controller
+  const controller = world.node(standby).incarnation?.controller
   assert.ok(controller !== undefined)
   const client = world.client()
   const created = client.createTopics([{ name: 't', partitions: 150, replicationFactor: 1 }], { timeoutMs: 20_000 })

@@ -96,8 +96,8 @@ export class MetadataLog {
       },
       producerIdExpirationMs: 0,
       onCorruption: 'refuse',
-      checksAll: true,
-      beforeLowering: (offset) => point.lower(offset),
+      verifyAll: true,
+      beforeLoweringRecoveryPoint: (offset) => point.lower(offset),
     })
     const log = new MetadataLog(ports, directory, disk, point)
     try {

@@ -18,9 +18,9 @@ class Fixture {
 
   async start(): Promise<void> {
     const member = await this.world.start(1)
-    await this.world.until(() => member.witness.leading >= 0, 100)
-    member.node.append(member.witness.leading, [Buffer.from('a'), Buffer.from('b')])
-    await this.world.until(() => member.witness.values.length === 2, 100)
+    await this.world.until(() => member.listener.leading >= 0, 100)
+    member.node.append(member.listener.leading, [Buffer.from('a'), Buffer.from('b')])
+    await this.world.until(() => member.listener.values.length === 2, 100)
   }
 
   async send<Q extends Schema, A extends Schema>(api: Api<Q, A>, version: number, body: Draft<Q>): Promise<Message<A>> {

@@ -16,20 +16,20 @@ async function startAll(world: QuorumWorld, ids: readonly number[]) {
 function append(world: QuorumWorld, text: string): number {
   const leader = world.leader()
   assert.ok(leader !== null, 'there is a leader')
-  const offset = leader.node.append(leader.witness.leading, [Buffer.from(text)])
+  const offset = leader.node.append(leader.listener.leading, [Buffer.from(text)])
   assert.ok(offset !== null, 'the leader appends')
   return offset
 }
 
 const everyoneHas = (world: QuorumWorld, count: number) => () =>
-  [...world.members.values()].every((member) => member.server === null || member.witness.values.length === count)
+  [...world.members.values()].every((member) => member.server === null || member.listener.values.length === count)
 
 test('a single voter becomes leader immediately and commits alone', async () => {
   const world = new QuorumWorld(1, 1)
   await world.start(1)
   const leader = await elected(world, 50)
   append(world, 'a')
-  await world.until(() => leader.witness.values.length === 1, 20)
+  await world.until(() => leader.listener.values.length === 1, 20)
 })
 
 test('a leader is elected soon after the second of three voters starts, and all voters and an observer see the committed records', async () => {
@@ -43,9 +43,9 @@ test('a leader is elected soon after the second of three voters starts, and all 
     await world.start(3)
     const observer = await world.start(4)
     for (let i = 0; i < 20; i += 1) append(world, `value ${i}`)
-    await world.until(() => observer.witness.values.length === 20 && everyoneHas(world, 20)(), 1_000)
-    assert.equal(observer.witness.leaders.at(-1)?.id, world.leader()?.id)
-    assert.equal(observer.witness.leaders.at(-1)?.endpoint?.port, 9190 + (world.leader()?.id ?? 0))
+    await world.until(() => observer.listener.values.length === 20 && everyoneHas(world, 20)(), 1_000)
+    assert.equal(observer.listener.leaders.at(-1)?.id, world.leader()?.id)
+    assert.equal(observer.listener.leaders.at(-1)?.endpoint?.port, 9190 + (world.leader()?.id ?? 0))
   }
 })
 
@@ -76,10 +76,10 @@ test('a frozen leader is replaced after about a fetch timeout, and steps down wh
     const old = await elected(world)
     await world.clock.advance(2_000)
     world.freeze(old.id)
-    const took = await world.until(() => [...world.members.values()].some((it) => it !== old && it.witness.leading >= 0), 3_000)
+    const took = await world.until(() => [...world.members.values()].some((it) => it !== old && it.listener.leading >= 0), 3_000)
     assert.ok(took <= 1_500, `a leader after ${took} ms`)
     world.thaw(old.id)
-    await world.until(() => old.witness.leading < 0 && old.node.leader.id !== old.id && old.node.leader.id > 0, 2_000)
+    await world.until(() => old.listener.leading < 0 && old.node.leader.id !== old.id && old.node.leader.id > 0, 2_000)
   }
 })
 
@@ -91,7 +91,7 @@ test('a leader transfers leadership immediately on shutdown', async () => {
     await world.clock.advance(1_000)
     const start = world.clock.mono()
     const stopping = old.node.stop()
-    await world.until(() => [...world.members.values()].some((it) => it !== old && it.witness.leading >= 0), 1_000)
+    await world.until(() => [...world.members.values()].some((it) => it !== old && it.listener.leading >= 0), 1_000)
     const took = world.clock.mono() - start
     assert.ok(took <= 40, `leadership was transferred in ${took} ms`)
     await world.until(() => old.node.describe() !== '', 10)
@@ -108,7 +108,7 @@ test('a leader commits its pending records before it shuts down', async () => {
     await world.clock.advance(1_000)
     append(world, 'in flight')
     await world.stop(old.id)
-    assert.deepEqual(old.witness.values, ['in flight'], `seed ${seed}`)
+    assert.deepEqual(old.listener.values, ['in flight'], `seed ${seed}`)
   }
 })
 
@@ -116,17 +116,17 @@ test('an append from a listener callback is accepted, and an append for an old e
   const world = new QuorumWorld(3, 5)
   await startAll(world, [1, 2, 3])
   for (const member of world.members.values()) {
-    member.witness.onLeading = (epoch) => {
+    member.listener.onLeading = (epoch) => {
       assert.equal(member.node.append(epoch, [Buffer.from('x'), Buffer.from('y')]), member.node.logEndOffset - 1)
     }
   }
   const leader = await elected(world)
-  assert.equal(leader.node.append(leader.witness.leading - 1, [Buffer.from('z')]), null)
+  assert.equal(leader.node.append(leader.listener.leading - 1, [Buffer.from('z')]), null)
   await world.until(everyoneHas(world, 2), 500)
-  leader.node.resign(leader.witness.leading)
-  await world.until(() => leader.witness.leading < 0, 50)
+  leader.node.resign(leader.listener.leading)
+  await world.until(() => leader.listener.leading < 0, 50)
   leader.node.redeliver()
-  assert.deepEqual(leader.witness.values.slice(0, 2), ['x', 'y'])
+  assert.deepEqual(leader.listener.values.slice(0, 2), ['x', 'y'])
 })
 
 test('a voter that is far behind and a new observer both fetch a snapshot and then the log', async () => {
@@ -139,22 +139,22 @@ test('a voter that is far behind and a new observer both fetch a snapshot and th
   world.kill(lagging, true)
   for (let round = 0; round < 3; round += 1) {
     for (let i = 0; i < 50; i += 1) append(world, `round ${round} value ${i}`)
-    await world.until(() => leader.witness.endOffset === leader.node.logEndOffset, 500)
-    const values = leader.witness.values.map((value) => Buffer.from(value))
+    await world.until(() => leader.listener.endOffset === leader.node.logEndOffset, 500)
+    const values = leader.listener.values.map((value) => Buffer.from(value))
     let written = false
-    void leader.node.writeSnapshot(leader.witness.endOffset, [values.slice(0, 10), values.slice(10)]).then(() => (written = true))
+    void leader.node.writeSnapshot(leader.listener.endOffset, [values.slice(0, 10), values.slice(10)]).then(() => (written = true))
     await world.until(() => written, 500)
     assert.equal(leader.node.bytesSinceSnapshot, 0)
   }
   append(world, 'last')
   const restarted = await world.start(lagging)
   const observer = await world.start(9)
-  await world.until(() => restarted.witness.values.length === 152 && observer.witness.values.length === 152, 2_000)
-  assert.equal(restarted.witness.snapshots, 1)
-  assert.equal(observer.witness.snapshots, 1)
-  assert.deepEqual(restarted.witness.values, leader.witness.values)
+  await world.until(() => restarted.listener.values.length === 152 && observer.listener.values.length === 152, 2_000)
+  assert.equal(restarted.listener.snapshots, 1)
+  assert.equal(observer.listener.snapshots, 1)
+  assert.deepEqual(restarted.listener.values, leader.listener.values)
   leader.node.redeliver()
-  assert.equal(leader.witness.values.length, 152)
+  assert.equal(leader.listener.values.length, 152)
 })
 
 test('committed records and snapshots survive a simultaneous power loss of all three voters', async () => {
@@ -163,14 +163,14 @@ test('committed records and snapshots survive a simultaneous power loss of all t
     await startAll(world, [1, 2, 3])
     const leader = await elected(world)
     for (let i = 0; i < 30; i += 1) append(world, `value ${i}`)
-    await world.until(() => leader.witness.values.length === 30, 500)
+    await world.until(() => leader.listener.values.length === 30, 500)
     let written = false
     void leader.node
-      .writeSnapshot(leader.witness.endOffset, [leader.witness.values.map((value) => Buffer.from(value))])
+      .writeSnapshot(leader.listener.endOffset, [leader.listener.values.map((value) => Buffer.from(value))])
       .then(() => (written = true))
     await world.until(() => written, 500)
     append(world, 'one more')
-    await world.until(() => leader.witness.values.length === 31, 500)
+    await world.until(() => leader.listener.values.length === 31, 500)
     for (const id of [1, 2, 3]) world.kill(id, true)
     await startAll(world, [1, 2, 3])
     await elected(world)
@@ -186,8 +186,8 @@ test('a disk failure is reported once, and the node leaves the quorum', async ()
   leader.disk.fault = (action) => (action === 'sync' ? 'EIO' : null)
   append(world, 'lost')
   await world.until(() => failures.length === 1, 100)
-  assert.equal(leader.node.append(leader.witness.leading, [Buffer.from('more')]), null)
-  await world.until(() => [...world.members.values()].some((it) => it !== leader && it.witness.leading >= 0), 3_000)
+  assert.equal(leader.node.append(leader.listener.leading, [Buffer.from('more')]), null)
+  await world.until(() => [...world.members.values()].some((it) => it !== leader && it.listener.leading >= 0), 3_000)
   assert.deepEqual(failures, ['EIO'])
 })
 
@@ -201,7 +201,7 @@ test('slow disks cause no election, and a commit waits only for the disks of a m
     const linesBefore = world.lines.length
     for (const afterLeader of slow) world.slowDown(((leader.id - 1 + afterLeader) % 3) + 1, () => syncMs)
     append(world, 'a')
-    const took = await world.until(() => leader.witness.values.length === 1, syncMs + 50)
+    const took = await world.until(() => leader.listener.values.length === 1, syncMs + 50)
     assert.ok(slow.length === 1 ? took < 50 : took >= syncMs, `${took} ms with ${slow.join()}`)
     append(world, 'b')
     await world.until(everyoneHas(world, 2), 3 * syncMs)
@@ -212,13 +212,13 @@ test('slow disks cause no election, and a commit waits only for the disks of a m
 test('records appended during an fsync wait for the next fsync', async () => {
   const world = new QuorumWorld(1, 1)
   await world.start(1)
-  const { witness } = await elected(world)
+  const { listener } = await elected(world)
   world.slowDown(1, () => 100)
   append(world, 'a')
   await world.clock.advance(50)
   append(world, 'b')
   await world.clock.advance(140)
-  assert.deepEqual(witness.values, ['a'])
+  assert.deepEqual(listener.values, ['a'])
   await world.clock.advance(20)
-  assert.deepEqual(witness.values, ['a', 'b'])
+  assert.deepEqual(listener.values, ['a', 'b'])
 })

@@ -231,7 +231,7 @@ export class RaftNode implements ControllerQuorum {
     this.snapshotting = true
     try {
       await writeSnapshotFile(this.ports.disk, directory, content, {
-        yieldTurn: () => yieldToEventLoop(this.ports.clock),
+        yieldSlice: () => yieldToEventLoop(this.ports.clock),
         onSyncFailed: (error) => this.onError(error),
       })
     } finally {

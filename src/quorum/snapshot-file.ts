@@ -166,7 +166,7 @@ const bytesPerSlice = 1024 * 1024
 
 export interface SnapshotWriting {
   /** Awaited after every `bytesPerSlice` bytes. */
-  yieldTurn(): Promise<void>
+  yieldSlice(): Promise<void>
   /** An fsync failed, so any file in the directory may have lost data (S-6). A failed write is harmless: it only loses this snapshot. */
   onSyncFailed(error: unknown): void
 }
@@ -185,7 +185,7 @@ export async function writeSnapshotFile(disk: Disk, directory: string, content: 
       position += batch.length
       if (position < yieldAt) continue
       yieldAt = position + bytesPerSlice
-      await writing.yieldTurn()
+      await writing.yieldSlice()
     }
     await synced(file.sync(), writing)
   } finally {

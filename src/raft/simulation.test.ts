@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { oneFollowerAway } from '../sim/raft-simulation-options.ts'
+import { oneFollowerIsolated } from '../sim/raft-simulation-options.ts'
 import { simulate } from '../sim/raft-simulation.ts'
 
 const seeds = 240
@@ -13,7 +13,7 @@ test('quorums keep every invariant under random faults, and recover when the fau
 })
 
 test('when one of two voters repeatedly loses its log, no committed record is lost and the other voter leads', () => {
-  for (let seed = 1001; seed <= 1100; seed += 1) simulate(seed, { voters: 2, rotEveryMs: 700, crashEveryMs: 400 })
+  for (let seed = 1001; seed <= 1100; seed += 1) simulate(seed, { voters: 2, corruptEveryMs: 700, crashEveryMs: 400 })
 })
 
 test('the same seed produces the same run', () => {
@@ -22,7 +22,7 @@ test('the same seed produces the same run', () => {
 
 test('a follower that rejoins after a network partition does not depose a working leader', () => {
   for (let seed = 1; seed <= 30; seed += 1) {
-    const { lateElections } = simulate(seed, oneFollowerAway)
+    const { lateElections } = simulate(seed, oneFollowerIsolated)
     assert.equal(lateElections, 0, `seed ${seed}: ${lateElections} elections while a majority was healthy`)
   }
 })

@@ -4,7 +4,7 @@ import { Prng } from '../base/prng.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { FetchRequest } from '../protocol/messages/fetch.ts'
 import { type FetchContext, FetchSessions, type FetchWaiter, type PartitionData, type PartitionResult } from './fetch-sessions.ts'
-import { toRequest } from '../sim/replication/fetch-forms.ts'
+import { toRequest } from '../sim/replication/fetch-messages.ts'
 
 const topicA = 'topicAAAAAAAAAAAAAAAAA'
 const topicB = 'topicBAAAAAAAAAAAAAAAA'
@@ -139,7 +139,7 @@ test('a partition that is touched between the read and the response stays a cand
   const context = sessions.open(request({ id, epoch: 1, partitions: [[1, 5]] }), withIds, true, 1)
   const results = read(context)
   sessions.touch(topicA, 1, 'appended')
-  context.settle(results)
+  context.markRead(results)
   assert.deepEqual(indexes(context), [1])
 })
 
@@ -151,7 +151,7 @@ test('touching wakes followers for appends and consumers for high watermarks, an
     const sessions = newSessions()
     const id = opened(sessions, isFollower)
     const context = sessions.open(request({ id, epoch: 1 }), withIds, isFollower, 1)
-    context.settle(read(context))
+    context.markRead(read(context))
     const woken: string[] = []
     let kind = ''
     context.watch({ onTouched: () => woken.push(kind), onSuperseded: () => assert.fail() })
@@ -209,7 +209,7 @@ test("eviction completes the session's waiting fetch, and a follower without a s
   const sessions = newSessions(1)
   const id = opened(sessions, false)
   const waiting = sessions.open(request({ id, epoch: 1 }), withIds, false, 1)
-  waiting.settle(read(waiting))
+  waiting.markRead(read(waiting))
   let woken = 0
   waiting.watch({ onTouched: () => assert.fail(), onSuperseded: () => (woken += 1) })
   const follower = sessions.open(request({ partitions: [[0, 5]] }), withIds, true, 2)
@@ -218,7 +218,7 @@ test("eviction completes the session's waiting fetch, and a follower without a s
   assert.equal(woken, 1)
   const next = sessions.open(request({ partitions: [[0, 5]] }), withIds, true, 3)
   assert.equal(next.opensSession(3), false)
-  next.settle(read(next))
+  next.markRead(read(next))
   next.watch({ onTouched: () => (woken += 1), onSuperseded: () => assert.fail() })
   sessions.touch(topicA, 0, 'highWatermark')
   assert.equal(woken, 2, 'the high watermark is not deferred without a session')
@@ -228,7 +228,7 @@ test('a full or sessionless request is also woken, until it is completed or aban
   for (const epoch of [0, -1]) {
     const sessions = newSessions()
     const context = sessions.open(request({ epoch, partitions: [[0, 5]] }), withIds, false, 0)
-    context.settle(read(context))
+    context.markRead(read(context))
     let woken = 0
     context.watch({ onTouched: () => (woken += 1), onSuperseded: () => assert.fail() })
     sessions.touch(topicA, 0, 'highWatermark')
@@ -244,7 +244,7 @@ test('the next request of a session supersedes a waiting one, and the responses 
   const sessions = newSessions()
   const id = opened(sessions)
   const first = sessions.open(request({ id, epoch: 1 }), withIds, true, 1)
-  first.settle(read(first))
+  first.markRead(read(first))
   const responses: (readonly number[])[] = []
   const waiter: FetchWaiter = {
     onTouched: () => assert.fail(),
@@ -354,7 +354,7 @@ test('one append to a session of a thousand partitions yields one candidate', ()
   const full = sessions.open(request({ partitions }), withIds, true, 0)
   const { sessionId: id } = full.respond(read(full), 0)
   const quiet = sessions.open(request({ id, epoch: 1 }), withIds, true, 0)
-  quiet.settle(read(quiet))
+  quiet.markRead(read(quiet))
   assert.deepEqual(indexes(quiet), [])
   sessions.touch(topicA, 777, 'appended')
   assert.deepEqual(indexes(quiet), [777])

@@ -56,7 +56,7 @@ export interface PartitionResult {
 export type OffsetsOf = (partition: SessionPartition) => PartitionData | null
 
 /** A Fetch response without the throttle time and the node endpoints. */
-export type FetchAnswer = Required<Pick<FetchResponseDraft, 'errorCode' | 'sessionId' | 'responses'>>
+export type FetchResponseBody = Required<Pick<FetchResponseDraft, 'errorCode' | 'sessionId' | 'responses'>>
 
 /**
  * The state of one Fetch request, from its arrival to its response:
@@ -103,7 +103,7 @@ export class FetchContext {
   }
 
   /** Marks the candidates that were read without finding changes as clean, so that they are not read again until they are touched. */
-  settle(results: readonly PartitionResult[]): void {
+  markRead(results: readonly PartitionResult[]): void {
     this.session.putBack(this.taken, results)
     this.taken = []
   }
@@ -114,10 +114,10 @@ export class FetchContext {
    * `offsetsOf` builds the entries of partitions whose deferred high watermark is due. It returns null if this broker is not the leader in
    * the follower's epoch; that error is reported separately.
    */
-  respond(results: readonly PartitionResult[], now: Millis, offsetsOf?: OffsetsOf): FetchAnswer {
+  respond(results: readonly PartitionResult[], now: Millis, offsetsOf?: OffsetsOf): FetchResponseBody {
     if (this.errorCode !== ErrorCode.NONE) return emptyResponse(this.errorCode, noSessionId)
     const included = this.kind === 'incremental' ? results.filter(({ partition, data }) => partition.mustInclude(data)) : [...results]
-    this.settle(results)
+    this.markRead(results)
     for (const { partition, data } of included) partition.markSent(data)
     if (offsetsOf !== undefined) included.push(...this.overdue(now, offsetsOf))
     return { errorCode: ErrorCode.NONE, sessionId: this.end(now), responses: byTopic(included, this.session.usesTopicIds) }
@@ -135,7 +135,7 @@ export class FetchContext {
   }
 
   /** Builds an empty response for a throttled client, and leaves the session unchanged. The caller adds the throttle time. */
-  throttled(): FetchAnswer {
+  throttled(): FetchResponseBody {
     this.abandon()
     return emptyResponse(this.errorCode, this.kind === 'incremental' ? this.session.id : noSessionId)
   }
@@ -153,7 +153,7 @@ export class FetchContext {
 
   /** Ends the context without a response. */
   abandon(): void {
-    this.settle([])
+    this.markRead([])
     this.unwatch()
     if (this.kind === 'full' || this.kind === 'sessionless') this.sessions.discard(this.session)
   }
@@ -343,12 +343,12 @@ function comparePriority(a: FetchSession, b: FetchSession): number {
   return Number(a.isFollower) - Number(b.isFollower) || a.size - b.size
 }
 
-function emptyResponse(errorCode: ErrorCode, sessionId: number): FetchAnswer {
+function emptyResponse(errorCode: ErrorCode, sessionId: number): FetchResponseBody {
   return { errorCode, sessionId, responses: [] }
 }
 
 /** Groups consecutive partitions of the same topic into one entry. */
-function byTopic(results: readonly PartitionResult[], usesTopicIds: boolean): FetchAnswer['responses'] {
+function byTopic(results: readonly PartitionResult[], usesTopicIds: boolean): FetchResponseBody['responses'] {
   const topics: { topic: string; topicId: Uuid; partitions: PartitionData[] }[] = []
   for (const { partition, data } of results) {
     const last = topics.at(-1)
@@ -400,7 +400,7 @@ export class SessionPartition {
   }
 
   /** Whether no offsets have been sent in the client's current leader epoch. */
-  get wasToldNothing(): boolean {
+  get hasNoSentOffsets(): boolean {
     return this.sentHighWatermark < 0
   }
 

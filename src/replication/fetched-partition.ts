@@ -11,7 +11,7 @@ export class FetchedPartition {
   logEndOffset: Offset
   logStartOffset: Offset
   lastEpoch: Epoch
-  state: 'ready' | 'busy' | 'settling' | 'delayed' | 'fenced' = 'ready'
+  state: 'ready' | 'busy' | 'flushing' | 'delayed' | 'fenced' = 'ready'
   /** When a delayed partition becomes ready. */
   readyAt: Millis = -Infinity
   private isSent = false

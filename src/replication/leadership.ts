@@ -6,7 +6,7 @@ import type { EffectList } from './effect-list.ts'
 import { FollowerProgress } from './follower-progress.ts'
 import { ParkedProduces } from './parked-produces.ts'
 import type {
-  IsrAnswer,
+  IsrResponse,
   IsrMember,
   LeaderRecoveryState,
   PartitionAssignment,
@@ -110,7 +110,7 @@ export class Leadership {
     this.partitionEpoch = assignment.partitionEpoch
     this.isr = assignment.isr
     this.logEndOffset = assignment.logEndOffset
-    this.durableOffset = assignment.settledOffset ?? assignment.logEndOffset
+    this.durableOffset = assignment.durableOffset ?? assignment.logEndOffset
     this.logStartOffset = assignment.logStartOffset
     this.highWatermark = highWatermark
     this.minInsyncReplicas = assignment.minInsyncReplicas
@@ -216,7 +216,7 @@ export class Leadership {
     return brokerEpoch < follower.brokerEpoch || brokerEpoch < this.options.brokers.brokerEpoch(follower.brokerId)
   }
 
-  onIsrResponse(now: Millis, number: number, response: IsrAnswer): void {
+  onIsrResponse(now: Millis, number: number, response: IsrResponse): void {
     const proposal = this.proposal
     if (proposal === null || proposal.number !== number || proposal.resendAt !== NEVER) return
     if (response.error === ErrorCode.NONE) this.proposalAccepted(now, response)
@@ -358,7 +358,7 @@ export class Leadership {
     return { brokerId, brokerEpoch: brokerId === own ? brokers.brokerEpoch(own) : (this.follower(brokerId)?.brokerEpoch ?? -1) }
   }
 
-  private proposalAccepted(now: Millis, response: Extract<IsrAnswer, { readonly isr: readonly NodeId[] }>): void {
+  private proposalAccepted(now: Millis, response: Extract<IsrResponse, { readonly isr: readonly NodeId[] }>): void {
     if (response.leaderEpoch !== this.epoch || response.partitionEpoch < this.partitionEpoch) return
     this.partitionEpoch = response.partitionEpoch
     this.commitIsr(now, response.isr)

@@ -162,7 +162,7 @@ test('the high watermark advances only while the committed ISR has the minimum s
     { brokerId: 2, brokerEpoch: 102 },
   ])
   assert.equal(fixture.replica.highWatermark, 5)
-  const effects = fixture.step(3, { type: 'isrAnswered', proposal: proposal?.proposal ?? 0, answer: accepted([1, 2]) })
+  const effects = fixture.step(3, { type: 'isrResponse', proposal: proposal?.proposal ?? 0, response: accepted([1, 2]) })
   assert.deepEqual(types(effects), ['isrChanged', 'highWatermark'])
   assert.equal(fixture.replica.highWatermark, 12)
   assert.equal(fixture.replica.partitionEpoch, 11)
@@ -188,7 +188,7 @@ test('a lagging follower is proposed for removal, and stays in the ISR until the
   )
   assert.equal(fixture.replica.highWatermark, 10)
   assert.deepEqual([fixture.replica.isr, fixture.replica.wakeAt()], [[1, 2, 3], Infinity])
-  fixture.step(1501, { type: 'isrAnswered', proposal: proposal?.proposal ?? 0, answer: accepted([1, 2]) })
+  fixture.step(1501, { type: 'isrResponse', proposal: proposal?.proposal ?? 0, response: accepted([1, 2]) })
   assert.equal(fixture.replica.highWatermark, 11)
 })
 
@@ -220,7 +220,7 @@ test('a follower that joins at the high watermark gets a full lag period to catc
   const fixture = new Fixture({ isr: [1, 2] })
   fixture.step(5000, { type: 'appended', logEndOffset: 20 })
   fixture.fetch(5000, 3, 10)
-  fixture.step(5010, { type: 'isrAnswered', proposal: 1, answer: accepted([1, 2, 3]) })
+  fixture.step(5010, { type: 'isrResponse', proposal: 1, response: accepted([1, 2, 3]) })
   fixture.fetch(5020, 2, 20)
   assert.deepEqual([fixture.replica.isr, fixture.replica.wakeAt()], [[1, 2, 3], 5010 + lagMs])
 })
@@ -272,7 +272,7 @@ test('the AlterPartition error determines the maximal ISR and the retry', () => 
     const fixture = new Fixture({ isr: [1, 2] })
     fixture.fetch(1, 2, 10)
     const [proposal] = only(fixture.fetch(2, 3, 10), 'proposeIsr')
-    assert.deepEqual(types(fixture.step(10, { type: 'isrAnswered', proposal: proposal?.proposal ?? 0, answer: { error } })), [])
+    assert.deepEqual(types(fixture.step(10, { type: 'isrResponse', proposal: proposal?.proposal ?? 0, response: { error } })), [])
     assert.deepEqual(fixture.replica.maximalIsr, maximal)
     assert.equal(fixture.replica.wakeAt(), wakeAt)
     const again = fixture.replica.wake(110)
@@ -284,12 +284,12 @@ test('after an attempt with an unknown outcome, a rejection ends the proposal on
   const fixture = new Fixture({ isr: [1, 2] })
   fixture.fetch(1, 2, 10)
   fixture.fetch(2, 3, 10)
-  fixture.step(10, { type: 'isrAnswered', proposal: 1, answer: { error: ErrorCode.REQUEST_TIMED_OUT } })
+  fixture.step(10, { type: 'isrResponse', proposal: 1, response: { error: ErrorCode.REQUEST_TIMED_OUT } })
   fixture.replica.wake(110)
-  fixture.step(120, { type: 'isrAnswered', proposal: 2, answer: { error: ErrorCode.INELIGIBLE_REPLICA } })
+  fixture.step(120, { type: 'isrResponse', proposal: 2, response: { error: ErrorCode.INELIGIBLE_REPLICA } })
   assert.deepEqual(fixture.replica.maximalIsr, [1, 2, 3])
   fixture.replica.wake(220)
-  fixture.step(10 + lagMs, { type: 'isrAnswered', proposal: 3, answer: { error: ErrorCode.INELIGIBLE_REPLICA } })
+  fixture.step(10 + lagMs, { type: 'isrResponse', proposal: 3, response: { error: ErrorCode.INELIGIBLE_REPLICA } })
   assert.deepEqual(fixture.replica.maximalIsr, [1, 2])
 })
 
@@ -299,7 +299,7 @@ test('newer metadata resolves a proposal, a late response is ignored, and a foll
   fixture.fetch(2, 3, 10)
   const effects = fixture.step(3, { type: 'assigned', assignment: assignment({ isr: [1, 3], partitionEpoch: 11 }) })
   assert.deepEqual(types(effects), ['isrChanged'])
-  assert.deepEqual(fixture.step(4, { type: 'isrAnswered', proposal: 1, answer: accepted([1, 2, 3]) }), [])
+  assert.deepEqual(fixture.step(4, { type: 'isrResponse', proposal: 1, response: accepted([1, 2, 3]) }), [])
   assert.deepEqual(fixture.replica.maximalIsr, [1, 3])
   assert.equal(fixture.replica.highWatermark, 10)
   fixture.fetch(5, 2, 10)
@@ -355,11 +355,12 @@ test('a deposed leader fails its produces before it becomes a follower, and keep
 
 test("a follower's high watermark is the leader's, capped at its own log end offset", () => {
   const fixture = new Fixture({ leader: 2 })
-  assert.deepEqual(fixture.step(1, { type: 'leaderSaid', leaderEpoch: 4, highWatermark: 12 }), [{ type: 'highWatermark', offset: 10 }])
-  assert.deepEqual(fixture.step(2, { type: 'leaderSaid', leaderEpoch: 3, highWatermark: 10 }), [])
-  assert.deepEqual(fixture.step(3, { type: 'appended', logEndOffset: 14 }, { type: 'leaderSaid', leaderEpoch: 4, highWatermark: 12 }), [
-    { type: 'highWatermark', offset: 12 },
-  ])
+  assert.deepEqual(fixture.step(1, { type: 'leaderResponded', leaderEpoch: 4, highWatermark: 12 }), [{ type: 'highWatermark', offset: 10 }])
+  assert.deepEqual(fixture.step(2, { type: 'leaderResponded', leaderEpoch: 3, highWatermark: 10 }), [])
+  assert.deepEqual(
+    fixture.step(3, { type: 'appended', logEndOffset: 14 }, { type: 'leaderResponded', leaderEpoch: 4, highWatermark: 12 }),
+    [{ type: 'highWatermark', offset: 12 }],
+  )
   assert.deepEqual(fixture.step(4, { type: 'truncated', logEndOffset: 13 }), [])
   assert.deepEqual(fixture.step(5, { type: 'truncated', logEndOffset: 11 }), [{ type: 'highWatermark', offset: 11 }])
 })
@@ -391,28 +392,28 @@ test('the low watermark is the smallest log start offset of the live replicas', 
 })
 
 test("with flush.messages, the high watermark and acks=all wait for the leader's own fsync", () => {
-  const fixture = new Fixture({ settledOffset: 10 })
+  const fixture = new Fixture({ durableOffset: 10 })
   fixture.fetch(1, 2, 10)
   fixture.fetch(2, 3, 10)
   fixture.step(
     3,
-    { type: 'appended', logEndOffset: 14, settledOffset: 10 },
+    { type: 'appended', logEndOffset: 14, durableOffset: 10 },
     { type: 'produce', ticket: 1, lastOffset: 13, deadline: 1_000 },
   )
   assert.deepEqual([...fixture.fetch(4, 2, 14), ...fixture.fetch(4, 3, 14)], [])
   assert.equal(fixture.replica.highWatermark, 10)
-  assert.deepEqual(fixture.step(5, { type: 'settled', settledOffset: 12 }), [{ type: 'highWatermark', offset: 12 }])
-  assert.deepEqual(fixture.step(6, { type: 'settled', settledOffset: 14 }), [
+  assert.deepEqual(fixture.step(5, { type: 'flushed', durableOffset: 12 }), [{ type: 'highWatermark', offset: 12 }])
+  assert.deepEqual(fixture.step(6, { type: 'flushed', durableOffset: 14 }), [
     { type: 'highWatermark', offset: 14 },
     { type: 'produceDone', ticket: 1, error: ErrorCode.NONE },
   ])
 })
 
 test("a new leader's high watermark starts at its durable offset and never decreases", () => {
-  const fixture = new Fixture({ settledOffset: 7, isr: [1], minInsyncReplicas: 1 })
+  const fixture = new Fixture({ durableOffset: 7, isr: [1], minInsyncReplicas: 1 })
   assert.equal(fixture.replica.highWatermark, 7)
-  fixture.step(1, { type: 'settled', settledOffset: 10 })
+  fixture.step(1, { type: 'flushed', durableOffset: 10 })
   assert.equal(fixture.replica.highWatermark, 10)
-  fixture.step(2, { type: 'appended', logEndOffset: 12, settledOffset: 9 })
+  fixture.step(2, { type: 'appended', logEndOffset: 12, durableOffset: 9 })
   assert.equal(fixture.replica.highWatermark, 10)
 })

@@ -43,7 +43,7 @@ export interface PartitionAssignment {
   readonly minInsyncReplicas: number
   readonly logEndOffset: Offset
   /** See the `appended` input. */
-  readonly settledOffset?: Offset
+  readonly durableOffset?: Offset
   readonly logStartOffset: Offset
   /** From the high watermark checkpoint. Used only when the partition was not hosted before. */
   readonly storedHighWatermark: Offset
@@ -56,7 +56,7 @@ export interface IsrMember {
 }
 
 /** The result of one proposal. NETWORK_EXCEPTION and REQUEST_TIMED_OUT mean that the outcome is unknown. */
-export type IsrAnswer =
+export type IsrResponse =
   | { readonly error: typeof ErrorCode.NONE; readonly isr: readonly NodeId[]; readonly leaderEpoch: Epoch; readonly partitionEpoch: Epoch }
   | { readonly error: Exclude<ErrorCode, typeof ErrorCode.NONE> }
 
@@ -73,9 +73,9 @@ export type PartitionInput =
    * The leader or follower appended up to `logEndOffset`. Records below `durableOffset` are as durable as the topic requires
    * (`flush.messages`), and count towards a leader's high watermark. It defaults to the log end offset.
    */
-  | { readonly type: 'appended'; readonly logEndOffset: Offset; readonly settledOffset?: Offset }
+  | { readonly type: 'appended'; readonly logEndOffset: Offset; readonly durableOffset?: Offset }
   /** A flush advanced the durable offset. The offset decreases only after a truncation. */
-  | { readonly type: 'settled'; readonly settledOffset: Offset }
+  | { readonly type: 'flushed'; readonly durableOffset: Offset }
   /** A follower truncated its log. A leader never truncates. */
   | { readonly type: 'truncated'; readonly logEndOffset: Offset }
   /** Retention, DeleteRecords or the leader advanced the local log start offset. */
@@ -97,9 +97,9 @@ export type PartitionInput =
       readonly logStartOffset: Offset
     }
   /** A fetch response arrived from the leader of `leaderEpoch`. Send this after appending the response's records. */
-  | { readonly type: 'leaderSaid'; readonly leaderEpoch: Epoch; readonly highWatermark: Offset }
+  | { readonly type: 'leaderResponded'; readonly leaderEpoch: Epoch; readonly highWatermark: Offset }
   /** The result of the `proposeIsr` effect with the number `proposal`. */
-  | { readonly type: 'isrAnswered'; readonly proposal: number; readonly answer: IsrAnswer }
+  | { readonly type: 'isrResponse'; readonly proposal: number; readonly response: IsrResponse }
 
 export type PartitionEffect =
   /** The high watermark changed. The driver wakes waiting consumer fetches and may checkpoint it. */
@@ -108,7 +108,7 @@ export type PartitionEffect =
   | { readonly type: 'lowWatermark'; readonly offset: Offset }
   /** NONE, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER. */
   | { readonly type: 'produceDone'; readonly ticket: Ticket; readonly error: ErrorCode }
-  /** Send AlterPartition, and report the result with exactly one `isrAnswered`, even if the request fails. */
+  /** Send AlterPartition, and report the result with exactly one `isrResponse`, even if the request fails. */
   | {
       readonly type: 'proposeIsr'
       readonly proposal: number
@@ -129,7 +129,7 @@ export type PartitionEffect =
 
 type LeaderInput = Extract<
   PartitionInput,
-  { readonly type: 'followerFetched' | 'isrAnswered' | 'configured' | 'brokersChanged' | 'logStartMoved' | 'settled' }
+  { readonly type: 'followerFetched' | 'isrResponse' | 'configured' | 'brokersChanged' | 'logStartMoved' | 'flushed' }
 >
 
 export type PartitionRole = 'none' | 'leader' | 'follower'
@@ -190,12 +190,12 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         this.onProduce(now, input.ticket, input.lastOffset, input.deadline)
         break
       case 'appended':
-        this.onAppended(now, input.logEndOffset, input.settledOffset ?? input.logEndOffset)
+        this.onAppended(now, input.logEndOffset, input.durableOffset ?? input.logEndOffset)
         break
       case 'truncated':
         this.onTruncated(input.logEndOffset)
         break
-      case 'leaderSaid':
+      case 'leaderResponded':
         this.onLeaderResponse(input.leaderEpoch, input.highWatermark)
         break
       default:
@@ -309,11 +309,11 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         if (input.leaderEpoch !== leadership.epoch) return
         leadership.followerFetched(now, input.replica, input.brokerEpoch, input.fetchOffset, input.logStartOffset)
         return
-      case 'isrAnswered':
-        leadership.onIsrResponse(now, input.proposal, input.answer)
+      case 'isrResponse':
+        leadership.onIsrResponse(now, input.proposal, input.response)
         return
-      case 'settled':
-        leadership.onDurable(now, input.settledOffset)
+      case 'flushed':
+        leadership.onDurable(now, input.durableOffset)
         return
       case 'configured':
         leadership.configure(now, input.minInsyncReplicas)

@@ -4,7 +4,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { FetchRequestDraft, FetchResponse } from '../protocol/messages/fetch.ts'
 import type { PartitionData } from './fetch-sessions.ts'
 import { type FetchAction, type PartitionToFetch, ReplicaFetcher } from './replica-fetcher.ts'
-import { toResponse } from '../sim/replication/fetch-forms.ts'
+import { toResponse } from '../sim/replication/fetch-messages.ts'
 
 const topicId = 'topicAAAAAAAAAAAAAAAAA'
 const brokerEpoch = 9
@@ -14,7 +14,7 @@ function newFetcher(...partitions: readonly number[]): ReplicaFetcher {
   const fetcher = new ReplicaFetcher({
     replicaId: 2,
     maxWaitMs: 500,
-    restWaitMs: 2000,
+    idleWaitMs: 2000,
     minBytes: 1,
     maxBytes: 1000,
     partitionMaxBytes: 100,
@@ -259,8 +259,8 @@ test('a partition is not acknowledged during its fsync, and leaves the session i
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, response(77, data(0, records('xyz'))))
-  assert.equal(fetcher.settling(2, topicId, 0, 3), true)
-  assert.equal(fetcher.settling(2, topicId, 0, 3), false, 'the partition is already flushing')
+  assert.equal(fetcher.flushing(2, topicId, 0, 3), true)
+  assert.equal(fetcher.flushing(2, topicId, 0, 3), false, 'the partition is already flushing')
   assert.equal(fetcher.nextRequest(2, brokerEpoch), null)
   assert.equal(fetcher.wakeAt(), 5)
   const slow = sent(fetcher, 5)
@@ -274,7 +274,7 @@ test('a fast fsync costs no extra request', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, response(77, data(0, records('xyz'))))
-  fetcher.settling(2, topicId, 0, 3)
+  fetcher.flushing(2, topicId, 0, 3)
   fetcher.positioned(topicId, 0, 3, after13)
   const next = sent(fetcher, 3)
   assert.deepEqual([named(next), forgotten(next)], [[[0, 13]], []])
@@ -284,8 +284,8 @@ test('a partition can change its epoch or be removed during its fsync', () => {
   const fetcher = inSession(0, 1)
   sent(fetcher, 1)
   fetcher.onResponse(2, response(77, data(0, records('xyz')), data(1, records('xyz'))))
-  fetcher.settling(2, topicId, 0, 3)
-  fetcher.settling(2, topicId, 1, 3)
+  fetcher.flushing(2, topicId, 0, 3)
+  fetcher.flushing(2, topicId, 1, 3)
   assert.equal(fetcher.wakeAt(), Infinity, 'there is no other partition to fetch')
   fetcher.unfollow(topicId, 1)
   fetcher.follow(at(0, { leaderEpoch: 4, logEndOffset: 12 }))

@@ -14,7 +14,7 @@ export interface ReplicaFetcherOptions {
    * The longer maximum wait of an idle fetcher, used after an empty response. The normal wait comes first, because it delivers the high
    * watermark, which the follower needs if it becomes leader. After that, frequent fetches only wake both ends.
    */
-  readonly restWaitMs: Millis
+  readonly idleWaitMs: Millis
   /** `replica.fetch.min.bytes` */
   readonly minBytes: number
   /** `replica.fetch.response.max.bytes` */
@@ -155,9 +155,9 @@ export class ReplicaFetcher {
     if (now < this.wakeAt()) return null
     this.releaseDelayed(now)
     if (!this.wantsRequest()) return null
-    const { restWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
+    const { idleWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
     const idles = mayIdle && this.isIdle && !this.session.hasChanges
-    const maxWaitMs = idles ? restWaitMs : this.options.maxWaitMs
+    const maxWaitMs = idles ? idleWaitMs : this.options.maxWaitMs
     const part = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
     return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
   }
@@ -212,12 +212,12 @@ export class ReplicaFetcher {
    * that a fast fsync needs no extra request and a slow one does not delay other partitions. Returns false if the partition is already
    * flushing.
    */
-  settling(now: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): boolean {
+  flushing(now: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): boolean {
     const found = this.find(topicId, partition)
-    if (found === undefined || found.leaderEpoch !== leaderEpoch || found.state === 'settling') return false
+    if (found === undefined || found.leaderEpoch !== leaderEpoch || found.state === 'flushing') return false
     this.leaveState(found)
     if (this.flushingPartitions.size === 0) this.heldBackUntil = now + flushGraceMs
-    found.state = 'settling'
+    found.state = 'flushing'
     this.flushingPartitions.add(found)
     this.session.forget(found)
     return true
@@ -358,7 +358,7 @@ export class ReplicaFetcher {
   private leaveState(partition: FetchedPartition): void {
     if (partition.state === 'busy') this.busy -= 1
     else if (partition.state === 'delayed') this.delayed.delete(partition)
-    else if (partition.state === 'settling') this.flushingPartitions.delete(partition)
+    else if (partition.state === 'flushing') this.flushingPartitions.delete(partition)
     else if (partition.state === 'fenced') this.fenced -= 1
     assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
     partition.state = 'ready'

@@ -4,7 +4,7 @@ import { type BorrowedBytes, copyBytes, poisonByte, poisonReleasedMemory } from 
 import { BufferPool } from '../base/buffer-pool.ts'
 import type { ConnectionEvents } from '../base/ports.ts'
 import type { Peer } from '../client/peer.ts'
-import type { Place } from '../log/tail-memory.ts'
+import type { TailLocation } from '../log/tail-memory.ts'
 import { apis } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { retainBytes } from '../protocol/frame-memory.ts'
@@ -16,7 +16,12 @@ import { type Handler, noResponse } from './handlers.ts'
 const keep = (_bytes: Buffer | null | undefined): void => {}
 
 /** Never called: the compiler runs this test, and fails if one of the marked lines compiles. */
-export function keepingBorrowedBytesDoesNotCompile(bytes: BorrowedBytes, assembler: FrameAssembler, peer: Peer, tail: Place): unknown {
+export function keepingBorrowedBytesDoesNotCompile(
+  bytes: BorrowedBytes,
+  assembler: FrameAssembler,
+  peer: Peer,
+  tail: TailLocation,
+): unknown {
   keep(copyBytes(bytes))
   keep(retainBytes(bytes))
   // @ts-expect-error a slice is borrowed too
@@ -34,7 +39,7 @@ export function keepingBorrowedBytesDoesNotCompile(bytes: BorrowedBytes, assembl
     keep(request.topicData[0]?.partitionData[0]?.records)
     return noResponse
   }
-  const fetched = peer.requestInTurn(apis.fetch, 4, { maxWaitMs: 0, minBytes: 0, topics: [] }, { timeoutMs: 0 }, (response) => {
+  const fetched = peer.requestInPlace(apis.fetch, 4, { maxWaitMs: 0, minBytes: 0, topics: [] }, { timeoutMs: 0 }, (response) => {
     // @ts-expect-error the records of a follower's Fetch response
     keep(response.responses[0]?.partitions[0]?.records)
   })
@@ -47,7 +52,7 @@ test('in simulation, released pool blocks, large frames and sent buffers are ove
   poisonReleasedMemory()
   const pool = new BufferPool({ largestBytes: 8_192, keptBytesMax: 8_192 })
   const block = pool.take(8_192).fill(1)
-  pool.giveBack(block)
+  pool.release(block)
   assert.ok(isPoisoned(block))
 
   const frames = new LargeFrames()
@@ -71,7 +76,7 @@ test('in simulation, an assembled frame is overwritten when the assembler moves 
   const frame = assembler.next()
   assert.ok(frame !== null)
   const copy = copyBytes(frame)
-  assembler.settle()
+  assembler.copyUnread()
   assert.ok(isPoisoned(copyBytes(frame)))
   assert.deepEqual([...copy], [1, 2])
 })

@@ -115,7 +115,7 @@ export class ServerConnection implements ConnectionContext {
     return this.state === 'open' || this.state === 'draining'
   }
 
-  get answerMemory(): ResponseMemory {
+  get responseMemory(): ResponseMemory {
     return this.host.memory
   }
 
@@ -129,7 +129,7 @@ export class ServerConnection implements ConnectionContext {
     return () => this.closers?.delete(run)
   }
 
-  softwareIs(name: string, version: string): void {
+  setClientSoftware(name: string, version: string): void {
     this.softwareName = name
     this.softwareVersion = version
   }
@@ -185,7 +185,7 @@ export class ServerConnection implements ConnectionContext {
     } finally {
       this.taking = false
     }
-    this.assembler.settle()
+    this.assembler.copyUnread()
     if (this.state === 'open') {
       this.chargeIncomplete()
       this.setReading()

@@ -25,13 +25,13 @@ export interface ConnectionContext {
   /** From the connection's ApiVersions request (KIP-511); empty before it. */
   readonly softwareName: string
   readonly softwareVersion: string
-  readonly answerMemory: ResponseMemory
+  readonly responseMemory: ResponseMemory
   /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
   onClose(run: () => void): () => void
   /** For the ApiVersions handler. */
-  softwareIs(name: string, version: string): void
+  setClientSoftware(name: string, version: string): void
   /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
   holdRequests(): () => void
   /**

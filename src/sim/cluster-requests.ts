@@ -46,7 +46,9 @@ export async function createTopic(
 }
 
 function running(world: ClusterWorld) {
-  return [...world.nodes.values()].flatMap(({ life }) => (life === null || life.process.isStopped ? [] : [life]))
+  return [...world.nodes.values()].flatMap(({ incarnation }) =>
+    incarnation === null || incarnation.process.isStopped ? [] : [incarnation],
+  )
 }
 
 export function batchOf(...values: readonly string[]): Buffer {

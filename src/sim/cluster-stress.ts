@@ -99,8 +99,8 @@ export class ClusterStress {
 
   private async fault(): Promise<void> {
     const id = this.prng.between(1, nodeCount)
-    const { life } = this.world.node(id)
-    if (life === null) return this.note(`start ${id}`, () => void this.world.start(id))
+    const { incarnation } = this.world.node(id)
+    if (incarnation === null) return this.note(`start ${id}`, () => void this.world.start(id))
     if (this.frozen.has(id)) return this.note(`thaw ${id}`, () => this.thaw(id))
     switch (this.prng.between(0, 5)) {
       case 0:
@@ -113,7 +113,7 @@ export class ClusterStress {
       case 4:
         return this.note(`freeze ${id}`, () => this.freeze(id))
       default:
-        if (!life.started || this.frozen.size > 0) return
+        if (!incarnation.started || this.frozen.size > 0) return
         this.note(`stop ${id}`, () => {})
         return this.world.stop(id, 25_000)
     }
@@ -141,7 +141,7 @@ export class ClusterStress {
     const isSafe = [...world.image().topics.all()].every(({ partitions }) =>
       partitions.every((it) => it === undefined || it.isr.length + it.eligibleLeaderReplicas.length >= 2),
     )
-    if (world.node(suspect).life?.started === true && isSafe) this.suspect = null
+    if (world.node(suspect).incarnation?.started === true && isSafe) this.suspect = null
     return this.suspect !== null
   }
 
@@ -156,15 +156,15 @@ export class ClusterStress {
   }
 
   private checkProcesses(): void {
-    for (const { id, life } of this.world.nodes.values()) {
-      assert(life === null || life.failure === null, `node ${id} failed: ${life?.failure ?? ''}`)
+    for (const { id, incarnation } of this.world.nodes.values()) {
+      assert(incarnation === null || incarnation.failure === null, `node ${id} failed: ${incarnation?.failure ?? ''}`)
     }
   }
 
   private async heal(): Promise<Millis> {
     const { world } = this
     for (const id of [...this.frozen]) this.thaw(id)
-    for (const [id, node] of world.nodes) if (node.life === null) world.start(id)
+    for (const [id, node] of world.nodes) if (node.incarnation === null) world.start(id)
     const whole = (): boolean =>
       world.activeController() !== null &&
       this.outcomes.every(({ at }) => {

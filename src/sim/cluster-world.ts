@@ -60,7 +60,7 @@ export interface WorldNode {
   readonly clock: SkewedClock
   /** The latency of an asynchronous disk call. */
   diskDelayMs: () => Millis
-  life: NodeIncarnation | null
+  incarnation: NodeIncarnation | null
 }
 
 export interface LogLine {
@@ -71,7 +71,7 @@ export interface LogLine {
   readonly message: string
 }
 
-export interface WorldSurroundings {
+export interface ClusterWorldOptions {
   readonly network?: MemoryNetworkOptions
   /** The speed of a node's clock relative to simulated time. */
   readonly rateOf?: (id: NodeId) => number
@@ -87,7 +87,7 @@ export interface WorldSurroundings {
   readonly metadataPerSlice?: number
   /** How long committed metadata takes to reach a node's broker; read for each batch. */
   readonly metadataDelayMs?: (id: NodeId) => Millis
-  readonly answerBytesMax?: number
+  readonly responseBytesMax?: number
   /** The metadata quorum. Default: ODRADEK_QUORUM, or `kraft` if that is unset. */
   readonly quorum?: 'kraft' | 'zookeeper'
   readonly ensemble?: ModelOptions
@@ -112,10 +112,10 @@ export class ClusterWorld {
   readonly lines: string[] = []
   /** Null with KRaft. */
   readonly ensemble: ModelEnsemble | null
-  private readonly options: WorldSurroundings
+  private readonly options: ClusterWorldOptions
 
   /** `properties` override the defaults of every node. `%id` in a value expands to the node id. */
-  constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, options: WorldSurroundings = {}) {
+  constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
     this.options = options
     this.network = new MemoryNetwork(this.clock, options.network ?? { latencyMs: 1 })
     this.prng = new Prng(seed)
@@ -133,7 +133,7 @@ export class ClusterWorld {
       const disk = new MemoryDisk()
       this.format(disk, config)
       const clock = new SkewedClock(this.clock, options.rateOf?.(id) ?? 1)
-      this.nodes.set(id, { id, disk, config, clock, diskDelayMs: () => 0, life: null })
+      this.nodes.set(id, { id, disk, config, clock, diskDelayMs: () => 0, incarnation: null })
     }
   }
 
@@ -157,8 +157,11 @@ export class ClusterWorld {
 
   /** Replaces a node's log directories with empty, formatted ones. The metadata log is kept, so it must have its own directory. */
   replaceLogDisks(id: NodeId): void {
-    const { disk, config, life } = this.node(id)
-    assert(life === null && !config.logDirs.includes(config.metadataLogDir), 'the node is down and has a separate metadata directory')
+    const { disk, config, incarnation } = this.node(id)
+    assert(
+      incarnation === null && !config.logDirs.includes(config.metadataLogDir),
+      'the node is down and has a separate metadata directory',
+    )
     // Suspend disk faults while formatting.
     const { fault, spaceBytes } = disk
     disk.fault = () => null
@@ -181,12 +184,12 @@ export class ClusterWorld {
   /** Starts a node's process on its existing disk. The result's `started` becomes true when the node is serving. */
   start(id: NodeId): NodeIncarnation {
     const node = this.node(id)
-    assert(node.life === null, `node ${id} is already running`)
+    assert(node.incarnation === null, `node ${id} is already running`)
     const process: SimulatedProcess = new SimulatedProcess(
       { clock: node.clock, network: this.network.from(placeOf(id)) },
       this.options.survivesCrashes === true ? (error) => (incarnation.failure ??= reasonOf(error)) : null,
     )
-    node.disk.settle = () => {
+    node.disk.completion = () => {
       const delay = node.diskDelayMs()
       return delay === 0 ? Promise.resolve() : new Promise((resolve) => void process.after(delay, resolve))
     }
@@ -201,15 +204,15 @@ export class ClusterWorld {
       controller: new ControllerNode(ports, {
         config: node.config,
         identity: this.identityOf(node),
-        rules: configRules(node.config.given),
-        ...(this.options.metadataPerSlice === undefined ? {} : { recordsPerTurn: this.options.metadataPerSlice }),
+        rules: configRules(node.config.staticConfig),
+        ...(this.options.metadataPerSlice === undefined ? {} : { recordsPerSlice: this.options.metadataPerSlice }),
         ...(zookeeper === null ? {} : { quorum: quorumFor(ports, node.config, zookeeper, clusterId) }),
       }),
       broker: new BrokerNode(ports, node.config, {
         onFatal: (reason) => (incarnation.failure ??= reason),
         ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
         ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerSlice: this.options.metadataPerSlice }),
-        ...(this.options.answerBytesMax === undefined ? {} : { responseBytesMax: this.options.answerBytesMax }),
+        ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createObserver: (cluster) => {
           const observer =
             zookeeper === null ? raftObserver(ports, node.config, clusterId) : observerFor(ports, node.config, zookeeper, cluster)
@@ -220,7 +223,7 @@ export class ClusterWorld {
       started: false,
       failure: null,
     }
-    node.life = incarnation
+    node.incarnation = incarnation
     Promise.all([incarnation.controller.start(), incarnation.broker.start()]).then(
       () => (incarnation.started = true),
       (error: unknown) => (incarnation.failure ??= reasonOf(error)),
@@ -241,37 +244,37 @@ export class ClusterWorld {
   }
 
   async untilAllServe(limitMs: Millis = 10_000): Promise<Millis> {
-    return this.until(() => [...this.nodes.values()].every((it) => it.life?.started === true), limitMs)
+    return this.until(() => [...this.nodes.values()].every((it) => it.incarnation?.started === true), limitMs)
   }
 
   /** Like kill -9. With `power`, the machine also loses power and may lose unflushed data. */
   kill(id: NodeId, power = false): void {
     const node = this.node(id)
-    node.life?.process.kill()
-    node.life = null
+    node.incarnation?.process.kill()
+    node.incarnation = null
     if (power) node.disk.crash(this.prng)
     else node.disk.kill()
   }
 
   /** Like SIGSTOP. */
   freeze(id: NodeId): void {
-    this.node(id).life?.process.freeze()
+    this.node(id).incarnation?.process.freeze()
   }
 
   thaw(id: NodeId): void {
-    this.node(id).life?.process.thaw()
+    this.node(id).incarnation?.process.thaw()
   }
 
   /** Like SIGTERM. Resolves when the process has exited. */
   async stop(id: NodeId, limitMs: Millis = 15_000): Promise<void> {
-    const { life, disk } = this.node(id)
-    if (life === null) return
+    const { incarnation, disk } = this.node(id)
+    if (incarnation === null) return
     await this.run(
-      life.broker.stop().then(() => life.controller.stop()),
+      incarnation.broker.stop().then(() => incarnation.controller.stop()),
       limitMs,
     )
-    life.process.kill()
-    this.node(id).life = null
+    incarnation.process.kill()
+    this.node(id).incarnation = null
     disk.kill()
   }
 
@@ -323,14 +326,16 @@ export class ClusterWorld {
 
   /** The id of the active controller; null if there is none or its process is paused. */
   activeController(): NodeId | null {
-    for (const { id, life } of this.nodes.values()) if (life !== null && !life.process.isStopped && life.controller.isActive) return id
+    for (const { id, incarnation } of this.nodes.values())
+      if (incarnation !== null && !incarnation.process.isStopped && incarnation.controller.isActive) return id
     return null
   }
 
   /** The metadata image of the active controller, or of any running node if none is active. */
   image(): ClusterImage {
     const id = this.activeController()
-    const incarnation = id === null ? [...this.nodes.values()].find((it) => it.life !== null)?.life : this.node(id).life
+    const incarnation =
+      id === null ? [...this.nodes.values()].find((it) => it.incarnation !== null)?.incarnation : this.node(id).incarnation
     assert(incarnation !== null && incarnation !== undefined, 'at least one node is running')
     return incarnation.controller.image
   }
@@ -386,7 +391,9 @@ export class ClusterWorld {
   }
 
   describe(): string {
-    const states = [...this.nodes.values()].map(({ id, life }) => `node ${id}: ${life === null ? 'down' : (life.failure ?? 'up')}`)
+    const states = [...this.nodes.values()].map(
+      ({ id, incarnation }) => `node ${id}: ${incarnation === null ? 'down' : (incarnation.failure ?? 'up')}`,
+    )
     return [...this.lines.slice(-linesKept), ...states].join('\n')
   }
 }

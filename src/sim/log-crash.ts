@@ -3,10 +3,10 @@ import { DiskError } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Offset } from '../base/units.ts'
 import { batchHeaders } from '../protocol/records/batch-header.ts'
-import { LogWorld, makeBatch, readAll } from './log-world.ts'
+import { LogWorld, buildTestBatch, readAll } from './log-world.ts'
 import { type AppendOutcome, CorruptLogError } from '../log/outcomes.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
-import { producerAppendOf } from '../log/producers/end-marker.ts'
+import { producerAppendOf } from '../log/producers/producer-append.ts'
 import { ProducerState } from '../log/producers/producer-state.ts'
 
 interface ModelBatch {
@@ -81,7 +81,7 @@ async function work(world: LogWorld, log: PartitionLog, model: Model, prng: Prng
     case 4:
       return appendCorrupt(log, model, prng)
     case 5:
-      return writeAhead(log, model, makeBatch({ valueBytes: 700, records: 2 }), prng)
+      return writeAhead(log, model, buildTestBatch({ valueBytes: 700, records: 2 }), prng)
     default:
       return append(log, model, prng)
   }
@@ -103,7 +103,7 @@ async function failingFlush({ disk }: LogWorld, log: PartitionLog): Promise<void
 
 /** A follower must reject a batch with a flipped bit. */
 function appendCorrupt(log: PartitionLog, model: Model, prng: Prng): void {
-  const bytes = makeBatch({ baseOffset: log.logEndOffset, leaderEpoch: model.epoch, records: 2, valueBytes: 30 })
+  const bytes = buildTestBatch({ baseOffset: log.logEndOffset, leaderEpoch: model.epoch, records: 2, valueBytes: 30 })
   const at = prng.between(23, bytes.length - 1)
   bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << prng.below(8)), at)
   const outcome = log.appendAsFollower(bytes, model.epoch)
@@ -116,7 +116,7 @@ function append(log: PartitionLog, model: Model, prng: Prng): void {
   const producerId = prng.chance(0.6) ? prng.between(1, 3) + 10 * model.epoch : undefined
   const baseSequence = producerId === undefined ? -1 : (model.sequences.get(producerId) ?? prng.pick([0, 0, sequenceMax - 3]))
   const spec = { records, valueBytes: prng.pick([10, 10, 10, 200, 350]), fill: prng.below(256), timestamp: 1_000_000 + prng.below(5000) }
-  const bytes = makeBatch({ ...spec, ...(producerId === undefined ? {} : { producerId, baseSequence }) })
+  const bytes = buildTestBatch({ ...spec, ...(producerId === undefined ? {} : { producerId, baseSequence }) })
   if (prng.chance(0.2)) writeAhead(log, model, bytes, prng)
   const appended = prng.chance(0.1) ? Buffer.from(bytes) : bytes
   const outcome = appendOrDie(log, model, appended, records)
@@ -128,7 +128,7 @@ function append(log: PartitionLog, model: Model, prng: Prng): void {
 /** Bytes that are written ahead belong to no version of the log until they are appended. */
 function writeAhead(log: PartitionLog, model: Model, bytes: Buffer, prng: Prng): void {
   const pieceBytes = prng.pick([40, 100, 300])
-  for (let left = prng.between(1, 20); left > 0; left -= 1) if (log.writeAheadAsLeader(bytes, model.epoch, 0, pieceBytes)) return
+  for (let left = prng.between(1, 20); left > 0; left -= 1) if (log.writeChunkAsLeader(bytes, model.epoch, 0, pieceBytes)) return
 }
 
 /** A crash during an append may or may not leave the batch in the log. */
@@ -236,7 +236,7 @@ export async function simulateLogCrash(seed: number): Promise<void> {
     { ...described, flushed: 0 },
     'S-3: rebuilt indexes and snapshots give the same state',
   )
-  again.appendAsLeader(makeBatch(), again.latestEpoch + 1, 0)
+  again.appendAsLeader(buildTestBatch(), again.latestEpoch + 1, 0)
   await again.close()
   const clean = await world.open({ cleanShutdown: true })
   assert.deepEqual({ ...clean.describe(), flushed: 0 }, { ...again.describe(), flushed: 0 })

@@ -23,7 +23,7 @@ export interface BatchSpec {
 }
 
 /** An uncompressed batch whose record timestamps rise by one from `timestamp`. */
-export function makeBatch(spec: BatchSpec = {}): Buffer {
+export function buildTestBatch(spec: BatchSpec = {}): Buffer {
   const count = spec.records ?? 1
   const timestamp = spec.timestamp ?? 1_000_000
   const value = Buffer.alloc(spec.valueBytes ?? 20, spec.fill ?? 0x61)
@@ -59,7 +59,7 @@ function varint(value: number): Buffer {
 }
 
 /** Time changes only when a test sets it. Timers fire in the next event-loop iteration, whatever their delay. */
-export class StillClock implements Clock {
+export class FixedClock implements Clock {
   now: Timestamp = 1_000_000
 
   mono(): number {
@@ -85,7 +85,7 @@ export const silentLog: Log = { write: () => undefined }
 /** One partition log on an in-memory disk, which tests can reopen. */
 export class LogWorld {
   readonly disk: MemoryDisk
-  readonly clock = new StillClock()
+  readonly clock = new FixedClock()
   readonly config: LogConfig
   /** The event ids of all logged warnings. */
   readonly warnings: string[] = []
@@ -123,7 +123,7 @@ export class LogWorld {
       },
       producerIdExpirationMs: 86_400_000,
       onCorruption: 'refuse',
-      beforeLowering: (recoveryPoint) => {
+      beforeLoweringRecoveryPoint: (recoveryPoint) => {
         this.recoveryPoint = Math.min(this.recoveryPoint, recoveryPoint)
       },
       ...options,

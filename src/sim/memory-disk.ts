@@ -50,7 +50,7 @@ export class MemoryDisk implements Disk {
   private readonly root = new MemoryDirectory()
   private readonly locks = new Set<string>()
   /** Resolves when an asynchronous call should complete. */
-  settle: () => Promise<void>
+  completion: () => Promise<void>
   /** If true, an fsync takes effect only when it completes, so an earlier power loss discards it. */
   syncsLate = false
   /** Called for every change. `sectors` is the number of sectors that a write touches, or 1 for other changes. */
@@ -64,7 +64,7 @@ export class MemoryDisk implements Disk {
   constructor(options: MemoryDiskOptions = {}) {
     this.spaceBytes = options.spaceBytes ?? Infinity
     this.fault = options.fault ?? (() => null)
-    this.settle = options.completion ?? (() => Promise.resolve())
+    this.completion = options.completion ?? (() => Promise.resolve())
   }
 
   bufferToSend(bytes: number): Buffer {
@@ -182,7 +182,7 @@ export class MemoryDisk implements Disk {
 
   async discardTree(path: string): Promise<void> {
     this.remove(path)
-    await this.settle()
+    await this.completion()
   }
 
   readSmall(path: string): Buffer {
@@ -199,7 +199,7 @@ export class MemoryDisk implements Disk {
 
   async replaceSmall(path: string, content: Buffer | string): Promise<void> {
     this.replaceSmallSync(path, content)
-    await this.settle()
+    await this.completion()
   }
 
   replaceSmallSync(path: string, content: Buffer | string): void {
@@ -224,12 +224,12 @@ export class MemoryDisk implements Disk {
   async syncDirectory(path: string): Promise<void> {
     if (!this.syncsLate) {
       this.syncDirectoryNow(path)
-      return this.settle()
+      return this.completion()
     }
     this.beforeChange('sync', path)
     const { generation } = this
     const complete = this.directory(path).beginSync()
-    await this.settle()
+    await this.completion()
     if (this.generation === generation) complete()
   }
 
@@ -319,12 +319,12 @@ export class MemoryDisk implements Disk {
       write,
       writeAsync: async (position, buffers) => {
         write(position, buffers)
-        await this.settle()
+        await this.completion()
       },
       read,
       readAsync: async (position, into) => {
         const count = read(position, into)
-        await this.settle()
+        await this.completion()
         return count
       },
       truncate: (size) => {
@@ -334,11 +334,11 @@ export class MemoryDisk implements Disk {
       sync: async () => {
         if (!this.syncsLate) {
           syncNow()
-          return this.settle()
+          return this.completion()
         }
         change('sync')
         const complete = node.beginSync()
-        await this.settle()
+        await this.completion()
         if (this.generation === opened) complete()
       },
       syncNow,

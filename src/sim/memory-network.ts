@@ -127,7 +127,7 @@ export class MemoryNetwork implements Network {
   }
 
   /** Restores all links to their default state. */
-  mendAll(): void {
+  restoreAll(): void {
     const now = this.clock.mono()
     for (const [from, to] of this.links.restoreAll(now)) this.releaseAfter(from, to, this.links.change(from, to, {}, now))
   }

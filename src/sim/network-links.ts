@@ -7,7 +7,7 @@ export type Place = string
 /** The state of a directed link between two places. */
 export interface LinkState {
   /** Nothing arrives. As with TCP retransmission, sent data waits and arrives some time after the link is restored. */
-  readonly cut: boolean
+  readonly blocked: boolean
   /** New connections fail, but existing ones keep working. */
   readonly refusesNew: boolean
   /** Added to the network's one-way latency. */
@@ -18,7 +18,7 @@ export interface LinkState {
   readonly bytesPerMs: number
 }
 
-export const defaultLink: LinkState = { cut: false, refusesNew: false, delayMs: 0, jitterMs: 0, bytesPerMs: Infinity }
+export const defaultLink: LinkState = { blocked: false, refusesNew: false, delayMs: 0, jitterMs: 0, bytesPerMs: Infinity }
 
 interface Link {
   state: LinkState
@@ -48,7 +48,7 @@ export class NetworkLinks {
   /** The link carries nothing now: it is blocked, or TCP has not retransmitted since it was restored. */
   isQuiet(from: Place, to: Place, now: Millis): boolean {
     const link = this.links.get(keyOf(from, to))
-    return link !== undefined && (link.state.cut || link.quietUntil > now)
+    return link !== undefined && (link.state.blocked || link.quietUntil > now)
   }
 
   /** The time at which all restored links carry data again; `now` if they already do. */
@@ -61,11 +61,11 @@ export class NetworkLinks {
     const key = keyOf(from, to)
     let link = this.links.get(key)
     if (link === undefined) this.links.set(key, (link = { state: this.defaultState, blockedAt: now, quietUntil: 0 }))
-    const wasBlocked = link.state.cut
+    const wasBlocked = link.state.blocked
     link.state = { ...link.state, ...change }
-    if (link.state.cut && !wasBlocked) link.blockedAt = now
+    if (link.state.blocked && !wasBlocked) link.blockedAt = now
     // With exponential backoff, TCP's next retry takes up to about as long as it has already been retrying.
-    if (wasBlocked && !link.state.cut) link.quietUntil = now + Math.min(now - link.blockedAt, this.prng.fraction() * retryMsMax)
+    if (wasBlocked && !link.state.blocked) link.quietUntil = now + Math.min(now - link.blockedAt, this.prng.fraction() * retryMsMax)
     return Math.max(0, link.quietUntil - now)
   }
 

@@ -11,7 +11,7 @@ async function filled(voters: number): Promise<QuorumWorld> {
   await world.until(() => world.leader() !== null, 5_000)
   for (let value = 0; value < 20; value += 1) {
     const leader = world.leader()
-    leader?.node.append(leader.witness.leading, [Buffer.from(`value ${value} ${'x'.repeat(100)}`)])
+    leader?.node.append(leader.listener.leading, [Buffer.from(`value ${value} ${'x'.repeat(100)}`)])
     await world.clock.advance(20)
   }
   return world
@@ -39,9 +39,9 @@ test('a voter with corruption below its durable point does not vote until it has
   await world.start(corrupted)
   await world.clock.advance(8_000)
   assert.equal(world.leader(), null, 'a voter that lost records must not help to elect a leader')
-  assert.equal(world.member(corrupted).witness.values.length, 0)
+  assert.equal(world.member(corrupted).listener.values.length, 0)
   await world.start(leader)
-  await world.until(() => world.member(corrupted).witness.values.length === 20, 8_000)
+  await world.until(() => world.member(corrupted).listener.values.length === 20, 8_000)
   await world.until(() => world.lines.some((it) => it.includes('metadata-log-restored')), 8_000)
   const now = world.leader()?.id ?? 0
   world.kill(now)
@@ -57,7 +57,7 @@ test('with two voters, the corrupt one votes for the intact one and recovers its
   await world.start(2)
   await world.until(() => world.leader() !== null, 8_000)
   assert.equal(world.leader()?.id, 1)
-  await world.until(() => world.member(2).witness.values.length === 20, 8_000)
+  await world.until(() => world.member(2).listener.values.length === 20, 8_000)
 })
 
 test('a torn tail above the durable point is truncated and is not treated as corruption', async () => {
@@ -75,11 +75,11 @@ test('a leader does not serve a corrupt snapshot, and requests a new one', async
   const world = await filled(3)
   const leader = world.leader()
   assert.ok(leader !== null)
-  const { node, witness } = leader
+  const { node, listener } = leader
   const write = async (): Promise<void> => {
     let written = false
-    const values = witness.values.map((value) => Buffer.from(value))
-    void node.writeSnapshot(witness.endOffset, [values]).then(() => (written = true))
+    const values = listener.values.map((value) => Buffer.from(value))
+    void node.writeSnapshot(listener.endOffset, [values]).then(() => (written = true))
     await world.until(() => written, 1_000)
   }
   await write()
@@ -89,7 +89,7 @@ test('a leader does not serve a corrupt snapshot, and requests a new one', async
   assert.equal(node.bytesSinceSnapshot, Infinity)
   await write()
   assert.equal(node.bytesSinceSnapshot, 0)
-  await world.until(() => observer.witness.values.length === 20, 1_000)
+  await world.until(() => observer.listener.values.length === 20, 1_000)
 })
 
 test('a single voter with a corrupt log refuses to start, keeps its files and names a remedy', async () => {

@@ -71,7 +71,7 @@ class QuorumPowerLoss {
       case 3:
         return this.snapshot(id)
       case 4:
-        this.world.leader()?.node.resign(this.world.leader()?.witness.leading ?? -1)
+        this.world.leader()?.node.resign(this.world.leader()?.listener.leading ?? -1)
         return
       default:
         return this.append()
@@ -84,13 +84,13 @@ class QuorumPowerLoss {
     const list = Array.from({ length: this.prng.between(1, 3) }, () =>
       Buffer.from(`value ${(this.values += 1)} ${'x'.repeat(this.prng.below(300))}`),
     )
-    leader.node.append(leader.witness.leading, list)
+    leader.node.append(leader.listener.leading, list)
   }
 
   private snapshot(id: NodeId): void {
     const member = this.world.member(id)
-    if (this.dead.has(id) || member.witness.endOffset === 0) return
-    const { values, endOffset } = member.witness
+    if (this.dead.has(id) || member.listener.endOffset === 0) return
+    const { values, endOffset } = member.listener
     const batches: Buffer[][] = []
     for (let at = 0; at < values.length; at += listMax) batches.push(values.slice(at, at + listMax).map((value) => Buffer.from(value)))
     member.node.writeSnapshot(endOffset, batches).catch((error: unknown) => {
@@ -130,16 +130,16 @@ class QuorumPowerLoss {
     }
   }
 
-  private checkLeader(id: NodeId, { witness }: QuorumMember): void {
-    if (witness.leading < 0) return
-    const known = this.leaders.get(witness.leading)
-    assert(known === undefined || known === id, `RAFT-1: epoch ${witness.leading} has two leaders, ${known} and ${id}`)
-    this.leaders.set(witness.leading, id)
-    assert(witness.values.length >= 0, 'a leader has applied all records before it leads')
+  private checkLeader(id: NodeId, { listener }: QuorumMember): void {
+    if (listener.leading < 0) return
+    const known = this.leaders.get(listener.leading)
+    assert(known === undefined || known === id, `RAFT-1: epoch ${listener.leading} has two leaders, ${known} and ${id}`)
+    this.leaders.set(listener.leading, id)
+    assert(listener.values.length >= 0, 'a leader has applied all records before it leads')
   }
 
-  private checkValues(id: NodeId, { witness }: QuorumMember): void {
-    for (const [at, value] of witness.values.entries()) {
+  private checkValues(id: NodeId, { listener }: QuorumMember): void {
+    for (const [at, value] of listener.values.entries()) {
       const known = this.committed[at]
       if (known === undefined) this.committed.push(value)
       else assert(known === value, `RAFT-9: value ${at} of node ${id} is ${value.slice(0, 12)}, not ${known.slice(0, 12)}`)
@@ -155,7 +155,7 @@ class QuorumPowerLoss {
     await this.world.until(() => this.world.leader() !== null, recoveryMs).catch(() => assert(false, 'RAFT-15: no leader was elected'))
     this.append()
     const count = this.committed.length + 1
-    const isReplicated = (): boolean => [...this.world.members.values()].every(({ witness }) => witness.values.length >= count)
+    const isReplicated = (): boolean => [...this.world.members.values()].every(({ listener }) => listener.values.length >= count)
     await this.world.until(isReplicated, recoveryMs).catch(() => this.lost())
     this.check()
     const corruptionLine = this.world.lines.find((line) => line.includes('metadata-log-rotten'))
@@ -164,7 +164,7 @@ class QuorumPowerLoss {
 
   private lost(): void {
     this.check()
-    const counts = [...this.world.members].map(([id, { witness }]) => `node ${id} has ${witness.values.length}`).join(', ')
+    const counts = [...this.world.members].map(([id, { listener }]) => `node ${id} has ${listener.values.length}`).join(', ')
     assert(false, `RAFT-6: expected ${this.committed.length} committed values and one more, but ${counts}`)
   }
 }

@@ -52,7 +52,7 @@ export interface QuorumMember {
   readonly id: NodeId
   readonly disk: MemoryDisk
   node: RaftNode
-  witness: RecordingListener
+  listener: RecordingListener
   server: Server | null
 }
 
@@ -80,14 +80,14 @@ export class QuorumWorld {
   /** Starts a voter, or an observer if the id is above those of the voters. A restarted node keeps its disk. */
   async start(id: NodeId): Promise<QuorumMember> {
     const disk = this.members.get(id)?.disk ?? new MemoryDisk()
-    disk.settle = () => Promise.resolve()
-    const member: QuorumMember = { id, disk, node: this.createNode(id, disk), witness: new RecordingListener(), server: null }
+    disk.completion = () => Promise.resolve()
+    const member: QuorumMember = { id, disk, node: this.createNode(id, disk), listener: new RecordingListener(), server: null }
     this.members.set(id, member)
     if (this.isVoter(id)) {
       const at = { host, port: firstPort + id, listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
       member.server = await serve(this.ports(disk), at, handlerTable(raftHandlers(member.node)))
     }
-    await member.node.start(member.witness)
+    await member.node.start(member.listener)
     return member
   }
 
@@ -122,14 +122,14 @@ export class QuorumWorld {
 
   /** The running member that is the active leader, if any. */
   leader(): QuorumMember | null {
-    return [...this.members.values()].find((member) => member.witness.leading >= 0 && member.server !== null) ?? null
+    return [...this.members.values()].find((member) => member.listener.leading >= 0 && member.server !== null) ?? null
   }
 
   /** Like kill -9: the node loses its memory, connections and listener. With `power`, it also loses unflushed data. */
   kill(id: NodeId, power = false): void {
     const member = this.member(id)
     member.server = null
-    member.witness.leading = -1
+    member.listener.leading = -1
     if (power) member.disk.crash(this.prng)
     else member.disk.kill()
     this.network.kill(host, firstPort + id)
@@ -140,7 +140,7 @@ export class QuorumWorld {
   slowDown(id: NodeId, delayMs: () => Millis): void {
     const member = this.member(id)
     member.disk.syncsLate = true
-    member.disk.settle = () => new Promise((resolve) => void this.clock.after(delayMs(), () => member.server !== null && resolve()))
+    member.disk.completion = () => new Promise((resolve) => void this.clock.after(delayMs(), () => member.server !== null && resolve()))
   }
 
   freeze(id: NodeId): void {

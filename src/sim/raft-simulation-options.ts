@@ -12,7 +12,7 @@ export interface SimulationOptions {
   readonly slowDiskChance: number
   readonly crashEveryMs: number
   /** Mean interval between corruptions of one voter's whole log. */
-  readonly rotEveryMs: number
+  readonly corruptEveryMs: number
   readonly pauseEveryMs: number
   readonly partitionEveryMs: number
   /** Isolates one follower at a time, from all nodes or only from the leader, while a majority stays connected (RAFT-13). */
@@ -37,7 +37,7 @@ export function drawOptions(seed: number): SimulationOptions {
     delayMaxMs: random.chance(0.8) ? random.between(1, 20) : random.between(20, 300),
     slowDiskChance: maybe(() => random.fraction() * 0.1),
     crashEveryMs: maybe(() => random.between(200, 3000)),
-    rotEveryMs: drawCorruptionInterval(seed),
+    corruptEveryMs: drawCorruptionInterval(seed),
     pauseEveryMs: maybe(() => random.between(300, 4000)),
     partitionEveryMs: maybe(() => random.between(300, 3000)),
     isolateFollowerEveryMs: 0,
@@ -56,9 +56,9 @@ function drawCorruptionInterval(seed: number): number {
 }
 
 /** The only fault is one follower at a time that is isolated and returns. It must not depose the leader (RAFT-13). */
-export const oneFollowerAway: Partial<SimulationOptions> = {
+export const oneFollowerIsolated: Partial<SimulationOptions> = {
   crashEveryMs: 0,
-  rotEveryMs: 0,
+  corruptEveryMs: 0,
   pauseEveryMs: 0,
   partitionEveryMs: 0,
   resignEveryMs: 0,

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NEVER } from '../base/units.ts'
-import { type HostedLedger, StateMachineHost } from './state-machine-host.ts'
+import { type HostedStateMachine, StateMachineHost } from './state-machine-host.ts'
 
 type Reply = number | 'refused' | 'failed'
 
 /** Writes two records for each command and responds with the new sum. */
-function newSum(): HostedLedger<number, number, Reply> {
+function newSum(): HostedStateMachine<number, number, Reply> {
   let sum = 0
   return {
     expectOffset: () => {},
-    decide: (_now, ticket, add) => ({ records: [add, 0], answers: [{ to: ticket, reply: sum + add }] }),
+    decide: (_now, ticket, add) => ({ records: [add, 0], replies: [{ to: ticket, reply: sum + add }] }),
     replay: (record) => void (sum += record),
     wakeAt: () => NEVER,
-    wake: () => ({ records: [], answers: [] }),
+    wake: () => ({ records: [], replies: [] }),
   }
 }
 
@@ -24,10 +24,10 @@ for (const [step, recordsPerSlice] of [
 ] as const) {
   test(`a command whose ${step} throws fails alone (${recordsPerSlice === 1 ? 'in slices' : 'at once'})`, () => {
     const host = new StateMachineHost<number, number, Reply>({
-      make: () => newSum(),
+      create: () => newSum(),
       refuse: () => 'refused',
       onCommandError: () => 'failed',
-      recordsPerTurn: recordsPerSlice,
+      recordsPerSlice: recordsPerSlice,
     })
     let failures = 1
     let nextOffset = 0
@@ -45,7 +45,7 @@ for (const [step, recordsPerSlice] of [
     })
     const replies: Reply[] = []
     for (const add of [5, 7]) host.submit(0, add, (reply) => replies.push(reply))
-    host.workThrough()
+    host.finishSlices()
     host.commitTo(nextOffset)
     assert.deepEqual(replies, ['failed', 7])
     assert.equal(host.waiting, 0)

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NEVER } from '../base/units.ts'
-import { type HostedLedger, type StandbySlicing, StateMachineHost } from './state-machine-host.ts'
+import { type HostedStateMachine, type StandbySlicing, StateMachineHost } from './state-machine-host.ts'
 
 type Command = { readonly add: number } | { readonly read: true } | { readonly park: true } | { readonly releaseParked: true }
 type Reply = number | 'refused' | 'late'
 
 /** Sums numbers, and replies with the sum after the command. Setting `alarm` makes it due once at that time. */
-class Sum implements HostedLedger<Command, number, Reply> {
+class Sum implements HostedStateMachine<Command, number, Reply> {
   sum = 0
   next = 0
   alarm = NEVER
@@ -17,14 +17,14 @@ class Sum implements HostedLedger<Command, number, Reply> {
     this.next = next
   }
   decide(_now: number, ticket: number, command: Command) {
-    if ('add' in command) return { records: [command.add], answers: [{ to: ticket, reply: this.sum + command.add }] }
+    if ('add' in command) return { records: [command.add], replies: [{ to: ticket, reply: this.sum + command.add }] }
     if ('park' in command) {
       this.parked.push(ticket)
-      return { records: [], answers: [] }
+      return { records: [], replies: [] }
     }
-    if ('read' in command) return { records: [], answers: [{ to: ticket, reply: this.sum }] }
-    const answers = [...this.parked.splice(0), ticket].map((to) => ({ to, reply: this.sum }))
-    return { records: [], answers }
+    if ('read' in command) return { records: [], replies: [{ to: ticket, reply: this.sum }] }
+    const replies = [...this.parked.splice(0), ticket].map((to) => ({ to, reply: this.sum }))
+    return { records: [], replies }
   }
   replay(record: number): void {
     this.sum += record
@@ -35,20 +35,20 @@ class Sum implements HostedLedger<Command, number, Reply> {
   }
   wake(now: number) {
     assert.ok(now >= this.alarm)
-    return { records: [100], answers: [] }
+    return { records: [100], replies: [] }
   }
 }
 
 function setUp(options: { readonly commitTimeoutMs?: number } = {}) {
   const stateMachines: Sum[] = []
   const host = new StateMachineHost<Command, number, Reply>({
-    make: () => {
+    create: () => {
       const stateMachine = new Sum()
       stateMachines.push(stateMachine)
       return stateMachine
     },
     refuse: () => 'refused',
-    ...(options.commitTimeoutMs === undefined ? {} : { commitTimeout: { afterMs: options.commitTimeoutMs, answer: () => 'late' } }),
+    ...(options.commitTimeoutMs === undefined ? {} : { commitTimeout: { afterMs: options.commitTimeoutMs, respond: () => 'late' } }),
   })
   const log: number[] = []
   let isLeader = true
@@ -58,7 +58,7 @@ function setUp(options: { readonly commitTimeoutMs?: number } = {}) {
   }
   const replies: Reply[] = []
   const submit = (command: Command): void => host.submit(0, command, (reply) => replies.push(reply))
-  return { host, log, end, replies, submit, stateMachines, current: () => host.ledger as Sum, depose: () => (isLeader = false) }
+  return { host, log, end, replies, submit, stateMachines, current: () => host.stateMachine as Sum, depose: () => (isLeader = false) }
 }
 
 test('a standby refuses commands and replays what is committed', () => {
@@ -77,7 +77,7 @@ test('only the command that wrote a rejected batch gets the rejection', () => {
   submit({ add: 5 })
   submit({ read: true })
   submit({ add: 1 })
-  assert.equal(host.resign({ endOffset: 1, answer: () => -1 }).mustRefold, true)
+  assert.equal(host.resign({ endOffset: 1, respond: () => -1 }).mustReload, true)
   assert.deepEqual(replies, [-1, 'refused', 'refused'])
 })
 
@@ -122,7 +122,7 @@ test('resigning with uncommitted records resets the state machine and refuses al
   host.lead({ ...end, nextOffset: () => 1, append: (records) => records.length })
   submit({ add: 5 })
   submit({ park: true })
-  assert.equal(host.resign().mustRefold, true)
+  assert.equal(host.resign().mustReload, true)
   assert.deepEqual(replies, ['refused', 'refused'])
   assert.equal(stateMachines.length, 2)
   host.onSnapshot(0, [])
@@ -136,7 +136,7 @@ test('resigning with everything committed keeps the state machine', () => {
   host.lead(end)
   submit({ add: 5 })
   host.onCommitted(0, 0, () => [])
-  assert.equal(host.resign().mustRefold, false)
+  assert.equal(host.resign().mustReload, false)
   assert.equal(stateMachines.length, 1)
   host.onCommitted(1, 1, () => [2])
   assert.equal(current().sum, 7)
@@ -149,7 +149,7 @@ test('nothing is replayed when the append fails', () => {
   submit({ add: 5 })
   assert.equal(current().sum, 0)
   assert.deepEqual(replies, ['refused'])
-  assert.equal(host.resign().mustRefold, false)
+  assert.equal(host.resign().mustReload, false)
 })
 
 test('nothing is replayed when the records cannot be written', () => {
@@ -194,7 +194,7 @@ test('resigning before the loaded tail is committed resets the state machine', (
   log.push(3)
   host.onTail(0, 0, [3])
   host.lead(end)
-  assert.equal(host.resign().mustRefold, true)
+  assert.equal(host.resign().mustReload, true)
 })
 
 test('a command times out if its records commit too slowly, without delaying later responses', () => {
@@ -263,10 +263,10 @@ function setUpLong() {
     override decide(now: number, ticket: number, command: Command) {
       if (!('add' in command) || command.add < 10) return super.decide(now, ticket, command)
       const records = Array.from({ length: command.add / 10 }, () => 10)
-      return { records, answers: [{ to: ticket, reply: this.sum + command.add }] }
+      return { records, replies: [{ to: ticket, reply: this.sum + command.add }] }
     }
   }
-  const host = new StateMachineHost<Command, number, Reply>({ make: () => new Sums(), refuse: () => 'refused', recordsPerTurn: 2 })
+  const host = new StateMachineHost<Command, number, Reply>({ create: () => new Sums(), refuse: () => 'refused', recordsPerSlice: 2 })
   const log: number[] = []
   const prepared: number[] = []
   const end = {
@@ -276,7 +276,7 @@ function setUpLong() {
   }
   const replies: Reply[] = []
   const submit = (command: Command): void => host.submit(0, command, (reply) => replies.push(reply))
-  return { host, log, end, prepared, replies, submit, sum: () => (host.ledger as Sum).sum }
+  return { host, log, end, prepared, replies, submit, sum: () => (host.stateMachine as Sum).sum }
 }
 
 test('a large decision takes several slices, is appended atomically, and delays later commands', () => {
@@ -319,7 +319,7 @@ test('resigning before a large decision is appended drops it; resigning afterwar
     submit({ add: 50 })
     submit({ add: 1 })
     while (appended && log.length === 0) host.wake(0)
-    assert.equal(host.resign().mustRefold, appended)
+    assert.equal(host.resign().mustReload, appended)
     assert.deepEqual(replies, ['refused', 'refused'])
     assert.deepEqual([log.length, sum(), host.appliedOffset, host.wakeAt()], [appended ? 5 : 0, 0, 0, NEVER])
   }
@@ -338,16 +338,16 @@ test('a standby replays a large batch in slices, in order, and finishes before i
 })
 
 test('a standby pauses once during a large batch, unless the next batch is waiting', () => {
-  const standby: StandbySlicing = { recordsPerTurn: 2, restMs: 20 }
+  const standby: StandbySlicing = { recordsPerSlice: 2, pauseMs: 20 }
   const host = new StateMachineHost<Command, number, Reply>({
-    make: () => new Sum(),
+    create: () => new Sum(),
     refuse: () => 'refused',
-    recordsPerTurn: 100,
+    recordsPerSlice: 100,
     standby,
   })
   const after = (now: number): readonly number[] => {
     while (host.wakeAt() <= now) host.wake(now)
-    return [(host.ledger as Sum).sum, host.wakeAt()]
+    return [(host.stateMachine as Sum).sum, host.wakeAt()]
   }
   host.onCommitted(0, 4, () => [1, 1, 1, 1, 1])
   assert.deepEqual(after(100), [2, 120])

@@ -5,7 +5,7 @@ import { type Millis, NEVER, type Offset } from '../base/units.ts'
 import { SlicedWork } from './sliced-work.ts'
 
 /** A state machine that can use the log offsets of its records. Offsets are never reused, so they make good epochs. */
-export interface HostedLedger<Command, Rec, Reply> extends StateMachine<Command, Rec, Reply> {
+export interface HostedStateMachine<Command, Rec, Reply> extends StateMachine<Command, Rec, Reply> {
   /** Called before each `decide` and `wake` with the offset that the decision's first record will get. */
   expectOffset(next: Offset): void
   /**
@@ -18,7 +18,7 @@ export interface HostedLedger<Command, Rec, Reply> extends StateMachine<Command,
 }
 
 /** The log that the active node appends to. */
-export interface LedgerLog<Rec> {
+export interface StateMachineLog<Rec> {
   /** The offset of the next record. */
   nextOffset(): Offset
   /**
@@ -30,7 +30,7 @@ export interface LedgerLog<Rec> {
    * False if this node has lost leadership and the host has not been notified yet. Commands that write no records never reach `append`, and
    * a deposed leader must not respond to them either.
    */
-  leads?(): boolean
+  isLeader?(): boolean
   /**
    * Receives the records of a large decision in order, one slice at a time, before `append`. This spreads the preparation over several
    * slices.
@@ -40,7 +40,7 @@ export interface LedgerLog<Rec> {
 
 export interface StateMachineHostOptions<Command, Rec, Reply> {
   /** Creates an empty state machine. */
-  readonly make: () => HostedLedger<Command, Rec, Reply>
+  readonly create: () => HostedStateMachine<Command, Rec, Reply>
   /** Builds the response to a command that is rejected, or whose outcome is unknown, because this node is not the leader. */
   readonly refuse: (command: Command) => Reply
   /**
@@ -54,7 +54,7 @@ export interface StateMachineHostOptions<Command, Rec, Reply> {
    * Larger decisions and committed batches are processed in slices of this many records: one slice immediately, then one per `wake`. The
    * thread can do other work in between, but new commands wait. By default there is no slicing.
    */
-  readonly recordsPerTurn?: number
+  readonly recordsPerSlice?: number
   /** Overrides the slicing on a standby. */
   readonly standby?: StandbySlicing
 }
@@ -64,21 +64,21 @@ export interface StateMachineHostOptions<Command, Rec, Reply> {
  * first slice, unless the next batch has already arrived.
  */
 export interface StandbySlicing {
-  readonly recordsPerTurn: number
-  readonly restMs: Millis
+  readonly recordsPerSlice: number
+  readonly pauseMs: Millis
 }
 
 /** The response to a command whose records are not committed in time. The records may still commit later. */
 export interface CommitTimeout<Command, Reply> {
   readonly afterMs: Millis
-  readonly answer: (command: Command) => Reply
+  readonly respond: (command: Command) => Reply
 }
 
 /** A batch that the log accepted in `append` and then failed to store. */
 export interface RejectedBatch<Command, Reply> {
   /** Exclusive. */
   readonly endOffset: Offset
-  readonly answer: (command: Command) => Reply
+  readonly respond: (command: Command) => Reply
 }
 
 /** The maximum number of decisions per `wake`. The rest wait for the next call. */
@@ -119,9 +119,9 @@ interface PendingResponse<Command, Reply> extends Parked<Command, Reply> {
  */
 export class StateMachineHost<Command, Rec, Reply> {
   private readonly options: StateMachineHostOptions<Command, Rec, Reply>
-  private current: HostedLedger<Command, Rec, Reply>
+  private current: HostedStateMachine<Command, Rec, Reply>
   /** null on a standby. */
-  private log: LedgerLog<Rec> | null = null
+  private log: StateMachineLog<Rec> | null = null
   /** Exclusive: all records below it have been replayed. */
   private appliedEnd: Offset = 0
   /** Exclusive: all records below it are known to be committed. */
@@ -141,13 +141,13 @@ export class StateMachineHost<Command, Rec, Reply> {
 
   constructor(options: StateMachineHostOptions<Command, Rec, Reply>) {
     this.options = options
-    this.current = options.make()
-    this.recordsPerSlice = options.recordsPerTurn ?? Infinity
-    this.standby = options.standby ?? { recordsPerTurn: this.recordsPerSlice, restMs: 0 }
+    this.current = options.create()
+    this.recordsPerSlice = options.recordsPerSlice ?? Infinity
+    this.standby = options.standby ?? { recordsPerSlice: this.recordsPerSlice, pauseMs: 0 }
   }
 
   /** The current state machine. A snapshot or a resignation can replace it. */
-  get ledger(): HostedLedger<Command, Rec, Reply> {
+  get stateMachine(): HostedStateMachine<Command, Rec, Reply> {
     return this.current
   }
 
@@ -156,7 +156,7 @@ export class StateMachineHost<Command, Rec, Reply> {
   }
 
   /** False during a large decision or batch, when the state also includes some records beyond `appliedOffset`. */
-  get isWhole(): boolean {
+  get isFullyApplied(): boolean {
     return !this.sliced.isRunning
   }
 
@@ -195,7 +195,7 @@ export class StateMachineHost<Command, Rec, Reply> {
     // If the active node is busy, it wrote these records itself and is already replaying them.
     if (!this.sliced.isRunning && lastOffset >= this.appliedEnd) {
       assert(baseOffset >= this.appliedEnd, `committed from ${baseOffset} to ${lastOffset}, replayed up to ${this.appliedEnd}`)
-      if (lastOffset - baseOffset >= this.standby.recordsPerTurn) return this.sliced.start(this.follow(lastOffset, records()))
+      if (lastOffset - baseOffset >= this.standby.recordsPerSlice) return this.sliced.start(this.follow(lastOffset, records()))
       this.replayCommitted(records())
       this.appliedEnd = lastOffset + 1
     }
@@ -211,7 +211,7 @@ export class StateMachineHost<Command, Rec, Reply> {
 
   private *follow(lastOffset: Offset, records: Iterable<Rec>): Generator<void, void> {
     this.pausedUntil = null
-    yield* this.replayInSlices(records, this.standby.recordsPerTurn)
+    yield* this.replayInSlices(records, this.standby.recordsPerSlice)
     this.appliedEnd = lastOffset + 1
     this.commitTo(this.appliedEnd)
   }
@@ -239,19 +239,19 @@ export class StateMachineHost<Command, Rec, Reply> {
   onSnapshot(endOffset: Offset, records: Iterable<Rec>): void {
     assert(this.log === null, 'the active node cannot load a snapshot')
     this.sliced.drop()
-    this.current = this.options.make()
+    this.current = this.options.create()
     for (const record of records) this.current.replay(record)
     this.appliedEnd = endOffset
     this.committedEnd = endOffset
   }
 
   /** Synchronously finishes the large decision or batch in progress and everything queued behind it. */
-  workThrough(): void {
+  finishSlices(): void {
     this.sliced.finish()
   }
 
   /** Makes this node active. All previously committed records must have been replayed. */
-  lead(log: LedgerLog<Rec>): void {
+  lead(log: StateMachineLog<Rec>): void {
     assert(this.log === null, 'the host is already active')
     this.sliced.finish()
     assert(this.appliedEnd <= log.nextOffset(), `replayed up to ${this.appliedEnd}, the log ends at ${log.nextOffset()}`)
@@ -262,18 +262,18 @@ export class StateMachineHost<Command, Rec, Reply> {
    * Makes this node a standby. If `mustReload` is true, the state machine was discarded, and the driver must first reload the snapshot and
    * log. With `rejected`, the command that wrote that batch gets its own response instead of the usual refusal.
    */
-  resign(rejected?: RejectedBatch<Command, Reply>): { readonly mustRefold: boolean } {
-    if (this.log === null) return { mustRefold: false }
+  resign(rejected?: RejectedBatch<Command, Reply>): { readonly mustReload: boolean } {
+    if (this.log === null) return { mustReload: false }
     this.log = null
     this.sliced.finish()
-    const mustRefold = this.appliedEnd > this.committedEnd
-    if (mustRefold) {
-      this.current = this.options.make()
+    const mustReload = this.appliedEnd > this.committedEnd
+    if (mustReload) {
+      this.current = this.options.create()
       this.appliedEnd = 0
       this.committedEnd = 0
     }
     this.refuseAll(rejected)
-    return { mustRefold }
+    return { mustReload }
   }
 
   private refuseAll(rejected: RejectedBatch<Command, Reply> | undefined): void {
@@ -282,13 +282,13 @@ export class StateMachineHost<Command, Rec, Reply> {
     this.pendingResponses = []
     this.parked.clear()
     for (const it of waiting)
-      it.respond(rejected !== undefined && it === author ? rejected.answer(it.command) : this.options.refuse(it.command))
+      it.respond(rejected !== undefined && it === author ? rejected.respond(it.command) : this.options.refuse(it.command))
   }
 
   /** Calls `respond` exactly once, synchronously if there is nothing to wait for. */
   submit(now: Millis, command: Command, respond: (reply: Reply) => void): void {
     const log = this.log
-    if (log === null || log.leads?.() === false) {
+    if (log === null || log.isLeader?.() === false) {
       respond(this.options.refuse(command))
       return
     }
@@ -323,12 +323,12 @@ export class StateMachineHost<Command, Rec, Reply> {
   }
 
   /** Returns the last offset, or null if nothing was appended; the commands of the decision have their responses in that case. */
-  private append(log: LedgerLog<Rec>, decision: Decision<Rec, Reply>): Offset | null {
+  private append(log: StateMachineLog<Rec>, decision: Decision<Rec, Reply>): Offset | null {
     let last: Offset | null
     try {
       last = this.log === log ? log.append(decision.records) : null
     } catch (error) {
-      this.failCommands(decision.answers, error)
+      this.failCommands(decision.replies, error)
       return null
     }
     if (last === null) this.refuseCommands(decision)
@@ -345,7 +345,7 @@ export class StateMachineHost<Command, Rec, Reply> {
   wake(now: Millis): void {
     this.expireCommands(now)
     if (this.sliced.isRunning) {
-      this.pausedUntil ??= now + this.standby.restMs
+      this.pausedUntil ??= now + this.standby.pauseMs
       if (now >= this.wakeAt()) this.sliced.runNextSlice()
       return
     }
@@ -366,11 +366,11 @@ export class StateMachineHost<Command, Rec, Reply> {
     if (timeout === undefined) return
     let late = 0
     while (late < this.pendingResponses.length && (this.pendingResponses[late]?.deadline ?? NEVER) <= now) late += 1
-    for (const { command, respond } of this.pendingResponses.splice(0, late)) respond(timeout.answer(command))
+    for (const { command, respond } of this.pendingResponses.splice(0, late)) respond(timeout.respond(command))
   }
 
   /** Returns false if the records could not be appended. */
-  private execute(log: LedgerLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): boolean {
+  private execute(log: StateMachineLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): boolean {
     if (decision.records.length > this.recordsPerSlice) {
       this.sliced.start(this.executeInSlices(log, now, decision))
       return true
@@ -385,7 +385,7 @@ export class StateMachineHost<Command, Rec, Reply> {
     return true
   }
 
-  private *executeInSlices(log: LedgerLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): Generator<void, void> {
+  private *executeInSlices(log: StateMachineLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): Generator<void, void> {
     const { records } = decision
     this.pending = records
     for (let at = 0; at < records.length && this.log === log; at += this.recordsPerSlice) {
@@ -393,7 +393,7 @@ export class StateMachineHost<Command, Rec, Reply> {
         log.prepare?.(records.slice(at, at + this.recordsPerSlice))
       } catch (error) {
         this.pending = []
-        return this.failCommands(decision.answers, error)
+        return this.failCommands(decision.replies, error)
       }
       yield
     }
@@ -414,7 +414,7 @@ export class StateMachineHost<Command, Rec, Reply> {
   }
 
   private respondOnceCommitted(now: Millis, decision: Decision<Rec, Reply>): void {
-    for (const { to, reply } of decision.answers) {
+    for (const { to, reply } of decision.replies) {
       const parked = this.parked.get(to)
       assert(parked !== undefined, `a response to unknown ticket ${to}`)
       this.parked.delete(to)
@@ -433,7 +433,7 @@ export class StateMachineHost<Command, Rec, Reply> {
 
   /** Refuses the commands of a decision that was not appended because leadership was lost. The driver will call `resign`. */
   private refuseCommands(decision: Decision<Rec, Reply>): void {
-    for (const { to } of decision.answers) {
+    for (const { to } of decision.replies) {
       const parked = this.parked.get(to)
       this.parked.delete(to)
       parked?.respond(this.options.refuse(parked.command))

@@ -51,7 +51,7 @@ function sortedEntity(record: Extract<MetadataRecord, { type: 'clientQuota' }>):
 }
 
 /** Applies each batch both to a metadata image and to znodes, so that `check` can compare the two. */
-export class BothWays {
+export class ImageAndZnodes {
   readonly image = new ClusterImage()
   readonly znodes = new StrictZnodes()
   private writer = this.znodes.read()

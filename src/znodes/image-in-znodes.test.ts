@@ -4,7 +4,7 @@ import { Prng } from '../base/prng.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
 import { type MetadataRecord, recordTypes } from '../metadata/record-types.ts'
-import { BothWays, canonical, record, StrictZnodes } from './fixture.test.ts'
+import { ImageAndZnodes, canonical, record, StrictZnodes } from './fixture.test.ts'
 import { ZnodeError } from './json.ts'
 import { RandomLog } from './random-log.test.ts'
 import { journalledIn, journalZnode, storedLogIn, storedLogText } from './stored-log.ts'
@@ -17,7 +17,7 @@ test(`${seeds} random logs: the image read from the znodes equals the replayed l
   const types = new Set<string>()
   for (let seed = 1; seed <= seeds; seed += 1) {
     const prng = new Prng(seed)
-    const both = new BothWays()
+    const both = new ImageAndZnodes()
     const ahead = new ClusterImage()
     const log = new RandomLog(prng, ahead)
     const version = record('featureLevel', { name: 'metadata.version', featureLevel: 30 })
@@ -65,7 +65,7 @@ const partition = (partitionId: number) =>
   })
 
 test("topics use Kafka's paths and JSON", () => {
-  const both = new BothWays()
+  const both = new ImageAndZnodes()
   both.apply([record('topic', { name: 't', topicId }), partition(0)], 6)
   const { texts } = both.znodes
   const topic = `{"removing_replicas":{},"partitions":{"0":[1,2,3]},"topic_id":"${topicId}","adding_replicas":{"0":[3]},"version":3}`
@@ -78,7 +78,7 @@ test("topics use Kafka's paths and JSON", () => {
 })
 
 test("an ISR change writes two znodes, regardless of the topic's size", () => {
-  const both = new BothWays()
+  const both = new ImageAndZnodes()
   both.apply([record('topic', { name: 't', topicId }), ...Array.from({ length: 50 }, (_, at) => partition(at))])
   both.changes = 0
   both.apply([record('partitionChange', { partitionId: 7, topicId, isr: [1] })])
@@ -86,7 +86,7 @@ test("an ISR change writes two znodes, regardless of the topic's size", () => {
 })
 
 test("configurations, quotas, users and ACLs use Kafka's paths and JSON", () => {
-  const both = new BothWays()
+  const both = new ImageAndZnodes()
   const credential = { salt: Buffer.from('s'), storedKey: Buffer.from('k'), serverKey: Buffer.from('v'), iterations: 4096 }
   const acl = {
     id: topicId,
@@ -139,15 +139,15 @@ test("configurations, quotas, users and ACLs use Kafka's paths and JSON", () => 
 })
 
 test('reapplying partly applied changes produces the same znodes', () => {
-  const both = new BothWays()
+  const both = new ImageAndZnodes()
   const before = new Map(both.znodes.texts)
   const changes = new StrictZnodes().read().apply([record('topic', { name: 't', topicId }), partition(0), partition(1)], 1)
   const half = new ZnodeTree(before)
-  half.carryOut(changes.slice(0, 5))
+  half.applyChanges(changes.slice(0, 5))
   const [path, text] = journalZnode(0, changes)
-  half.carryOut(journalledIn(path, text))
+  half.applyChanges(journalledIn(path, text))
   const whole = new ZnodeTree(before)
-  whole.carryOut(changes)
+  whole.applyChanges(changes)
   assert.deepEqual(new Map(half.entries()), new Map(whole.entries()))
 })
 
@@ -166,7 +166,7 @@ test('a malformed znode is rejected with its path', () => {
 })
 
 test('arbitrary znode content is either read or rejected with a ZnodeError', () => {
-  const both = new BothWays()
+  const both = new ImageAndZnodes()
   const log = new RandomLog(new Prng(3), both.image)
   both.apply([record('featureLevel', { name: 'metadata.version', featureLevel: 30 })])
   for (let at = 0; at < 400; at += 1) {

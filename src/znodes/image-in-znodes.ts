@@ -64,7 +64,7 @@ export class ImageInZnodes {
 
   /** The state before the given results of `apply`, oldest first. This object must not be used afterwards. The cost is that of the whole metadata. */
   revert(batches: readonly (readonly ZnodeChange[])[]): ImageInZnodes {
-    for (const changes of [...batches].reverse()) this.tree.carryOut(inverseOf(changes))
+    for (const changes of [...batches].reverse()) this.tree.applyChanges(inverseOf(changes))
     return new ImageInZnodes(this.tree)
   }
 

@@ -79,7 +79,7 @@ export class ZnodeTree {
     if (siblings?.size === 0) this.children.delete(parent)
   }
 
-  carryOut(changes: Iterable<{ readonly path: string; readonly text: string | null }>): void {
+  applyChanges(changes: Iterable<{ readonly path: string; readonly text: string | null }>): void {
     for (const { path, text } of changes) {
       if (text === null) this.remove(path)
       else this.put(path, text)
@@ -125,7 +125,7 @@ export class ZnodePlan {
     const deletes = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
     const puts = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
     const ordered = [...deletes, ...puts]
-    this.tree.carryOut(ordered)
+    this.tree.applyChanges(ordered)
     return ordered
   }
 

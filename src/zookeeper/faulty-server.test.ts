@@ -42,7 +42,7 @@ class Server {
           else this.onRequest(connection, copyBytes(frame))
           isNew = false
         }
-        assembler.settle()
+        assembler.copyUnread()
       },
       onDrain: () => {},
       onClose: () => {},

@@ -156,7 +156,7 @@ export class ServerLink {
     try {
       this.assembler.push(bytes)
       for (let frame = this.assembler.next(); frame !== null && this.isAlive(); frame = this.assembler.next()) this.take(copyBytes(frame))
-      this.assembler.settle()
+      this.assembler.copyUnread()
     } catch (error) {
       if (!(error instanceof ZooKeeperError) && !(error instanceof MalformedError)) throw error
       this.onMalformed()

@@ -60,7 +60,7 @@ test('concurrent large requests to all brokers leave the same records on every r
   await subject.cluster.waitInSync(topic)
   for (const { id } of subject.cluster.nodes) {
     for (const partition of [0, 1, 2]) {
-      const directory = join(subject.cluster.folder, `data-${id}`, `${topic}-${partition}`)
+      const directory = join(subject.cluster.dataDir, `data-${id}`, `${topic}-${partition}`)
       const records = recordsOf(readFileSync(join(directory, '00000000000000000000.log')))
       for (const { text, offset } of written.filter((it) => it.partition === partition))
         assert.ok(records[offset]?.value.equals(valueOf(text)), `node ${id}, partition ${partition}, offset ${offset}`)

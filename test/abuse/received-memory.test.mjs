@@ -62,7 +62,7 @@ async function produce(producer, port, partition) {
 
 /** The bytes of a partition's segments on a node. */
 function logOf(node, partition) {
-  const directory = join(cluster.folder, `data-${node.id}`, `${name}-${partition}`)
+  const directory = join(cluster.dataDir, `data-${node.id}`, `${name}-${partition}`)
   const segments = readdirSync(directory).filter((file) => file.endsWith('.log'))
   return Buffer.concat(segments.sort().map((file) => readFileSync(join(directory, file))))
 }

@@ -183,7 +183,7 @@ describe('names', () => {
       assert.ok(['INVALID_TOPIC_EXCEPTION', 'UNKNOWN_TOPIC_OR_PARTITION'].includes((await produce(batch(), { name })).error))
       const { topics } = await wire.call('metadata', 12, { topics: [{ name }], allowAutoTopicCreation: true })
       assert.ok(['INVALID_TOPIC_EXCEPTION', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(nameOf(topics[0].errorCode)))
-      assert.equal(existsSync(join(cluster.folder, 'x-0')), false)
+      assert.equal(existsSync(join(cluster.dataDir, 'x-0')), false)
     })
   }
 

@@ -44,12 +44,12 @@ export function selectScenarios(names) {
 
 /** Runs rounds, each on the kind of cluster that its scenario needs. */
 export class Campaign {
-  /** @param {{ seed: number, network?: import('./round.mjs').NetworkKind, patience?: number, folder?: string, keepAlways?: boolean, stock?: readonly StockName[] }} options */
-  constructor({ seed, network = 'proxies', patience = 1, folder = join(root, '.build', 'chaos'), keepAlways = false, stock = [] }) {
+  /** @param {{ seed: number, network?: import('./round.mjs').NetworkKind, patience?: number, dataDir?: string, keepAlways?: boolean, stock?: readonly StockName[] }} options */
+  constructor({ seed, network = 'proxies', patience = 1, dataDir = join(root, '.build', 'chaos'), keepAlways = false, stock = [] }) {
     this.seed = seed
     this.network = network
     this.patience = patience
-    this.folder = folder
+    this.dataDir = dataDir
     this.keepAlways = keepAlways
     this.number = 0
     /** @type {import('./round.mjs').Outcome[]} */
@@ -64,19 +64,19 @@ export class Campaign {
   async round(scenario) {
     this.number += 1
     const seed = this.seed + this.number
-    const folder = join(this.folder, `${this.seed}-${this.number}-${scenario.name}`)
-    const outcome = await this.attempt(scenario, seed, folder).catch((error) => failed(scenario, seed, error))
-    if (outcome.folder === undefined && !this.keepAlways) rmSync(folder, { recursive: true, force: true })
+    const dataDir = join(this.dataDir, `${this.seed}-${this.number}-${scenario.name}`)
+    const outcome = await this.attempt(scenario, seed, dataDir).catch((error) => failed(scenario, seed, error))
+    if (outcome.dataDir === undefined && !this.keepAlways) rmSync(dataDir, { recursive: true, force: true })
     if (outcome.isBroken) await this.end()
     this.outcomes.push(outcome)
     return outcome
   }
 
-  /** @param {import('./scenarios/scenario.mjs').Scenario} scenario @param {number} seed @param {string} folder */
-  async attempt(scenario, seed, folder) {
+  /** @param {import('./scenarios/scenario.mjs').Scenario} scenario @param {number} seed @param {string} dataDir */
+  async attempt(scenario, seed, dataDir) {
     const testbed = await this.testbedFor(scenario, seed)
     const { number, patience, keepAlways, stock } = this
-    return new Round(testbed, scenario, { seed, number, folder, patience, keepAlways, stock }).run()
+    return new Round(testbed, scenario, { seed, number, dataDir, patience, keepAlways, stock }).run()
   }
 
   /** @param {import('./scenarios/scenario.mjs').Scenario} scenario @param {number} seed */
@@ -105,7 +105,7 @@ export class Campaign {
 function failed({ name }, seed, error) {
   const findings = [`the round was aborted: ${error instanceof Error ? error.message : String(error)}`]
   const none = { outageMs: NaN, commitMs: NaN, served: 0, windows: 0, elections: 0, quorumElections: 0, recoverMs: NaN, writes: 0 }
-  return { ...none, scenario: name, seed, stockMs: {}, load: NaN, findings, excess: [], folder: undefined, isBroken: true }
+  return { ...none, scenario: name, seed, stockMs: {}, load: NaN, findings, excess: [], dataDir: undefined, isBroken: true }
 }
 
 /** @param {import('./round.mjs').Outcome} outcome */
@@ -123,7 +123,7 @@ export function formatOutcome({
   load,
   findings,
   excess,
-  folder,
+  dataDir,
 }) {
   const state = findings.length > 0 ? 'WRONG' : excess.length > 0 ? 'LATE ' : 'ok   '
   const stock = Object.entries(stockMs)
@@ -132,7 +132,7 @@ export function formatOutcome({
   const share = ((100 * served) / Math.max(1, windows)).toFixed(1)
   const figures = `${outageMs.toFixed(0).padStart(6)} ms  commits ${commitMs.toFixed(0).padStart(6)} ms  ${share.padStart(5)} % of windows  elections ${elections}+${quorumElections}  recovered in ${(recoverMs / 1000).toFixed(1)} s  ${writes} writes${stock}  load ${load.toFixed(1)}`
   const why = [...findings, ...excess].map((it) => `\n        ${it}`).join('')
-  return `${state} ${scenario.padEnd(30)} ${figures}${why}${why === '' || folder === undefined ? '' : `\n        event log: ${join(folder, 'story.txt')}`}`
+  return `${state} ${scenario.padEnd(30)} ${figures}${why}${why === '' || dataDir === undefined ? '' : `\n        event log: ${join(dataDir, 'story.txt')}`}`
 }
 
 /** @param {readonly import('./round.mjs').Outcome[]} outcomes */

@@ -1,10 +1,10 @@
 // Faults of the ZooKeeper ensemble and of the nodes' links to it. They need `npm run chaos -- --quorum zookeeper`.
-import { agreesThrough } from '../rig/cluster.mjs'
+import { quorumMode } from '../rig/cluster.mjs'
 
 /** @typedef {import('./faults.mjs').FaultType} FaultType */
 /** @typedef {import('./faults.mjs').Testbed} Testbed */
 
-const needs = () => (agreesThrough === 'zookeeper' ? undefined : 'needs --quorum zookeeper')
+const needs = () => (quorumMode === 'zookeeper' ? undefined : 'needs --quorum zookeeper')
 
 /** @param {Testbed} testbed */
 function ensembleOf({ cluster }) {

@@ -2,7 +2,7 @@
 // off exponentially, and peers are not notified when a host vanishes.
 import { startCluster } from '../rig/cluster.mjs'
 import { freePorts } from '../rig/processes.mjs'
-import { elsewhere } from '../rig/wire.mjs'
+import { namespaceDialers } from '../rig/wire.mjs'
 import { Lan } from './hosts.mjs'
 import { clientsHost, planes } from './network-model.mjs'
 
@@ -30,7 +30,7 @@ export class KernelNetwork {
 
   /** Routes the rig's connections for a port to the address of a virtual host. @param {string} address @param {number} port */
   addRoute(address, port) {
-    elsewhere.set(port, (timeoutMs) => this.lan.dial(address, port, timeoutMs))
+    namespaceDialers.set(port, (timeoutMs) => this.lan.dial(address, port, timeoutMs))
     this.dialled.push(port)
   }
 
@@ -173,7 +173,7 @@ export class KernelNetwork {
   clear() {}
 
   stop() {
-    for (const port of this.dialled) elsewhere.delete(port)
+    for (const port of this.dialled) namespaceDialers.delete(port)
     this.lan.stop()
   }
 }

@@ -1,5 +1,5 @@
 // Computes availability from the times at which writes were acknowledged.
-import { longestSilence } from '../failover/load.mjs'
+import { longestStall } from '../failover/load.mjs'
 
 export const windowMs = 100
 
@@ -49,7 +49,7 @@ export function longestOutage(timesOf, from, to) {
   /** @type {{ key: K | undefined, begin: number, ms: number }} */
   let worst = { key: undefined, begin: from, ms: 0 }
   for (const [key, times] of timesOf) {
-    const { begin, end } = longestSilence(times, from, to)
+    const { begin, end } = longestStall(times, from, to)
     if (end - begin > worst.ms) worst = { key, begin, ms: end - begin }
   }
   return worst

@@ -48,7 +48,7 @@ const findingsMax = 12
  * lists exceeded limits.
  * @typedef {{
  *   scenario: string, seed: number, outageMs: number, commitMs: number, served: number, windows: number, elections: number, quorumElections: number,
- *   recoverMs: number, writes: number, stockMs: Record<string, number>, load: number, findings: string[], excess: string[], folder: string | undefined, isBroken: boolean,
+ *   recoverMs: number, writes: number, stockMs: Record<string, number>, load: number, findings: string[], excess: string[], dataDir: string | undefined, isBroken: boolean,
  * }} Outcome
  */
 
@@ -90,10 +90,10 @@ export async function startTestbed(kind, seed) {
       properties: { 'group.initial.rebalance.delay.ms': 0, ...(disks === undefined ? {} : { 'log.segment.bytes': 4_194_304 }) },
       prepare: (it) => {
         if (feature !== 'clocks') return
-        clocks = new Clocks(it.folder)
+        clocks = new Clocks(it.dataDir)
         for (const node of it.nodes) clocks.attach(node)
       },
-      ...(disks === undefined ? {} : { directories: (id, folder) => disks.mount(id, folder) }),
+      ...(disks === undefined ? {} : { directories: (id, dataDir) => disks.mount(id, dataDir) }),
     })
     /** @type {Map<StockName, StockVerifier>} */
     const stocks = new Map()
@@ -131,13 +131,13 @@ function nodesOf(testbed, target, roles) {
 }
 
 export class Round {
-  /** @param {StartedTestbed} testbed @param {Scenario} scenario @param {{ seed: number, number: number, folder: string, patience?: number, keepAlways?: boolean, stock?: readonly StockName[] }} options */
-  constructor(testbed, scenario, { seed, number, folder, patience = 1, keepAlways = false, stock = [] }) {
+  /** @param {StartedTestbed} testbed @param {Scenario} scenario @param {{ seed: number, number: number, dataDir: string, patience?: number, keepAlways?: boolean, stock?: readonly StockName[] }} options */
+  constructor(testbed, scenario, { seed, number, dataDir, patience = 1, keepAlways = false, stock = [] }) {
     this.testbed = testbed
     this.scenario = scenario
     this.seed = seed
     this.number = number
-    this.folder = folder
+    this.dataDir = dataDir
     this.patience = patience
     this.keepAlways = keepAlways
     this.topic = `round-${number}`
@@ -158,8 +158,8 @@ export class Round {
     const { cluster } = this.testbed
     await waitUntilStable(cluster)
     const { group, roles } = await applyLayout(cluster, this.scenario.layout, this.topics)
-    mkdirSync(this.folder, { recursive: true })
-    const lines = createWriteStream(join(this.folder, 'history.ndjson'))
+    mkdirSync(this.dataDir, { recursive: true })
+    const lines = createWriteStream(join(this.dataDir, 'history.ndjson'))
     const recorder = new HistoryRecorder((line) => lines.write(line))
     const verifier = new Verifier({ clients: this.testbed.clients, topic: this.topic, partitions: partitionCount, recorder, group })
     const eventLog = new EventLog(cluster)
@@ -200,7 +200,7 @@ export class Round {
   async startStock(stock, history, coordinator) {
     const { cluster, bootstrap } = this.testbed
     const group = await groupCoordinatedBy(cluster, coordinator?.id ?? 1, `${stock.name}-${this.number}`)
-    stock.start({ bootstrap, topic: this.topic, partitions: partitionCount, group, history, folder: this.folder })
+    stock.start({ bootstrap, topic: this.topic, partitions: partitionCount, group, history, dataDir: this.dataDir })
   }
 
   /** Injects and heals each fault at its scheduled time. @param {EventLog} eventLog @param {Record<string, import('./layout.mjs').Node>} roles */
@@ -280,7 +280,7 @@ export class Round {
         ...this.findings.map((it) => `WRONG: ${it}`),
         ...excess.map((it) => `LATE: ${it}`),
       ]
-      eventLog.save(this.folder, eventLog.write(verifier.observations, head))
+      eventLog.save(this.dataDir, eventLog.write(verifier.observations, head))
     }
     const writes = verifier.producers.reduce((sum, { acknowledged }) => sum + acknowledged.size, 0)
     return {
@@ -298,7 +298,7 @@ export class Round {
       load: loadavg()[0] ?? NaN,
       findings: this.findings,
       excess,
-      folder: isBad || this.keepAlways ? this.folder : undefined,
+      dataDir: isBad || this.keepAlways ? this.dataDir : undefined,
       isBroken: this.isBroken,
     }
   }

@@ -71,13 +71,13 @@ export class StockVerifier {
 
   /**
    * Starts a round.
-   * @param {{ bootstrap: string, topic: string, partitions: number, group: string, history: any, folder: string }} round `history` is
+   * @param {{ bootstrap: string, topic: string, partitions: number, group: string, history: any, dataDir: string }} round `history` is
    *   shared by all verifiers
    */
-  start({ bootstrap, topic, partitions, group, history, folder }) {
+  start({ bootstrap, topic, partitions, group, history, dataDir }) {
     this.acks = new Map(Array.from({ length: partitions }, (_, partition) => [`${topic}-${partition}`, []]))
     this.sent.clear()
-    const file = createWriteStream(join(folder, `history-${this.name}.ndjson`))
+    const file = createWriteStream(join(dataDir, `history-${this.name}.ndjson`))
     const reader = new HistoryReader(history)
     this.write = (line) => {
       reader.readLine(line)

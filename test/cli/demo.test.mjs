@@ -22,7 +22,7 @@ test('the demo reports no lost or duplicated records, and exits with 0', async (
 
 test('an interrupted demo leaves no process behind', async () => {
   const demo = new DevProcess(argv, { env })
-  await demo.says(/Producing with kafkajs/)
+  await demo.waitForOutput(/Producing with kafkajs/)
   demo.child.kill('SIGINT')
   assert.equal((await demo.ended).code, 1)
   await until('its nodes are gone', () => processesOf('odradek-demo-').length === 0)

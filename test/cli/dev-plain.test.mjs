@@ -5,12 +5,12 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { root } from '../rig/peers.mjs'
-import { removeFolder, temporaryFolder, until } from '../rig/processes.mjs'
+import { removeDirectory, temporaryDirectory, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { DevProcess, freeDevPort, processesOf } from './dev-process.mjs'
 
-const directory = temporaryFolder('dev')
-after(() => removeFolder(directory))
+const directory = temporaryDirectory('dev')
+after(() => removeDirectory(directory))
 
 /** @param {string} data @param {number} port @param {string[]} more */
 const dev = (data, port, ...more) => DevProcess.odradek(['dev', '--data', data, '--port', String(port), ...more])
@@ -22,7 +22,7 @@ describe('a three-node cluster', () => {
     const data = join(directory, 'again')
     const port = await freeDevPort()
     const first = dev(data, port)
-    const output = await first.says(/Send SIGINT or SIGTERM to shut down all nodes\./)
+    const output = await first.waitForOutput(/Send SIGINT or SIGTERM to shut down all nodes\./)
     assert.doesNotMatch(output, /keys:/)
     const created = await ask(port, 'createTopics', 7, {
       topics: [{ name: 'kept', numPartitions: 3, replicationFactor: 3 }],
@@ -31,21 +31,21 @@ describe('a three-node cluster', () => {
     assert.equal(created.topics[0].errorCode, 0)
     const { clusterId } = await ask(port, 'metadata', 12, { topics: [] })
     first.child.kill('SIGINT')
-    await first.says(/all nodes are down/)
+    await first.waitForOutput(/all nodes are down/)
     assert.equal((await first.ended).code, 0)
     assert.deepEqual(processesOf(data), [])
     assert.ok(!first.output.includes('\u001b'), 'no colors')
 
     const second = dev(data, port)
-    await second.says(/Ready in/)
+    await second.waitForOutput(/Ready in/)
     assert.deepEqual(await topicNames(port), ['kept'])
     assert.equal((await ask(port, 'metadata', 12, { topics: [] })).clusterId, clusterId)
     second.child.kill('SIGTERM')
-    await second.says(/all nodes are down/)
+    await second.waitForOutput(/all nodes are down/)
     assert.equal((await second.ended).code, 0)
 
     const third = dev(data, port, '--fresh')
-    await third.says(/Ready in/)
+    await third.waitForOutput(/Ready in/)
     assert.deepEqual(await topicNames(port), [], '--fresh deletes the topics')
     third.child.kill('SIGTERM')
     assert.equal((await third.ended).code, 0)
@@ -55,7 +55,7 @@ describe('a three-node cluster', () => {
   test('no process is left after SIGKILL', async () => {
     const data = join(directory, 'killed')
     const it = dev(data, await freeDevPort())
-    await it.says(/Ready in/)
+    await it.waitForOutput(/Ready in/)
     // Count only the nodes: `dev` and its launcher also have the data directory in their command lines.
     assert.ok(processesOf(join(data, 'node-')).length === 3)
     it.child.kill('SIGKILL')
@@ -67,15 +67,15 @@ describe('a three-node cluster', () => {
     const data = join(directory, 'npm')
     const argv = ['npm', 'start', '--', '--data', data, '--port', String(await freeDevPort()), '--nodes', '1']
     const it = new DevProcess(argv, { env: { npm_config_prefix: root, npm_config_update_notifier: 'false' } })
-    await it.says(/Ready in/)
+    await it.waitForOutput(/Ready in/)
     it.child.kill('SIGTERM')
     await until('all processes have exited', () => processesOf(data).length === 0)
-    await it.says(/all nodes are down/)
+    await it.waitForOutput(/all nodes are down/)
   })
 
   test('--memory deletes the data on exit', async () => {
     const it = DevProcess.odradek(['dev', '--memory', '--nodes', '1', '--port', String(await freeDevPort())])
-    const output = await it.says(/Data in (\S+) \(deleted on exit\)/)
+    const output = await it.waitForOutput(/Data in (\S+) \(deleted on exit\)/)
     const place = /Data in (\S+)/.exec(output)?.[1] ?? ''
     assert.ok(existsSync(place))
     it.child.kill('SIGTERM')
@@ -86,12 +86,12 @@ describe('a three-node cluster', () => {
   test('an unexpected node exit is reported with its cause, and the other nodes keep running', async () => {
     const data = join(directory, 'ends')
     const it = dev(data, await freeDevPort())
-    await it.says(/Ready in/)
+    await it.waitForOutput(/Ready in/)
     const victim = processesOf(join(data, 'node-2'))[0]
     assert.ok(victim !== undefined)
     process.kill(victim.pid, 'SIGKILL')
-    await it.says(/node 2 exited unexpectedly \(SIGKILL\); see .*node-2.server\.log/)
-    await it.says(/Broker 2 is fenced/)
+    await it.waitForOutput(/node 2 exited unexpectedly \(SIGKILL\); see .*node-2.server\.log/)
+    await it.waitForOutput(/Broker 2 is fenced/)
     it.child.kill('SIGTERM')
     assert.equal((await it.ended).code, 0)
   })
@@ -122,7 +122,7 @@ describe('start-up errors explain what to do', () => {
     const data = join(directory, 'used')
     const port = await freeDevPort()
     const first = dev(data, port, '--nodes', '1')
-    await first.says(/Ready in/)
+    await first.waitForOutput(/Ready in/)
     const before = readFileSync(join(data, 'node-1', 'server.properties'), 'utf8')
     const other = ['dev', '--data', data, '--nodes', '1', '--port', String(await freeDevPort())]
     await refused(other, 70, /Another 'odradek dev' is running on .*used\. Stop it .*or choose another directory with --data/)
@@ -146,7 +146,7 @@ describe('start-up errors explain what to do', () => {
     // A lock file left by a dead process does not prevent a start.
     writeFileSync(join(data, 'cluster.lock'), `${JSON.stringify({ pid: 1, started: '0', boot: 'another', namespace: '' })}\n`)
     const again = dev(data, port, '--nodes', '1')
-    await again.says(/Ready in/)
+    await again.waitForOutput(/Ready in/)
     again.child.kill('SIGTERM')
     assert.equal((await again.ended).code, 0)
     const port2 = String(await freeDevPort())
@@ -161,7 +161,7 @@ describe('start-up errors explain what to do', () => {
     const [one, other] = [join(directory, 'one'), join(directory, 'other')]
     for (const data of [one, other]) {
       const it = dev(data, await freeDevPort())
-      await it.says(/Ready in/)
+      await it.waitForOutput(/Ready in/)
       it.child.kill('SIGTERM')
       await it.ended
     }
@@ -176,7 +176,7 @@ describe('start-up errors explain what to do', () => {
     rmSync(join(one, 'node-2'), { recursive: true })
     cpSync(join(one, 'node-1'), join(one, 'node-2'), { recursive: true })
     const it = dev(one, Number(port))
-    await it.says(/node-2.log/)
+    await it.waitForOutput(/node-2.log/)
     assert.notEqual((await it.ended).code, 0)
     assert.deepEqual(processesOf(one), [])
   })

@@ -77,7 +77,7 @@ export class DevProcess {
   }
 
   /** Waits for matching output. Only output after the previous match counts. @param {RegExp} what */
-  async says(what, timeoutMs = readyWithinMs) {
+  async waitForOutput(what, timeoutMs = readyWithinMs) {
     let at = -1
     await until(
       `the output matches ${what}`,

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onPath } from '../rig/peers.mjs'
-import { temporaryFolder, until } from '../rig/processes.mjs'
+import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { DevProcess, freeDevPort, main, processesOf } from './dev-process.mjs'
 
@@ -19,7 +19,7 @@ const launcherNoticedMs = 700
  * @param {import('node:test').TestContext} t @param {'server' | 'dev'} command
  */
 async function project(t, command) {
-  const directory = temporaryFolder('signals')
+  const directory = temporaryDirectory('signals')
   const port = await freeDevPort()
   const bin = join(directory, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
@@ -91,7 +91,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
     test('in the foreground, a closed terminal shuts it down cleanly', async (t) => {
       const it = await project(t, command)
       const terminal = it.run(`exec ${it.line} 2> errors`, true)
-      await terminal.says(it.ready)
+      await terminal.waitForOutput(it.ready)
       terminal.child.kill('SIGKILL')
       await it.gone()
       assert.equal(it.file('errors'), '')
@@ -101,7 +101,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
     test('SIGTERM to npx leaves nothing running', async (t) => {
       const it = await project(t, command)
       const npx = it.run(`exec npx ${it.line}`)
-      await npx.says(it.ready)
+      await npx.waitForOutput(it.ready)
       npx.child.kill('SIGTERM')
       await it.gone()
       await npx.ended
@@ -111,7 +111,7 @@ for (const command of /** @type {const} */ (['server', 'dev'])) {
     test('with its output pipe closed and two signals at once, it shuts down cleanly', async (t) => {
       const it = await project(t, command)
       const run = it.run(`exec ${it.line}`)
-      await run.says(it.ready)
+      await run.waitForOutput(it.ready)
       run.child.stdout?.destroy()
       run.child.kill('SIGHUP')
       await it.createTopic('after-epipe')
@@ -138,10 +138,10 @@ test('a server that an npm script puts in the background outlives npm', { skip }
 test('a later second signal ends a shutdown that hangs', { skip }, async (t) => {
   const it = await project(t, 'dev')
   const dev = it.run(`exec ${it.line}`)
-  await dev.says(it.ready)
+  await dev.waitForOutput(it.ready)
   for (const { pid } of processesOf(join(it.data, 'node-1'))) process.kill(pid, 'SIGSTOP')
   dev.child.kill('SIGTERM')
-  await dev.says(/stopping all nodes/)
+  await dev.waitForOutput(/stopping all nodes/)
   // Well before the 30 s after which `dev` kills its nodes anyway.
   await until('it has exited', () => dev.hasEnded || !dev.child.kill('SIGTERM'), { timeoutMs: 20_000, everyMs: 100 })
   await it.gone()

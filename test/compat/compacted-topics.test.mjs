@@ -35,7 +35,7 @@ describe('a compacted topic is read to its end', () => {
   before(async () => {
     const properties = { 'log.cleaner.backoff.ms': 100, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1 }
     cluster = await startCluster({ nodes: 1, properties })
-    await writeCompactedTopic(cluster.node(1).port, topic, [join(cluster.folder, 'data-1')])
+    await writeCompactedTopic(cluster.node(1).port, topic, [join(cluster.dataDir, 'data-1')])
   })
   after(() => cluster?.stop())
 

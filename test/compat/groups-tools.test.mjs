@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
+import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { fill, MemberFactory, partitionsOf, quickGroups, quickMember, waitAssigned } from '../rig/groups.mjs'
 import { Java, startTool } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
@@ -44,7 +44,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
     cluster = await startCluster({ properties: quickGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
-    directory = temporaryFolder('group-tools')
+    directory = temporaryDirectory('group-tools')
     await create('tools', 3)
     await send('tools', 3, 10)
   })

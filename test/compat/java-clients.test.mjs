@@ -1,7 +1,7 @@
 // Apache Kafka's Java clients, unmodified and with default settings: AdminClient, KafkaProducer, and KafkaConsumer with assign.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { agreesThrough, ascending, startCluster, until } from '../rig/cluster.mjs'
+import { quorumMode, ascending, startCluster, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 
@@ -245,7 +245,7 @@ describe('Java clients', { skip: without('java') }, () => {
     const quorum = await run('quorum', {})
     assert.equal(quorum.leader, (await cluster.activeController()).id)
     // In ZooKeeper mode the ensemble votes, so only the active controller is listed as a voter.
-    assert.deepEqual(quorum.voters, agreesThrough === 'zookeeper' ? [quorum.leader] : [1, 2, 3])
+    assert.deepEqual(quorum.voters, quorumMode === 'zookeeper' ? [quorum.leader] : [1, 2, 3])
     assert.ok(quorum.highWatermark > 0)
   })
 })

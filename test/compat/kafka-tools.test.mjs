@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { agreesThrough, ascending, startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
+import { quorumMode, ascending, startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { Java, toolProcess } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 
@@ -19,7 +19,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
   before(async () => {
     cluster = await startCluster()
     java = new Java()
-    directory = temporaryFolder('tools')
+    directory = temporaryDirectory('tools')
   })
   after(async () => {
     await java?.stop()
@@ -150,12 +150,12 @@ describe("Kafka's tools", { skip: without('java') }, () => {
     assert.match(status, new RegExp(`ClusterId:\\s+${cluster.clusterId}\n`))
     assert.match(status, /HighWatermark:\s+[1-9]\d*\n/)
     // In ZooKeeper mode the ensemble votes, so the nodes that follow the metadata log are observers.
-    const voters = agreesThrough === 'zookeeper' ? `\\{"id": ${leader}, [^}]*\\}` : '.*"id": 1.*"id": 2.*"id": 3.*'
+    const voters = quorumMode === 'zookeeper' ? `\\{"id": ${leader}, [^}]*\\}` : '.*"id": 1.*"id": 2.*"id": 3.*'
     assert.match(status, new RegExp(`CurrentVoters:\\s+\\[${voters}\\]`))
     const replication = await run('metadata-quorum', 'describe', '--replication')
     assert.match(replication, /^NodeId\s+DirectoryId\s+LogEndOffset\s+Lag\s+LastFetchTimestamp\s+LastCaughtUpTimestamp\s+Status/m)
     assert.equal(replication.match(/\sLeader\s*$/gm)?.length, 1)
-    assert.equal(replication.match(agreesThrough === 'zookeeper' ? /\sObserver\s*$/gm : /\sFollower\s*$/gm)?.length, 2)
+    assert.equal(replication.match(quorumMode === 'zookeeper' ? /\sObserver\s*$/gm : /\sFollower\s*$/gm)?.length, 2)
   })
 
   test('reassign-partitions plans, executes, verifies and lists', async () => {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { jarsFolder, root, without } from '../rig/peers.mjs'
+import { jarsDirectory, root, without } from '../rig/peers.mjs'
 
 const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
@@ -37,7 +37,7 @@ const accidents = new Set([','])
 
 function kafkaDefinitions() {
   const classes = mkdtempSync(join(tmpdir(), 'odradek-config-facts-'))
-  const classPath = join(jarsFolder(), '*')
+  const classPath = join(jarsDirectory(), '*')
   try {
     const source = join(root, 'test', 'config', 'ConfigFacts.java')
     const compiled = spawnSync('javac', ['-d', classes, '-cp', classPath, source], { encoding: 'utf8' })

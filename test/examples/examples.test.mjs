@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster, temporaryFolder } from '../rig/cluster.mjs'
-import { jarsFolder, root, without } from '../rig/peers.mjs'
+import { startCluster, temporaryDirectory } from '../rig/cluster.mjs'
+import { jarsDirectory, root, without } from '../rig/peers.mjs'
 
 const run = promisify(execFile)
 const timeout = 60_000
@@ -30,8 +30,8 @@ describe('the examples', () => {
   })
 
   test('Java', { skip: without('java') }, async () => {
-    const jars = join(jarsFolder(), '*')
-    const out = temporaryFolder('example')
+    const jars = join(jarsDirectory(), '*')
+    const out = temporaryDirectory('example')
     const source = join(root, 'examples', 'java', 'src', 'main', 'java', 'example', 'Orders.java')
     await run('javac', ['-d', out, '-cp', jars, source], { timeout })
     const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrap], { timeout })

@@ -3,22 +3,22 @@
 // test/failover/measure.mjs` measures many.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { agreesThrough, underTest } from '../rig/cluster.mjs'
+import { quorumMode, underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
-import { violations, LoadedCluster, longestSilence } from './load.mjs'
+import { violations, LoadedCluster, longestStall } from './load.mjs'
 
 /** Limits that allow for a busy machine; measure.mjs gives the figures of an idle one. Apache Kafka waits for its session timeout. */
 const limitsMs = underTest === 'kafka' ? { kill: 30_000, stop: 30_000, term: 5000 } : { kill: 1500, stop: 3500, term: 500 }
 /** In ZooKeeper mode, a lost controller is detected only when its session expires. */
-if (agreesThrough === 'zookeeper') Object.assign(limitsMs, { kill: 4500, stop: 5500 })
+if (quorumMode === 'zookeeper') Object.assign(limitsMs, { kill: 4500, stop: 5500 })
 
 test('longestStall finds the longest interval without an acknowledgement, including the edges of the range', () => {
   const times = [10, 20, 50, 60, 200]
-  assert.deepEqual(longestSilence(times, 15, 100), { begin: 60, end: 100 })
-  assert.deepEqual(longestSilence(times, 15, 65), { begin: 20, end: 50 })
-  assert.deepEqual(longestSilence(times, 20, 55), { begin: 20, end: 50 })
-  assert.deepEqual(longestSilence(times, 210, 220), { begin: 210, end: 220 })
-  assert.deepEqual(longestSilence([], 1, 5), { begin: 1, end: 5 })
+  assert.deepEqual(longestStall(times, 15, 100), { begin: 60, end: 100 })
+  assert.deepEqual(longestStall(times, 15, 65), { begin: 20, end: 50 })
+  assert.deepEqual(longestStall(times, 20, 55), { begin: 20, end: 50 })
+  assert.deepEqual(longestStall(times, 210, 220), { begin: 210, end: 220 })
+  assert.deepEqual(longestStall([], 1, 5), { begin: 1, end: 5 })
 })
 
 describe('failover under load', { skip: without('java') }, () => {

@@ -23,7 +23,7 @@ export const nowMicros = () => Number(process.hrtime.bigint() / 1000n)
  * The longest interval without an acknowledgement between `from` and `to`.
  * @param {number[]} times ascending @param {number} from @param {number} to
  */
-export function longestSilence(times, from, to) {
+export function longestStall(times, from, to) {
   let longest = { begin: from, end: from }
   let previous = from
   let low = 0
@@ -149,9 +149,9 @@ export class LoadedCluster {
     const back = nowMicros()
     await sleep(pauseMs)
     const end = nowMicros()
-    const stalls = leaderPartitions.map((p) => longestSilence(this.acks.get(p) ?? [], begin, middle))
+    const stalls = leaderPartitions.map((p) => longestStall(this.acks.get(p) ?? [], begin, middle))
     const worst = stalls.reduce((a, b) => (b.end - b.begin > a.end - a.begin ? b : a))
-    const returns = [...this.acks.values()].map((times) => longestSilence(times, middle, end))
+    const returns = [...this.acks.values()].map((times) => longestStall(times, middle, end))
     return {
       signal,
       victim: node.id,
@@ -191,7 +191,7 @@ export class LoadedCluster {
 
   #sum(begin) {
     const end = nowMicros()
-    const stalls = [...this.acks.values()].map((times) => longestSilence(times, begin, end))
+    const stalls = [...this.acks.values()].map((times) => longestStall(times, begin, end))
     return { stallMs: Math.max(...stalls.map((it) => (it.end - it.begin) / 1000)), tookMs: (end - begin) / 1000 }
   }
 

@@ -1,11 +1,11 @@
 // The __consumer_offsets record schemas of the build under test, and Kafka's definitions of them.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { jarsComplete, jarsFolder, kafkaVersion } from '../rig/peers.mjs'
+import { jarsComplete, jarsDirectory, kafkaVersion } from '../rig/peers.mjs'
 import { textsOfJar } from '../wire/jar.mjs'
 import { load } from '../wire/schemas.mjs'
 
-const jar = join(jarsFolder(), `kafka-group-coordinator-${kafkaVersion}.jar`)
+const jar = join(jarsDirectory(), `kafka-group-coordinator-${kafkaVersion}.jar`)
 
 /** For a test's `skip` option: false if the jar exists, otherwise the reason to skip. */
 export function withoutGroupCoordinator() {
@@ -15,7 +15,7 @@ export function withoutGroupCoordinator() {
 
 /** All record types as `{ type, key, value }`, where `key` and `value` are schemas. */
 export async function recordTypes() {
-  const { groupRecordTypes } = await load('groups', 'records', 'fact.js')
+  const { groupRecordTypes } = await load('groups', 'records', 'group-record.js')
   return Object.entries(groupRecordTypes).map(([type, { key, value }]) => ({ type, key, value }))
 }
 

@@ -16,7 +16,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
-import { ClassicMember, ConsumerMember, coordinatorOf, errorName, groupBeside, offsetsPartition, readOffsets } from '../rig/raw-groups.mjs'
+import {
+  ClassicMember,
+  ConsumerMember,
+  coordinatorOf,
+  errorName,
+  groupWithSameCoordinator,
+  offsetsPartition,
+  readOffsets,
+} from '../rig/raw-groups.mjs'
 import { WorkloadHistory } from './workload-history.mjs'
 import { MemberProcess, nowMicros } from './workload.mjs'
 
@@ -166,9 +174,9 @@ export class CoordinatedGroups {
     /** Group id by kind of client. */
     this.groups = {
       'java classic': first,
-      'java consumer': groupBeside('failover-java-consumer', first),
-      'raw classic': groupBeside('failover-raw-classic', first),
-      'raw consumer': groupBeside('failover-raw-consumer', first),
+      'java consumer': groupWithSameCoordinator('failover-java-consumer', first),
+      'raw classic': groupWithSameCoordinator('failover-raw-classic', first),
+      'raw consumer': groupWithSameCoordinator('failover-raw-consumer', first),
     }
     const options = {
       requestTimeoutMs: rawTimeoutMs,
@@ -185,8 +193,8 @@ export class CoordinatedGroups {
         new ConsumerMember(cluster, this.groups['raw consumer'], { ...options, memberId: 'raw-consumer' }),
       ),
     ]
-    this.generations = new ClassicMember(cluster, groupBeside('failover-turning', first), joinOptions)
-    this.epochs = new ConsumerMember(cluster, groupBeside('failover-epochs', first), { ...joinOptions, memberId: 'epochs' })
+    this.generations = new ClassicMember(cluster, groupWithSameCoordinator('failover-turning', first), joinOptions)
+    this.epochs = new ConsumerMember(cluster, groupWithSameCoordinator('failover-epochs', first), { ...joinOptions, memberId: 'epochs' })
     this.advances = 0
     /** @type {string[]} */
     this.problems = []

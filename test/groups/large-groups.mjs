@@ -124,7 +124,7 @@ export class LargeConsumerGroup {
   /** Whether each partition has one owner, and all members have acknowledged their assignments at the same epoch. */
   get converged() {
     const owned = this.members.flatMap((member) => member.ownedNames)
-    const quiet = this.members.every(({ untold }) => !untold)
+    const quiet = this.members.every(({ hasUnacknowledgedAssignment }) => !hasUnacknowledgedAssignment)
     return (
       quiet &&
       owned.length === this.partitions &&
@@ -176,7 +176,7 @@ export class ManyGroups {
         async () => {
           const error = await member.beat()
           if (error !== 0) throw new Error(errorName(error))
-          return member.ownedNames.length === 1 && !member.untold
+          return member.ownedNames.length === 1 && !member.hasUnacknowledgedAssignment
         },
         { everyMs: beatEveryMs },
       )

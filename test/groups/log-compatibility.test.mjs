@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { cpSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
+import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { dumpLogSegments } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 import { ClassicMember, ConsumerMember, coordinatorOf, readOffsets } from '../rig/raw-groups.mjs'
@@ -116,7 +116,7 @@ function copyPartition(from, to) {
 }
 
 /** @param {Cluster} cluster */
-const filesOf = (cluster) => join(cluster.folder, 'data-1', offsetsDirectory)
+const filesOf = (cluster) => join(cluster.dataDir, 'data-1', offsetsDirectory)
 
 /** Kills the node, so that the next start recovers the log instead of trusting a clean shutdown. @param {Cluster} cluster */
 async function kill(cluster) {
@@ -133,13 +133,13 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
   ]) {
     test(`${to} loads the groups that ${from} wrote`, async () => {
       const writer = await start(from)
-      const folder = temporaryFolder('carried')
+      const dataDir = temporaryDirectory('carried')
       let expected
       try {
         await createGroups(writer)
         expected = await describeAll(writer)
         await kill(writer)
-        cpSync(filesOf(writer), join(folder, offsetsDirectory), { recursive: true })
+        cpSync(filesOf(writer), join(dataDir, offsetsDirectory), { recursive: true })
       } finally {
         await writer.stop()
       }
@@ -147,13 +147,13 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
       try {
         await readOffsets(reader, 'first', topic, [0])
         const node = await kill(reader)
-        copyPartition(join(folder, offsetsDirectory), filesOf(reader))
+        copyPartition(join(dataDir, offsetsDirectory), filesOf(reader))
         await node.restart()
         await reader.waitReady()
         assert.deepEqual(await describeAll(reader), expected)
       } finally {
         await reader.stop()
-        rmSync(folder, { recursive: true })
+        rmSync(dataDir, { recursive: true })
       }
     })
   }

@@ -10,10 +10,10 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { batchHeader, buildBatch, dist, ErrorCode } from '../rig/build.mjs'
-import { startCluster, temporaryFolder, until } from '../rig/cluster.mjs'
+import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { dumpLogSegments } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { removeFolder } from '../rig/processes.mjs'
+import { removeDirectory } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 
 /** @param {string} module */
@@ -204,7 +204,7 @@ async function kafkaWith(source) {
   const topic = { name: 't', numPartitions: 1, replicationFactor: 1, assignments: [], configs: list }
   const created = await cluster.ask('createTopics', 7, { topics: [topic], timeoutMs: 10_000 })
   assert.equal(created.topics[0].errorCode, ErrorCode.NONE, created.topics[0].errorMessage)
-  const data = join(cluster.folder, 'data-1')
+  const data = join(cluster.dataDir, 'data-1')
   const partitionDirectory = join(data, 't-0')
   await until('the partition directory exists', () => Promise.resolve(existsSync(join(partitionDirectory, 'partition.metadata'))))
   const [node] = cluster.nodes
@@ -227,7 +227,7 @@ test(
   "Kafka and Odradek compact a log to the same records in every round, and Kafka's dump-log reads the result",
   { skip: without('java') },
   async (t) => {
-    const directory = temporaryFolder('compaction')
+    const directory = temporaryDirectory('compaction')
     const log = await openLog(directory)
     writeRandomBatches(log, 11)
     const { cluster, node, data, partitionDirectory: theirs } = await kafkaWith(join(directory, 't-0'))
@@ -259,13 +259,13 @@ test(
     } finally {
       await cluster.stop()
       await log.close()
-      removeFolder(directory)
+      removeDirectory(directory)
     }
   },
 )
 
 test('1,000,000 commits of 100 keys compact to a few KiB without a long event-loop stall', async (t) => {
-  const directory = temporaryFolder('compaction')
+  const directory = temporaryDirectory('compaction')
   try {
     const log = await openLog(directory, { segmentBytes: 16 * 1024 * 1024, indexIntervalBytes: 4096 })
     const records = Array.from({ length: 100 }, (_, i) => ({
@@ -293,6 +293,6 @@ test('1,000,000 commits of 100 keys compact to a few KiB without a long event-lo
     assert.ok(delay.max / 1e6 < 100, `${delay.max / 1e6} ms`)
     await log.close()
   } finally {
-    removeFolder(directory)
+    removeDirectory(directory)
   }
 })

@@ -7,7 +7,7 @@ import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster, underTest } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { root } from '../rig/peers.mjs'
-import { spawnBound, temporaryFolder } from '../rig/processes.mjs'
+import { spawnBound, temporaryDirectory } from '../rig/processes.mjs'
 
 const values = optionsOf({ runs: { type: 'string', default: '5' }, 'npm-start': { type: 'boolean', default: false } })
 const nowMicros = () => Number(process.hrtime.bigint() / 1000n)
@@ -34,7 +34,7 @@ async function timeNodes() {
 async function timeNpmStart() {
   // The brokers use three consecutive ports from here, and the controllers three more, 1,000 higher. All are below the ephemeral range.
   const port = 20_000 + 10 * Math.floor(Math.random() * 1_000)
-  const argv = ['npm', 'start', '--', '--port', String(port), '--data', temporaryFolder('start')]
+  const argv = ['npm', 'start', '--', '--port', String(port), '--data', temporaryDirectory('start')]
   const begin = nowMicros()
   const child = spawnBound(argv, { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] })
   try {

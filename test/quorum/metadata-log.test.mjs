@@ -42,16 +42,16 @@ async function metadataFiles(snapshots) {
   const { QuorumWorld } = await load('sim/quorum-world')
   const world = new QuorumWorld(1, 1)
   const controller = await world.start(1)
-  await world.until(() => controller.witness.leading >= 0, 100)
+  await world.until(() => controller.listener.leading >= 0, 100)
   const values = await records()
   const append = async (count) => {
-    for (let i = 0; i < count; i += 1) controller.node.append(controller.witness.leading, values)
-    await world.until(() => controller.witness.endOffset === controller.node.logEndOffset, 100)
+    for (let i = 0; i < count; i += 1) controller.node.append(controller.listener.leading, values)
+    await world.until(() => controller.listener.endOffset === controller.node.logEndOffset, 100)
   }
   await append(100)
   for (let round = 0; round < snapshots; round += 1) {
     let done = false
-    void controller.node.writeSnapshot(controller.witness.endOffset, [values.slice(0, 2), values.slice(2)]).then(() => (done = true))
+    void controller.node.writeSnapshot(controller.listener.endOffset, [values.slice(0, 2), values.slice(2)]).then(() => (done = true))
     await world.until(() => done, 100)
     await append(100)
   }

@@ -5,14 +5,14 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { dist } from './build.mjs'
 import { clusterId, Node } from './node.mjs'
-import { freePorts, removeFolder, temporaryFolder, until } from './processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory, until } from './processes.mjs'
 import { ask } from './wire.mjs'
 
-export { freePorts, temporaryFolder, until }
+export { freePorts, temporaryDirectory, until }
 
 export const underTest = process.env.CLUSTER === 'kafka' ? 'kafka' : 'odradek'
 /** The default metadata quorum of test clusters. ODRADEK_QUORUM=zookeeper gives each cluster its own ZooKeeper ensemble. */
-export const agreesThrough = underTest === 'odradek' && process.env.ODRADEK_QUORUM === 'zookeeper' ? 'zookeeper' : 'kraft'
+export const quorumMode = underTest === 'odradek' && process.env.ODRADEK_QUORUM === 'zookeeper' ? 'zookeeper' : 'kraft'
 const zookeeperSessionMs = 2000
 const startTimeoutMs = 60_000
 const stopGraceMs = underTest === 'kafka' ? 100 : 3000
@@ -23,8 +23,8 @@ export const ascending = (a, b) => a - b
 /** @typedef {{ partition: number, leader: number, epoch: number, replicas: number[], isr: number[] }} Partition */
 
 class Cluster {
-  /** @param {Node[]} nodes @param {string} directory @param {boolean} ownsFolder @param {Ensemble | undefined} ensemble */
-  constructor(nodes, directory, ownsFolder, ensemble) {
+  /** @param {Node[]} nodes @param {string} directory @param {boolean} ownsDataDir @param {Ensemble | undefined} ensemble */
+  constructor(nodes, directory, ownsDataDir, ensemble) {
     this.nodes = nodes
     this.ensemble = ensemble
     /**
@@ -32,8 +32,8 @@ class Cluster {
      * partitions
      */
     this.ensembleProxies = undefined
-    this.folder = directory
-    this.ownsFolder = ownsFolder
+    this.dataDir = directory
+    this.ownsDataDir = ownsDataDir
     this.bootstrap = nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
     this.bootstrapList = this.bootstrap.split(',')
     this.clusterId = clusterId
@@ -55,7 +55,7 @@ class Cluster {
     node.kill(signal)
   }
 
-  get answering() {
+  get responsive() {
     return this.nodes.filter((node) => node.isUp && !this.paused.has(node))
   }
 
@@ -66,7 +66,7 @@ class Cluster {
   async ask(name, version, body) {
     /** @type {unknown} */
     let failure = new Error('no node is up')
-    for (const node of this.answering) {
+    for (const node of this.responsive) {
       try {
         return await ask(node.port, name, version, body)
       } catch (error) {
@@ -120,7 +120,7 @@ class Cluster {
     await until(
       `all replicas of ${topics.join(', ')} are in sync`,
       async () => {
-        for (const node of this.answering) {
+        for (const node of this.responsive) {
           for (const topic of topics) {
             const partitions = await this.partitions(topic, node)
             if (partitions.length === 0 || partitions.some(({ leader, isr, replicas }) => leader < 0 || isr.length < replicas.length))
@@ -176,7 +176,7 @@ class Cluster {
     this.ensembleProxies?.stop()
     await this.ensemble?.remove()
     const contained = (await Promise.all(this.nodes.map((node) => node.containedErrors()))).flat()
-    if (this.ownsFolder) removeFolder(this.folder)
+    if (this.ownsDataDir) removeDirectory(this.dataDir)
     if (contained.length > 0) throw new Error(`the cluster contained ${contained.length} unexpected errors; the first:\n${contained[0]}`)
   }
 
@@ -217,7 +217,7 @@ function quorumProperties(ensemble, isGiven, voters) {
  * @param {number} [options.nodes]
  * @param {string} [options.dir] data directory; by default a temporary one that `stop` removes
  * @param {Record<string, string | number>} [options.properties] extra properties for all nodes
- * @param {(addresses: readonly Address[], folder: string, ensemble: Ensemble | undefined) => Promise<readonly Record<string, string |
+ * @param {(addresses: readonly Address[], dataDir: string, ensemble: Ensemble | undefined) => Promise<readonly Record<string, string |
  * number>[]>} [options.perNode]
  *   returns extra properties for each node
  * @param {keyof typeof import('./node.mjs').programs} [options.kind] overrides CLUSTER
@@ -225,20 +225,20 @@ function quorumProperties(ensemble, isGiven, voters) {
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
 export async function startCluster({ nodes: count = 3, dir, properties = {}, perNode, prepare, start = true, kind = underTest } = {}) {
-  const needsEnsemble = kind !== 'kafka' && agreesThrough === 'zookeeper' && !('zookeeper.connect' in properties)
+  const needsEnsemble = kind !== 'kafka' && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled; run npm run build')
   }
-  const folder = dir ?? temporaryFolder('cluster')
+  const dataDir = dir ?? temporaryDirectory('cluster')
   const ports = await freePorts(count * 2)
   const ids = Array.from({ length: count }, (_, index) => index + 1)
   const voters = ids.map((id) => `${id}@127.0.0.1:${ports[count + id - 1]}`).join(',')
   const addresses = ids.map((id) => ({ id, port: ports[id - 1] ?? 0, controllerPort: ports[count + id - 1] ?? 0 }))
-  const nodeProperties = (await perNode?.(addresses, folder, ensemble)) ?? []
+  const nodeProperties = (await perNode?.(addresses, dataDir, ensemble)) ?? []
   const replicas = Math.min(3, count)
   const nodes = ids.map((id) => {
-    mkdirSync(join(folder, `data-${id}`), { recursive: true })
+    mkdirSync(join(dataDir, `data-${id}`), { recursive: true })
     const quorum = quorumProperties(ensemble, 'zookeeper.connect' in properties, voters)
     const common = {
       ...quorum,
@@ -246,7 +246,7 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
       listeners: `PLAINTEXT://127.0.0.1:${ports[id - 1]},CONTROLLER://127.0.0.1:${ports[count + id - 1]}`,
       'controller.listener.names': 'CONTROLLER',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-      'log.dirs': join(folder, `data-${id}`),
+      'log.dirs': join(dataDir, `data-${id}`),
       'num.partitions': 1,
       'default.replication.factor': replicas,
       'offsets.topic.replication.factor': replicas,
@@ -257,11 +257,11 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
       id,
       port: ports[id - 1] ?? 0,
       controllerPort: ports[count + id - 1] ?? 0,
-      folder,
+      dataDir,
       properties: { ...common, ...properties, ...nodeProperties[id - 1] },
     })
   })
-  const cluster = new Cluster(nodes, folder, dir === undefined, ensemble)
+  const cluster = new Cluster(nodes, dataDir, dir === undefined, ensemble)
   try {
     await Promise.all(nodes.map((node) => node.format()))
     for (const node of nodes) prepare?.(node)

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { spawnBound } from './processes.mjs'
-import { jarsFolder, javaClassPath, log4j } from './peers.mjs'
+import { jarsDirectory, javaClassPath, log4j } from './peers.mjs'
 
 /** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
@@ -53,7 +53,7 @@ export async function toolProcess(name, ...args) {
 
 /** Runs Kafka's DumpLogSegments synchronously. Needs Kafka's jars, but not test/java. @param {...string} args */
 export function dumpLogSegments(...args) {
-  const [java, ...options] = commandLine(join(jarsFolder(), '*'))
+  const [java, ...options] = commandLine(join(jarsDirectory(), '*'))
   return spawnSync(java, [...options, tools['dump-log'], ...args], { encoding: 'utf8', maxBuffer: 1 << 29 })
 }
 

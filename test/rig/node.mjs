@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
-import { jarsFolder, log4j } from './peers.mjs'
+import { jarsDirectory, log4j } from './peers.mjs'
 import { spawnBound, until } from './processes.mjs'
 import { connect } from './wire.mjs'
 
@@ -52,21 +52,21 @@ function java(heap, logging) {
     ...javaTuning,
     `-Dlog4j2.configurationFile=${log4j(logging)}`,
     '-cp',
-    join(jarsFolder(), '*'),
+    join(jarsDirectory(), '*'),
   ]
 }
 
 /** One process of the cluster. */
 export class Node {
-  /** @param {{ kind: keyof typeof programs, id: number, port: number, controllerPort: number, folder: string, properties: Record<string, string | number> }} options */
-  constructor({ kind, id, port, controllerPort, folder, properties }) {
+  /** @param {{ kind: keyof typeof programs, id: number, port: number, controllerPort: number, dataDir: string, properties: Record<string, string | number> }} options */
+  constructor({ kind, id, port, controllerPort, dataDir, properties }) {
     this.kind = kind
     this.id = id
     this.port = port
     this.controllerPort = controllerPort
-    this.folder = folder
-    this.file = join(folder, `server-${id}.properties`)
-    this.logFile = join(folder, `server-${id}.log`)
+    this.dataDir = dataDir
+    this.file = join(dataDir, `server-${id}.properties`)
+    this.logFile = join(dataDir, `server-${id}.log`)
     /** @type {import('node:child_process').ChildProcess | undefined} */
     this.child = undefined
     this.down = Promise.resolve()
@@ -95,7 +95,7 @@ export class Node {
     const log = openSync(this.logFile, 'a')
     const child = spawnBound([...this.startedBy, ...argv], {
       stdio: ['ignore', log, log],
-      cwd: this.folder,
+      cwd: this.dataDir,
       // Loading extra CA certificates adds 0.15 s to each start, and nodes do not use them.
       env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, ...this.environment },
     })

@@ -25,11 +25,11 @@ export function onPath(name) {
 }
 
 /** The directory of Kafka's jars: KAFKA_JARS, or the one that scripts/peers.mjs fills. */
-export function jarsFolder() {
+export function jarsDirectory() {
   return process.env.KAFKA_JARS ?? join(cache, `test-jars-${kafkaVersion}`)
 }
 
-export const jarsComplete = () => process.env.KAFKA_JARS !== undefined || existsSync(join(jarsFolder(), '.complete'))
+export const jarsComplete = () => process.env.KAFKA_JARS !== undefined || existsSync(join(jarsDirectory(), '.complete'))
 
 /** @param {string} command @param {string[]} args @param {import('node:child_process').SpawnSyncOptions} [options] */
 function runOrThrow(command, args, options = {}) {
@@ -43,7 +43,7 @@ function runOrThrow(command, args, options = {}) {
 
 /** Copies the jars named by test/java/pom.xml from Maven's repositories. */
 export function fetchJars() {
-  const directory = jarsFolder()
+  const directory = jarsDirectory()
   rmSync(directory, { recursive: true, force: true })
   mkdirSync(directory, { recursive: true })
   runOrThrow('mvn', ['-q', '-B', '-f', join(javaDirectory, 'pom.xml'), 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
@@ -104,9 +104,9 @@ function buildOnce(name, files, build) {
 export function javaClassPath() {
   const sources = filesBelow(join(javaDirectory, 'src'), '.java')
   const classes = buildOnce('java', sources, (out) =>
-    runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsFolder(), '*'), ...sources]),
+    runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsDirectory(), '*'), ...sources]),
   )
-  return [classes, join(jarsFolder(), '*')].join(delimiter)
+  return [classes, join(jarsDirectory(), '*')].join(delimiter)
 }
 
 /** Builds the franz-go program in test/go if needed, and returns its path. */
@@ -137,7 +137,7 @@ function pythonEnvironment(requirements) {
 }
 
 /** Creates the virtual environment and installs its requirements with pip. */
-export function makePython(requirements = 'requirements.txt') {
+export function createPythonEnvironment(requirements = 'requirements.txt') {
   const directory = pythonEnvironment(requirements)
   const file = join(pythonDirectory, requirements)
   rmSync(directory, { recursive: true, force: true })

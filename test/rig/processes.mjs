@@ -28,14 +28,14 @@ process.on('exit', killAll)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1))
 
 /** Creates a temporary directory that is removed when this process exits. @param {string} name */
-export function temporaryFolder(name) {
+export function temporaryDirectory(name) {
   const directory = mkdtempSync(join(tmpdir(), `odradek-${name}-`))
   directories.add(directory)
   return directory
 }
 
 /** Removes a temporary directory early. @param {string} directory */
-export function removeFolder(directory) {
+export function removeDirectory(directory) {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
   directories.delete(directory)
 }

@@ -21,7 +21,7 @@ export function offsetsPartition(group, partitions = 50) {
 }
 
 /** Finds a group id with this prefix that has the same coordinator as `group`. @param {string} prefix @param {string} group */
-export function groupBeside(prefix, group) {
+export function groupWithSameCoordinator(prefix, group) {
   for (let number = 0; ; number += 1) {
     const name = `${prefix}-${number}`
     if (offsetsPartition(name) === offsetsPartition(group)) return name
@@ -260,7 +260,7 @@ export class ConsumerMember {
     this.owned = new Map()
     this.subscribing = false
     /** Whether the next heartbeat must acknowledge a new assignment. */
-    this.untold = false
+    this.hasUnacknowledgedAssignment = false
     this.joinedAt = 0
   }
 
@@ -274,8 +274,8 @@ export class ConsumerMember {
   async beat() {
     const joining = this.epoch === 0
     if (joining) this.joinedAt = performance.now()
-    const isAcknowledging = this.untold
-    this.untold = false
+    const isAcknowledging = this.hasUnacknowledgedAssignment
+    this.hasUnacknowledgedAssignment = false
     const response = await this.link.call('consumerGroupHeartbeat', 1, {
       groupId: this.group,
       memberId: this.memberId,
@@ -285,7 +285,7 @@ export class ConsumerMember {
       ...(!joining && isAcknowledging ? { topicPartitions: this.ownedList() } : {}),
     })
     if (response.errorCode !== 0) {
-      this.untold ||= isAcknowledging
+      this.hasUnacknowledgedAssignment ||= isAcknowledging
       return response.errorCode
     }
     this.subscribing = false
@@ -297,7 +297,7 @@ export class ConsumerMember {
   /** @param {{ topicId: string, partitions: number[] }[]} list */
   take(list) {
     this.owned = new Map(list.map(({ topicId, partitions }) => [topicId, [...partitions]]))
-    this.untold = true
+    this.hasUnacknowledgedAssignment = true
   }
 
   ownedList() {

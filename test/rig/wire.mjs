@@ -87,11 +87,11 @@ export class Wire {
  * Dial functions for ports that are in another network namespace instead of on the loopback address.
  * @type {Map<number, (timeoutMs: number) => Promise<import('node:net').Socket>>}
  */
-export const elsewhere = new Map()
+export const namespaceDialers = new Map()
 
 /** @param {number} port @returns {Promise<Wire>} */
 export async function connect(port, timeoutMs = 2000) {
-  const dial = elsewhere.get(port)
+  const dial = namespaceDialers.get(port)
   return new Wire(await (dial === undefined ? dialLoopback(port, timeoutMs) : dial(timeoutMs)))
 }
 

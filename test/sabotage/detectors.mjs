@@ -1,11 +1,11 @@
 // The detectors: each runs one seed of a simulation and returns the violation, or null. This file is bundled with the mutated or the
 // unmodified product.
-import { finderOf, simulateGroups } from '../../src/sim/groups/simulate-groups.ts'
+import { violatedRule, simulateGroups } from '../../src/sim/groups/simulate-groups.ts'
 import { drawOptions as drawGroups } from '../../src/sim/groups/options.ts'
 import { runSeed } from '../../src/sim/campaign/run-seed.ts'
 import { simulateLogCrash } from '../../src/sim/log-crash.ts'
 import { simulateQuorumPowerLoss } from '../../src/sim/quorum-power-loss.ts'
-import { oneFollowerAway } from '../../src/sim/raft-simulation-options.ts'
+import { oneFollowerIsolated } from '../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../src/sim/raft-simulation.ts'
 import { simulateReplication } from '../../src/sim/replication/simulate-replication.ts'
 
@@ -37,7 +37,7 @@ const simulations = {
   quorum: (seed, overrides) => void simulate(seed, overrides),
   /** Isolates one follower at a time while the majority stays connected. The leader must not be deposed. */
   'quorum with a stable majority': (seed, overrides) => {
-    const { lateElections } = simulate(seed, { ...oneFollowerAway, ...overrides })
+    const { lateElections } = simulate(seed, { ...oneFollowerIsolated, ...overrides })
     return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was connected` }
   },
   /** Quorum nodes with their files, under power loss. */
@@ -62,6 +62,6 @@ export async function detect(name, seed, overrides) {
   try {
     return (await simulations[name](seed, overrides)) ?? null
   } catch (error) {
-    return findingOf(error, name === 'groups' ? finderOf(error) : null)
+    return findingOf(error, name === 'groups' ? violatedRule(error) : null)
   }
 }

@@ -50,7 +50,7 @@ test("Kafka's dump-log finds no errors in any file of a busy cluster", { skip: w
     const [node] = cluster.nodes
     node?.kill('SIGKILL')
     await node?.waitDown()
-    const data = join(cluster.folder, 'data-1')
+    const data = join(cluster.dataDir, 'data-1')
     const everything = /^(?!__cluster_metadata).*-\d+$/
     const logs = filesOf(data, everything, '.log')
     assert.ok(logs.length > 20, `${logs.length} segments`)
@@ -111,7 +111,7 @@ test(
         await cluster.waitInSync('many')
         await readEverything(node.port, partitions)
       }
-      assert.equal(filesOf(join(cluster.folder, 'data-1'), /^many-/, '.log').length, partitions * 2)
+      assert.equal(filesOf(join(cluster.dataDir, 'data-1'), /^many-/, '.log').length, partitions * 2)
     } finally {
       await cluster.stop()
     }

@@ -108,8 +108,8 @@ function epochsAreValid(text, log) {
 const checks = /** @type {const} */ ([
   ['checksum', /CRC-32C/],
   ['leader epoch', /leader epoch/],
-  ['offsets', /offset \d+ (?:where|after|before|in )|ends at (?:offset )?\d+/],
-  ['length', /cut off|ends within|beyond the end|shorter than|truncated/],
+  ['offsets', /offset \d+(?:, expected| is | belongs | at the position)|ends at (?:offset )?\d+/],
+  ['length', /ends within|beyond the end|shorter than|truncated/],
 ])
 
 /**

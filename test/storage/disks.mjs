@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { onPath } from '../rig/peers.mjs'
-import { temporaryFolder } from '../rig/processes.mjs'
+import { temporaryDirectory } from '../rig/processes.mjs'
 
 const imageBytes = 256 * 1024 * 1024
 
@@ -24,7 +24,7 @@ export function needsLoopDevices() {
   if (process.platform !== 'linux') return 'needs Linux'
   if (process.getuid?.() !== 0) return 'needs root to mount file systems'
   for (const name of ['mount', 'umount', 'mkfs.ext4', 'cp']) if (onPath(name) === undefined) return `needs ${name}`
-  const disks = new PowerDisks(temporaryFolder('loop'), 8 * 1024 * 1024)
+  const disks = new PowerDisks(temporaryDirectory('loop'), 8 * 1024 * 1024)
   try {
     disks.mount(1)
     return undefined
@@ -38,7 +38,7 @@ export function needsLoopDevices() {
 export class PowerDisks {
   /** @param {string} directory */
   constructor(directory, bytes = imageBytes) {
-    this.folder = directory
+    this.dataDir = directory
     this.bytes = bytes
     /** @type {Set<number>} */
     this.mounted = new Set()
@@ -46,11 +46,11 @@ export class PowerDisks {
   }
 
   imageOf(id) {
-    return join(this.folder, `disk-${id}.img`)
+    return join(this.dataDir, `disk-${id}.img`)
   }
 
   pathOf(id) {
-    return join(this.folder, `disk-${id}`)
+    return join(this.dataDir, `disk-${id}`)
   }
 
   /** @param {number} id @returns {string} the node's log directory */
@@ -95,6 +95,6 @@ export class PowerDisks {
   unmount() {
     for (const id of this.mounted) spawnSync('umount', ['-l', this.pathOf(id)])
     this.mounted.clear()
-    rmSync(this.folder, { recursive: true, force: true })
+    rmSync(this.dataDir, { recursive: true, force: true })
   }
 }

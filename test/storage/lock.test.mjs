@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
-import { removeFolder, temporaryFolder } from '../rig/processes.mjs'
+import { removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 import { assertRefused, singleNode } from './single-node.mjs'
 
 const namespaces = ['--user', '--map-root-user', '--pid', '--mount-proc', '--fork', '--kill-child']
@@ -24,8 +24,8 @@ test('a node excludes a node in another pid namespace, until it is killed', { sk
 })
 
 test('a directory on a disk without a free block can be locked', { skip }, (t) => {
-  const directory = temporaryFolder('full')
-  t.after(() => removeFolder(directory))
+  const directory = temporaryDirectory('full')
+  t.after(() => removeDirectory(directory))
   const program = `
     import assert from 'node:assert/strict'
     import { writeFileSync } from 'node:fs'

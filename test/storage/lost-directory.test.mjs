@@ -9,7 +9,7 @@ import { assertAllStored, busyCluster, directory, names, topic } from './two-dir
 /** A node that leads a partition in its second log directory, which holds no metadata log. @param {any} cluster */
 async function leaderInSecond(cluster) {
   const found = (await cluster.partitions(topic)).find((/** @type {any} */ { leader, partition }) =>
-    existsSync(join(directory(cluster.folder, leader, 'b'), names[partition] ?? '')),
+    existsSync(join(directory(cluster.dataDir, leader, 'b'), names[partition] ?? '')),
   )
   assert.ok(found !== undefined, 'some leader is in a second log directory')
   return cluster.node(found.leader)
@@ -19,7 +19,7 @@ test('a lost log directory takes only its own replicas offline, loses no data, a
   const { cluster, producers } = await busyCluster({})
   try {
     const node = await leaderInSecond(cluster)
-    const path = directory(cluster.folder, node.id, 'b')
+    const path = directory(cluster.dataDir, node.id, 'b')
     const isUnaffected = names.map((name) => !existsSync(join(path, name)))
     renameSync(path, `${path}-gone`)
     await until(

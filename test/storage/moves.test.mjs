@@ -16,8 +16,8 @@ import { assertAllStored, busyCluster, directory, names, topic } from './two-dir
 const allAreIn = (cluster, which, otherwise) =>
   cluster.nodes.every(
     (/** @type {{ id: number }} */ { id }) =>
-      names.every((name) => existsSync(join(directory(cluster.folder, id, which), name))) &&
-      !readdirSync(directory(cluster.folder, id, otherwise)).some((name) => name.startsWith(topic) && !name.endsWith('-delete')),
+      names.every((name) => existsSync(join(directory(cluster.dataDir, id, which), name))) &&
+      !readdirSync(directory(cluster.dataDir, id, otherwise)).some((name) => name.startsWith(topic) && !name.endsWith('-delete')),
   )
 
 /** @param {any} cluster @param {string} which */
@@ -25,7 +25,7 @@ async function moveAll(cluster, which) {
   for (const { id, port } of cluster.nodes) {
     const wire = await connect(port)
     const topics = [{ name: topic, partitions: names.map((_, partition) => partition) }]
-    const response = await wire.call('alterReplicaLogDirs', 2, { dirs: [{ path: directory(cluster.folder, id, which), topics }] })
+    const response = await wire.call('alterReplicaLogDirs', 2, { dirs: [{ path: directory(cluster.dataDir, id, which), topics }] })
     assert.deepEqual(
       response.results[0].partitions.map((/** @type {{ errorCode: number }} */ { errorCode }) => errorCode),
       names.map(() => 0),
@@ -76,9 +76,9 @@ test("Kafka's reassign-partitions moves replicas between log directories, and lo
         topic,
         partition,
         replicas,
-        log_dirs: replicas.map((/** @type {number} */ id) => directory(cluster.folder, id, which)),
+        log_dirs: replicas.map((/** @type {number} */ id) => directory(cluster.dataDir, id, which)),
       }))
-      const plan = join(cluster.folder, `${which}.json`)
+      const plan = join(cluster.dataDir, `${which}.json`)
       writeFileSync(plan, JSON.stringify({ version: 1, partitions: placed }))
       const limit = ['--replica-alter-log-dirs-throttle', '20000000']
       assert.match(await run('reassign-partitions', '--execute', '--reassignment-json-file', plan, ...limit), /Successfully started/)
@@ -97,7 +97,7 @@ test("Kafka's reassign-partitions moves replicas between log directories, and lo
       const { brokers } = JSON.parse(out.split('\n').find((line) => line.startsWith('{')) ?? '{}')
       for (const { broker, logDirs } of brokers) {
         for (const { logDir, error, partitions: held } of logDirs) {
-          const isTarget = logDir === directory(cluster.folder, broker, which)
+          const isTarget = logDir === directory(cluster.dataDir, broker, which)
           assert.deepEqual(
             [error, held.map((/** @type {{ partition: string }} */ it) => it.partition).sort()],
             [null, isTarget ? names : []],

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
-import { temporaryFolder } from '../rig/processes.mjs'
+import { temporaryDirectory } from '../rig/processes.mjs'
 import { VerifyingProducers } from './verifying-producers.mjs'
 import { clusterClient } from './cluster-client.mjs'
 import { needsLoopDevices, PowerDisks } from './disks.mjs'
@@ -26,7 +26,7 @@ const modes = {
 export class PowerRig {
   /** @param {keyof typeof modes} mode @param {object} more extra broker properties */
   static async start(mode, more) {
-    const disks = new PowerDisks(temporaryFolder('power'))
+    const disks = new PowerDisks(temporaryDirectory('power'))
     try {
       const cluster = await startCluster({
         kind: 'odradek',

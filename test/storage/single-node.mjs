@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Node } from '../rig/node.mjs'
-import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
 /** @param {import('node:test').TestContext} t @param {string} [logDirectory] a directory that another node has already formatted */
 export async function singleNode(t, logDirectory) {
-  const folder = temporaryFolder('lock')
-  const directory = logDirectory ?? join(folder, 'data')
+  const dataDir = temporaryDirectory('lock')
+  const directory = logDirectory ?? join(dataDir, 'data')
   const [port = 0, controllerPort = 0] = await freePorts(2)
   const properties = {
     'process.roles': 'broker,controller',
@@ -18,11 +18,11 @@ export async function singleNode(t, logDirectory) {
     'controller.listener.names': 'CONTROLLER',
     'log.dirs': directory,
   }
-  const node = new Node({ kind: 'odradek', id: 1, port, controllerPort, folder, properties })
+  const node = new Node({ kind: 'odradek', id: 1, port, controllerPort, dataDir, properties })
   t.after(async () => {
     node.kill()
     await node.waitDown()
-    removeFolder(folder)
+    removeDirectory(dataDir)
   })
   if (logDirectory === undefined) await node.format()
   return { node, directory, lockPath: join(directory, '.lock') }

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { createTopic, encode, leaderPort, produce, writeCompactedTopic } from '../rig/compacted-topic.mjs'
-import { temporaryFolder, until } from '../rig/processes.mjs'
+import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { writeArchive } from './archive.mjs'
 import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf, zookeeperTopics } from './content.mjs'
@@ -26,7 +26,7 @@ const notStored = /server\.(log|properties)/
 
 /** The data directory of a three-node `odradek dev` after a crash of node 3 and a clean shutdown of the others. */
 async function kraftFixture() {
-  const data = temporaryFolder('stored-data')
+  const data = temporaryDirectory('stored-data')
   const cluster = await startDev(dist, data, {
     // Small enough that the metadata log has a snapshot.
     'metadata.log.max.record.bytes.between.snapshots': '4096',

@@ -8,7 +8,7 @@ import kafkajs from 'kafkajs'
 import { batchHeader, dist, ErrorCode } from '../rig/build.mjs'
 import { compactedEndOffset, compactedRecords, consumeWithKafkajs, firstTimestamp } from '../rig/compacted-topic.mjs'
 import { leaderPort, produce, recordsIn, waitCompacted } from '../rig/compacted-topic.mjs'
-import { temporaryFolder, until } from '../rig/processes.mjs'
+import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
 import { formatVersions, readArchive } from './archive.mjs'
 import { committedOffsets, groupId, idempotentBatch, ordersStartOffset, topicsOf } from './content.mjs'
@@ -29,7 +29,7 @@ for (const format of formatVersions) {
   describe(`a data directory of format version ${format}`, () => {
     const { clusterId, producerId, files } = readArchive(format, 'kraft')
     const topics = topicsOf(producerId)
-    const data = temporaryFolder('stored-data')
+    const data = temporaryDirectory('stored-data')
     /** @type {Awaited<ReturnType<typeof startDev>>} */
     let cluster
     /** @type {import('kafkajs').Admin} */

@@ -69,7 +69,8 @@ function compareFields(ours, theirs, structs, valid, path) {
     const our = ours[name]
     const shape = shapeOf(field.type, field, structs)
     const { fields: inner, ...flat } = shape
-    const { fields: ourInner, ...ourFlat } = our.shape
+    // `exact` chooses the JavaScript representation of an int64 and does not affect the wire format.
+    const { fields: ourInner, exact: _exact, ...ourFlat } = our.shape
     assert.deepEqual(ourFlat, flat, `type of ${at}`)
     const own = clip(range(field.versions), valid)
     assert.deepEqual(clip(range(our.versions), valid), own, `versions of ${at}`)

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { jarsFolder, root } from '../rig/peers.mjs'
+import { jarsDirectory, root } from '../rig/peers.mjs'
 
 /**
  * @param {string} name the class name
@@ -15,7 +15,7 @@ import { jarsFolder, root } from '../rig/peers.mjs'
  */
 export function runJava(name, args, lines, directory = 'wire') {
   const classes = mkdtempSync(join(tmpdir(), 'odradek-wire-'))
-  const jars = join(jarsFolder(), '*')
+  const jars = join(jarsDirectory(), '*')
   try {
     const compiled = spawnSync('javac', ['-nowarn', '-d', classes, '-cp', jars, join(root, 'test', directory, `${name}.java`)], {
       encoding: 'utf8',

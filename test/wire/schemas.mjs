@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { jarsComplete, jarsFolder, kafkaVersion, root } from '../rig/peers.mjs'
+import { jarsComplete, jarsDirectory, kafkaVersion, root } from '../rig/peers.mjs'
 import { textsOfJar } from './jar.mjs'
 
 const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
@@ -33,7 +33,7 @@ export async function allSchemas() {
   ]
 }
 
-const jars = ['kafka-clients', 'kafka-metadata'].map((name) => join(jarsFolder(), `${name}-${kafkaVersion}.jar`))
+const jars = ['kafka-clients', 'kafka-metadata'].map((name) => join(jarsDirectory(), `${name}-${kafkaVersion}.jar`))
 
 /** The value for a test's `skip` option: false if the jars with the definitions are installed, otherwise the reason. */
 export function withoutDefinitions() {

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { dist } from '../rig/build.mjs'
 import { without } from '../rig/peers.mjs'
-import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
@@ -23,17 +23,17 @@ export const ports = systemPorts({ write: () => {} })
  * `pause(at)`, `resume(at)`, `leader()` and `serve()`; `remove()` stops the servers and deletes their directory.
  */
 export async function startEnsemble({ size = 3, tickMs = 500, ...rest } = {}) {
-  const folder = temporaryFolder('zookeeper')
+  const dataDir = temporaryDirectory('zookeeper')
   const found = await freePorts(size * 3)
   const members = Array.from({ length: size }, (_, at) => ({
     clientPort: found[at * 3],
     quorumPort: found[at * 3 + 1],
     electionPort: found[at * 3 + 2],
   }))
-  const ensemble = new ZooKeeperEnsemble({ directory: folder, members, tickMs, ...rest })
+  const ensemble = new ZooKeeperEnsemble({ directory: dataDir, members, tickMs, ...rest })
   const remove = async () => {
     await ensemble.stop()
-    removeFolder(folder)
+    removeDirectory(dataDir)
   }
   try {
     await ensemble.start()
@@ -42,7 +42,7 @@ export async function startEnsemble({ size = 3, tickMs = 500, ...rest } = {}) {
     await remove()
     throw error
   }
-  return Object.assign(ensemble, { folder, members, remove })
+  return Object.assign(ensemble, { dataDir, members, remove })
 }
 
 /**

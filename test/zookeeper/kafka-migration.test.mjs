@@ -39,10 +39,10 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
       perNode: (addresses, directory) => Promise.resolve(addresses.map(({ id }) => ({ 'log.dirs': directories(id, directory).join(',') }))),
     })
     writeBothConfigurations(cluster, connect)
-    brokers = cluster.nodes.map(({ id, port, folder }) => {
-      const logDirs = directories(id, folder)
+    brokers = cluster.nodes.map(({ id, port, dataDir }) => {
+      const logDirs = directories(id, dataDir)
       for (const path of logDirs) rmSync(path, { recursive: true })
-      return new Kafka39({ id, port, folder, connect, logDirs, properties: kafkaProperties })
+      return new Kafka39({ id, port, dataDir, connect, logDirs, properties: kafkaProperties })
     })
     await Promise.all(brokers.map((it) => it.start()))
   })
@@ -72,15 +72,15 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
       const views = await Promise.all(brokers.map((it) => cluster.partitions(topic, it)))
       return views.flat().every(({ leader }) => leader >= 0)
     })
-  const identity = (/** @type {number} */ id) => readFileSync(join(cluster.folder, `data-${id}`, 'meta.properties'), 'utf8')
+  const identity = (/** @type {number} */ id) => readFileSync(join(cluster.dataDir, `data-${id}`, 'meta.properties'), 'utf8')
 
   /** Runs the migration on node 1 while meta.properties in one log directory cannot be written. @param {string} directory */
   const migrateWithout = async (directory) => {
-    const blocker = join(cluster.folder, directory, 'meta.properties.now.tmp')
+    const blocker = join(cluster.dataDir, directory, 'meta.properties.now.tmp')
     mkdirSync(blocker)
     const outcome = await migrate(cluster.node(1), 'from-zookeeper', connect, ['--accept-unenforced'])
     rmSync(blocker, { recursive: true })
-    assert.match(outcome.out, /Changing sides/, outcome.err)
+    assert.match(outcome.out, /Updating meta\.properties/, outcome.err)
     return outcome
   }
 
@@ -104,11 +104,11 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     await Promise.all(brokers.map((it) => it.stop()))
     const old = identity(1)
     const refused = await migrate(node, 'from-zookeeper', connect)
-    assert.match(refused.out, /1 access control entries: everybody may do everything/)
+    assert.match(refused.out, /1 access control entries: all clients may perform all operations/)
     assert.match(refused.err, /Nothing was changed:[^]*--accept-unenforced/)
     const checked = await migrate(node, 'from-zookeeper', connect, ['--accept-unenforced', '--check'])
-    assert.match(checked.out, /Cluster \S+ of Apache Kafka: 3 topics, 9 partitions[^]*This can be done/, checked.err)
-    assert.ok(!readdirSync(join(cluster.folder, 'data-1')).includes('__cluster_metadata-0'))
+    assert.match(checked.out, /Cluster \S+ \(Apache Kafka\): 3 topics, 9 partitions[^]*The migration is possible/, checked.err)
+    assert.ok(!readdirSync(join(cluster.dataDir, 'data-1')).includes('__cluster_metadata-0'))
 
     // All steps before the switch have run, and Kafka ignores their files.
     assert.notEqual((await migrateWithout('data-1')).code, 0)
@@ -120,7 +120,7 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     node.spawn()
     await node.waitDown(60_000)
     assert.match(node.logTail(), /more-1.*odradek migrate from-zookeeper/)
-    const place = join(cluster.folder, 'data-1', 'meta.properties')
+    const place = join(cluster.dataDir, 'data-1', 'meta.properties')
     renameSync(`${place}.before`, place)
     await Promise.all(brokers.map((it) => it.start()))
     await waitForLeaders('kept')
@@ -131,7 +131,7 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
       const { code, out, err } = await migrate(each, 'from-zookeeper', connect, ['--accept-unenforced'])
       assert.equal(code, 0, out + err)
     }
-    const metadata = join(cluster.folder, 'data-2', '__cluster_metadata-0')
+    const metadata = join(cluster.dataDir, 'data-2', '__cluster_metadata-0')
     const [snapshot = ''] = readdirSync(metadata).filter((name) => name.endsWith('.checkpoint'))
     const dump = await java.tool('dump-log', '--cluster-metadata-decoder', '--files', join(metadata, snapshot))
     assert.match(dump.out, /"type":"TOPIC_RECORD"[^]*"name":"kept"/, dump.err)

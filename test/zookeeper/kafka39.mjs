@@ -8,11 +8,11 @@ import { connect } from '../rig/wire.mjs'
 const startMs = 120_000
 
 export class Kafka39 {
-  /** @param {{ id: number, port: number, folder: string, connect: string, logDirs: string[], properties?: Record<string, string | number> }} options */
-  constructor({ id, port, folder, connect: zookeeper, logDirs, properties = {} }) {
+  /** @param {{ id: number, port: number, dataDir: string, connect: string, logDirs: string[], properties?: Record<string, string | number> }} options */
+  constructor({ id, port, dataDir, connect: zookeeper, logDirs, properties = {} }) {
     this.port = port
-    this.file = join(folder, `kafka-${id}.properties`)
-    this.logFile = join(folder, `kafka-${id}.log`)
+    this.file = join(dataDir, `kafka-${id}.properties`)
+    this.logFile = join(dataDir, `kafka-${id}.log`)
     for (const path of logDirs) mkdirSync(path, { recursive: true })
     const all = {
       'broker.id': id,

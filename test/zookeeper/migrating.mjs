@@ -31,7 +31,7 @@ export function writeBothConfigurations(cluster, connect) {
 export const longTimeouts = { 'delivery.timeout.ms': '900000', 'max.block.ms': '900000' }
 
 /** @param {Node} node @param {Side} side */
-export const configuration = (node, side) => join(node.folder, `${side}-${node.id}.properties`)
+export const configuration = (node, side) => join(node.dataDir, `${side}-${node.id}.properties`)
 
 /** @param {Cluster} cluster */
 export async function stopGracefully(cluster) {

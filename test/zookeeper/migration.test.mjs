@@ -45,7 +45,7 @@ describe('a cluster of three nodes', { skip: without('java', 'zookeeper'), timeo
     configs: await run('describeConfigs', { type: 'TOPIC', name: 'kept' }),
   })
 
-  const identities = () => cluster.nodes.map((it) => readFileSync(join(cluster.folder, `data-${it.id}`, 'meta.properties'), 'utf8'))
+  const identities = () => cluster.nodes.map((it) => readFileSync(join(cluster.dataDir, `data-${it.id}`, 'meta.properties'), 'utf8'))
 
   /** @param {(typeof cluster.nodes)[number]} node @param {'kraft' | 'zookeeper'} side @param {RegExp} pattern */
   const assertStartFails = async (node, side, pattern) => {
@@ -74,8 +74,8 @@ describe('a cluster of three nodes', { skip: without('java', 'zookeeper'), timeo
     await stopGracefully(cluster)
     const before = identities()
     assert.match((await migrate(node, 'from-zookeeper', connect, ['--check'])).out, /Nothing was changed/)
-    assert.match((await migrate(node, 'from-zookeeper', `${connect}/wrong`)).err, /nothing at .*wrong/)
-    const blocker = join(cluster.folder, 'data-1', 'meta.properties.now.tmp')
+    assert.match((await migrate(node, 'from-zookeeper', `${connect}/wrong`)).err, /chroot of .*wrong does not exist/)
+    const blocker = join(cluster.dataDir, 'data-1', 'meta.properties.now.tmp')
     mkdirSync(blocker)
     assert.notEqual((await migrate(node, 'from-zookeeper', connect)).code, 0)
     rmSync(blocker, { recursive: true })
@@ -85,7 +85,7 @@ describe('a cluster of three nodes', { skip: without('java', 'zookeeper'), timeo
 
     await stopGracefully(cluster)
     for (const each of cluster.nodes) assertSucceeded(await migrate(each, 'from-zookeeper', connect))
-    await assertStartFails(node, 'zookeeper', /agrees through KRaft/)
+    await assertStartFails(node, 'zookeeper', /belongs to a KRaft cluster/)
     await startOn(cluster, 'kraft')
     assert.deepEqual(await visibleState(), first)
     await run('createTopic', { topic: 'born-in-kraft', partitions: 1, replicationFactor: 3 })
@@ -93,7 +93,7 @@ describe('a cluster of three nodes', { skip: without('java', 'zookeeper'), timeo
     await stopGracefully(cluster)
     const back = `${ensemble.connect}/back`
     // First kill a migration that is waiting for a majority, then one that is writing or has written the metadata.
-    const alone = await migrate(node, 'to-zookeeper', back, [], (output) => output.includes('Waiting until most'))
+    const alone = await migrate(node, 'to-zookeeper', back, [], (output) => output.includes('Waiting for a majority'))
     assert.equal(alone.signal, 'SIGKILL')
     await startOn(cluster, 'kraft')
     assert.deepEqual(await visibleState(), first)
@@ -104,7 +104,7 @@ describe('a cluster of three nodes', { skip: without('java', 'zookeeper'), timeo
     assert.equal(killed.filter((it) => it.signal === 'SIGKILL').length, 1)
     const late = cluster.nodes.filter((_, at) => killed[at]?.code !== 0)
     for (const each of await Promise.all(late.map((it) => migrate(it, 'to-zookeeper', back)))) assertSucceeded(each)
-    await assertStartFails(node, 'kraft', /agrees through ZooKeeper/)
+    await assertStartFails(node, 'kraft', /belongs to a ZooKeeper cluster/)
     writeBothConfigurations(cluster, back)
     await startOn(cluster, 'zookeeper')
     assert.deepEqual(await visibleState(), first)

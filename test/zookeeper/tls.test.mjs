@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { onPath } from '../rig/peers.mjs'
-import { freePorts, removeFolder, temporaryFolder } from '../rig/processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensemble.mjs'
 
 const { TlsDialer } = await import(pathToFileURL(join(dist, 'node', 'system', 'tls-dialer.js')).href)
@@ -45,7 +45,7 @@ function installWithNetty() {
 const skip = withoutZooKeeper() || (onPath('openssl') === undefined && 'needs openssl')
 
 describe('TLS to the ensemble', { skip }, () => {
-  const directory = temporaryFolder('certificates')
+  const directory = temporaryDirectory('certificates')
   const file = (/** @type {string} */ name) => join(directory, name)
   let securePort = 0
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
@@ -70,7 +70,7 @@ describe('TLS to the ensemble', { skip }, () => {
   })
   after(async () => {
     await ensemble?.remove()
-    removeFolder(directory)
+    removeDirectory(directory)
   })
 
   const pem = (/** @type {string} */ name) => ({ type: 'PEM', location: file(name), password: null })
@@ -110,7 +110,7 @@ describe('TLS to the ensemble', { skip }, () => {
   test('a server with an untrusted authority or a wrong host name is rejected, and the reason is logged', async () => {
     const stranger = await tryWith({ truststore: pem('stranger.pem') })
     assert.equal(stranger.succeeded, false)
-    assert.match(stranger.logged, /No TLS with the ensemble: .*zookeeper\.ssl/)
+    assert.match(stranger.logged, /TLS handshake with ZooKeeper failed: .*zookeeper\.ssl/)
     const named = await tryWith({}, 'localhost')
     assert.equal(named.succeeded, false)
     assert.match(named.logged, /ERR_TLS_CERT_ALTNAME_INVALID/)
@@ -121,7 +121,7 @@ describe('TLS to the ensemble', { skip }, () => {
     const log = { write: () => {} }
     const create = (/** @type {object} */ tls) => () => new TlsDialer(log, { ...usual, ...tls })
     assert.throws(create({ truststore: pem('nowhere.pem') }), /truststore\.location: .*nowhere\.pem cannot be used as PEM/)
-    assert.throws(create({ truststore: pem('node.key') }), /there is no certificate in it/)
+    assert.throws(create({ truststore: pem('node.key') }), /it contains no certificate/)
     assert.throws(
       create({ keystore: { type: 'PKCS12', location: file('node.p12'), password: 'wrong' } }),
       /keystore\.location: .* its password/,

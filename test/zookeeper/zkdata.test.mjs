@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
 import { without, zkDataJars } from '../rig/peers.mjs'
-import { removeFolder, temporaryFolder } from '../rig/processes.mjs'
+import { removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
@@ -101,7 +101,7 @@ function znodes() {
 }
 
 test("Kafka 3.9 decodes the znodes that Odradek writes at Kafka's paths", { skip: without('java', 'zkdata') }, () => {
-  const directory = temporaryFolder('zkdata')
+  const directory = temporaryDirectory('zkdata')
   try {
     const all = znodes()
     const file = join(directory, 'znodes')
@@ -144,7 +144,7 @@ test("Kafka 3.9 decodes the znodes that Odradek writes at Kafka's paths", { skip
     assert.equal(entries.match(/User:alice has ALLOW permission/g)?.length, acls.length, entries)
     assert.match(read.get('/kafka-acl-extended/prefixed/Group/group-') ?? '', /DENY permission for operations: READ from hosts: \*/)
   } finally {
-    removeFolder(directory)
+    removeDirectory(directory)
   }
 })
 

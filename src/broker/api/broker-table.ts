@@ -4,14 +4,14 @@ import type { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
 import { type Handlers, type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
-import type { Gate } from '../gate.ts'
+import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
 import type { BrokerLifecycle } from '../metadata/lifecycle.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
-import type { SettingsOfTopics } from '../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
 import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
@@ -42,13 +42,13 @@ export interface BrokerParts {
   readonly ports: Ports
   readonly identity: DirectoryIdentity
   readonly view: MetadataView
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
-  readonly gate: Gate
+  readonly gate: StartupGate
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
   readonly longAppends: LongAppendOptions

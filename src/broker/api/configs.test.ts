@@ -7,7 +7,7 @@ import type { RequestOf } from '../../server/handlers.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
 import { describeConfigsHandler } from './describe-configs.ts'
-import { addTopic, contextOf, FakeBroker, sent } from '../../sim/broker/fake-broker.ts'
+import { addTopic, contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { listConfigResourcesHandler } from './list-config-resources.ts'
 
 const [topic, broker, logger, clientMetrics, group] = [2, 4, 8, 16, 32]
@@ -30,7 +30,7 @@ function describeOne(fake: FakeBroker, resourceType: number, resourceName: strin
     includeSynonyms: true,
     includeDocumentation: true,
   }
-  const response = sent(apis.describeConfigs, version, describeConfigsHandler(fake)(request, contextOf(version)))
+  const response = roundTrip(apis.describeConfigs, version, describeConfigsHandler(fake)(request, contextOf(version)))
   const result = response.results[0]
   assert.ok(result !== undefined)
   return result
@@ -95,7 +95,11 @@ describe('DescribeConfigs', () => {
 
 describe('ListConfigResources', () => {
   const list = (version: number, resourceTypes: readonly number[]) => {
-    const response = sent(apis.listConfigResources, version, listConfigResourcesHandler(setUp())({ resourceTypes }, contextOf(version)))
+    const response = roundTrip(
+      apis.listConfigResources,
+      version,
+      listConfigResourcesHandler(setUp())({ resourceTypes }, contextOf(version)),
+    )
     return response.errorCode === 0 ? response.configResources.map((it) => `${it.resourceType}:${it.resourceName}`) : response.errorCode
   }
 
@@ -115,7 +119,7 @@ function resource(resourceType: number, resourceName: string, ...configs: readon
 
 async function alter(fake: FakeBroker, ...resources: readonly Resource[]) {
   const response = await incrementalAlterConfigsHandler(fake)({ resources, validateOnly: false }, contextOf(1))
-  return sent(apis.incrementalAlterConfigs, 1, response).responses.map((it) => [
+  return roundTrip(apis.incrementalAlterConfigs, 1, response).responses.map((it) => [
     it.resourceType,
     it.resourceName,
     it.errorCode,
@@ -194,7 +198,7 @@ describe('IncrementalAlterConfigs', () => {
       { resourceType: broker, resourceName: '1', configs },
       { resourceType: broker, resourceName: '', configs: [{ name: 'node.id', value: '7' }] },
     ]
-    const response = sent(apis.alterConfigs, 2, await alterConfigsHandler(fake)({ resources, validateOnly: true }, contextOf(2)))
+    const response = roundTrip(apis.alterConfigs, 2, await alterConfigsHandler(fake)({ resources, validateOnly: true }, contextOf(2)))
     assert.deepEqual(
       response.responses.map((it) => it.errorCode),
       [0, ErrorCode.INVALID_REQUEST],

@@ -9,7 +9,7 @@ import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from './address-bytes.ts'
 import { brokerHandlers } from './broker-table.ts'
-import { contextOf, FakeBroker, sent } from '../../sim/broker/fake-broker.ts'
+import { contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { initProducerIdHandler } from './init-producer-id.ts'
 import { ProducerIds } from './producer-ids.ts'
 
@@ -28,7 +28,7 @@ describe('requests forwarded to the controller', () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: ErrorCode.TOPIC_ALREADY_EXISTS, errorMessage: 'there' }] })
     for (const version of [2, 4, 5, 7]) {
-      const response = sent(apis.createTopics, version, await handlers.createTopics?.(createTopics, contextOf(version)))
+      const response = roundTrip(apis.createTopics, version, await handlers.createTopics?.(createTopics, contextOf(version)))
       assert.deepEqual(
         response.topics.map((it) => [it.name, it.errorCode, it.errorMessage]),
         [['new', ErrorCode.TOPIC_ALREADY_EXISTS, 'there']],
@@ -68,7 +68,7 @@ describe('requests forwarded to the controller', () => {
       for (let version = api.versionMin; version <= api.versionMax; version += 1) {
         const body = name === 'deleteTopics' && version < 6 ? { ...request, topics: [], topicNames: ['t'] } : request
         const plain = name === 'electLeaders' && version === 0 ? { ...body, electionType: 0 } : body
-        const response = JSON.stringify(sent(api, version, await handler(plain, contextOf(version))))
+        const response = JSON.stringify(roundTrip(api, version, await handler(plain, contextOf(version))))
         assert.match(response, new RegExp(`:${ErrorCode.REQUEST_TIMED_OUT}[,}]`), `${name} ${version}: ${response}`)
       }
     }
@@ -77,7 +77,7 @@ describe('requests forwarded to the controller', () => {
   test('a rejected envelope gives UNKNOWN_SERVER_ERROR, and an unsupported version closes the connection', async () => {
     const { broker, handlers } = setUp()
     broker.stub = () => ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-    const response = sent(apis.createTopics, 7, await handlers.createTopics?.(createTopics, contextOf(7)))
+    const response = roundTrip(apis.createTopics, 7, await handlers.createTopics?.(createTopics, contextOf(7)))
     assert.equal(response.topics[0]?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
     broker.stub = () => ErrorCode.UNSUPPORTED_VERSION
     await assert.rejects(async () => handlers.createTopics?.(createTopics, contextOf(7)), MalformedError)
@@ -102,7 +102,7 @@ describe('ApiVersions', () => {
   test("advertises every API that has a handler, and the cluster's features", async () => {
     const { handlers, table } = setUp()
     const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
-    const response = sent(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
+    const response = roundTrip(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
     assert.deepEqual(
       response.apiKeys.map((it) => it.apiKey),
       apiVersionsFor('broker', table).map((it) => it.apiKey),
@@ -156,19 +156,19 @@ describe('InitProducerId', () => {
     broker.stub = () => null
     const late = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
     await clock.advance(30_000)
-    const response = sent(apis.initProducerId, 5, await late)
+    const response = roundTrip(apis.initProducerId, 5, await late)
     assert.deepEqual([response.errorCode, response.producerId], [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1])
     broker.stub = good
     const next = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
     await clock.advance(100)
-    assert.equal(sent(apis.initProducerId, 5, await next).producerId, 0)
+    assert.equal(roundTrip(apis.initProducerId, 5, await next).producerId, 0)
   })
 
   test('a transactional id is rejected with a fatal error', async () => {
     const { broker, ids } = blocks(10)
     const handler = initProducerIdHandler(broker, ids)
     const code = async (changes: Partial<typeof request> | { transactionalId: string }) =>
-      sent(apis.initProducerId, 5, await handler({ ...request, ...changes }, contextOf(5))).errorCode
+      roundTrip(apis.initProducerId, 5, await handler({ ...request, ...changes }, contextOf(5))).errorCode
     assert.equal(await code({ transactionalId: 'x' }), ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     assert.equal(await code({ transactionalId: '' }), ErrorCode.INVALID_REQUEST)
     assert.equal(await code({ producerId: 5 }), ErrorCode.INVALID_REQUEST)

@@ -8,7 +8,7 @@ import type { RequestOf } from '../../server/handlers.ts'
 import { AutoTopicCreator } from './auto-topics.ts'
 import { describeClusterHandler } from './describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
-import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, sent, topicId } from '../../sim/broker/fake-broker.ts'
+import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, roundTrip, topicId } from '../../sim/broker/fake-broker.ts'
 import { metadataHandler } from './metadata.ts'
 import { clusterOperations, operationsOmitted, topicOperations } from './topic-entries.ts'
 
@@ -27,7 +27,7 @@ function setUp() {
       includeTopicAuthorizedOperations: false,
       ...request,
     }
-    return sent(apis.metadata, version, handler(whole, contextOf(version, listener)))
+    return roundTrip(apis.metadata, version, handler(whole, contextOf(version, listener)))
   }
   return { clock, broker, send }
 }
@@ -160,7 +160,7 @@ describe('DescribeCluster', () => {
     addBroker(broker.image, 2, { fenced: true })
     const handler = describeClusterHandler(broker)
     const send = (version: number, includeFencedBrokers: boolean, endpointType = 1) =>
-      sent(
+      roundTrip(
         apis.describeCluster,
         version,
         handler({ includeClusterAuthorizedOperations: true, endpointType, includeFencedBrokers }, contextOf(version)),
@@ -189,7 +189,7 @@ describe('DescribeTopicPartitions', () => {
       responsePartitionLimit: limit,
       cursor: cursor === null ? null : { topicName: cursor[0], partitionIndex: cursor[1] },
     }
-    const response = sent(apis.describeTopicPartitions, 0, describeTopicPartitionsHandler(broker)(request, contextOf(0)))
+    const response = roundTrip(apis.describeTopicPartitions, 0, describeTopicPartitionsHandler(broker)(request, contextOf(0)))
     const topicSummaries = response.topics.map((it) => [it.name, it.errorCode, it.partitions.map((partition) => partition.partitionIndex)])
     return {
       topics: topicSummaries,

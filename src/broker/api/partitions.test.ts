@@ -6,7 +6,7 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
 import { describeLogDirsHandler } from './describe-log-dirs.ts'
 import { describeProducersHandler } from './describe-producers.ts'
-import { addTopic, contextOf, FakeBroker, FakePartition, type FakePartitionOptions, sent } from '../../sim/broker/fake-broker.ts'
+import { addTopic, contextOf, FakeBroker, FakePartition, type FakePartitionOptions, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { listOffsetsHandler } from './list-offsets.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 
@@ -22,7 +22,7 @@ function setUp(options: FakePartitionOptions = {}) {
 async function offsetOf(broker: FakeBroker, timestamp: number, version = 11, replicaId = -1, index = 0, currentLeaderEpoch = -1) {
   const topics = [{ name: 't', partitions: [{ partitionIndex: index, currentLeaderEpoch, timestamp }] }]
   const response = await listOffsetsHandler(broker)({ replicaId, isolationLevel: 0, topics, timeoutMs: 0 }, contextOf(version))
-  const it = sent(apis.listOffsets, version, response).topics[0]?.partitions[0]
+  const it = roundTrip(apis.listOffsets, version, response).topics[0]?.partitions[0]
   return [it?.errorCode, it?.timestamp, it?.offset, it?.leaderEpoch]
 }
 
@@ -65,7 +65,7 @@ describe('ListOffsets', () => {
     assert.equal((await offsetOf(broker, -1, 11, -1, 2))[0], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const twice = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }
     const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: 't', partitions: [twice, twice] }], timeoutMs: 0 }
-    const response = sent(apis.listOffsets, 11, await listOffsetsHandler(broker)(request, contextOf(11)))
+    const response = roundTrip(apis.listOffsets, 11, await listOffsetsHandler(broker)(request, contextOf(11)))
     assert.deepEqual(
       response.topics[0]?.partitions.map((it) => it.errorCode),
       [ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST],
@@ -78,8 +78,8 @@ describe('OffsetForLeaderEpoch', () => {
     const { broker } = setUp()
     const send = (leaderEpoch: number, currentLeaderEpoch: number) => {
       const topics = [{ topic: 't', partitions: [{ partition: 0, currentLeaderEpoch, leaderEpoch }] }]
-      const it = sent(apis.offsetForLeaderEpoch, 4, offsetForLeaderEpochHandler(broker)({ replicaId: -1, topics }, contextOf(4))).topics[0]
-        ?.partitions[0]
+      const it = roundTrip(apis.offsetForLeaderEpoch, 4, offsetForLeaderEpochHandler(broker)({ replicaId: -1, topics }, contextOf(4)))
+        .topics[0]?.partitions[0]
       return [it?.errorCode, it?.leaderEpoch, it?.endOffset]
     }
     assert.deepEqual(send(7, 7), [0, 7, 10])
@@ -93,7 +93,7 @@ describe('DeleteRecords', () => {
     const request = { topics: [{ name, partitions: [{ partitionIndex: 0, offset }] }], timeoutMs }
     const response = Promise.resolve(deleteRecordsHandler(broker)(request, contextOf(2)))
     return response.then((whole) => {
-      const it = sent(apis.deleteRecords, 2, whole).topics[0]?.partitions[0]
+      const it = roundTrip(apis.deleteRecords, 2, whole).topics[0]?.partitions[0]
       return [it?.errorCode, it?.lowWatermark]
     })
   }
@@ -103,8 +103,8 @@ describe('DeleteRecords', () => {
     const response = send(broker, 5)
     await clock.advance(10)
     assert.equal(partition.log.logStartOffset, 5)
-    partition.lowWatermarkIs(4)
-    partition.lowWatermarkIs(6)
+    partition.setLowWatermark(4)
+    partition.setLowWatermark(6)
     assert.deepEqual(await response, [0, 6])
     assert.equal(partition.watchers.size, 0)
   })
@@ -112,7 +112,7 @@ describe('DeleteRecords', () => {
   test('-1 deletes up to the high watermark, and higher offsets are out of range', async () => {
     const { broker, partition } = setUp()
     const all = send(broker, -1)
-    partition.lowWatermarkIs(8)
+    partition.setLowWatermark(8)
     assert.deepEqual(await all, [0, 8])
     assert.deepEqual(await send(broker, 9), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
     assert.deepEqual(await send(broker, -2), [ErrorCode.OFFSET_OUT_OF_RANGE, -1])
@@ -141,7 +141,7 @@ describe('DescribeProducers', () => {
   test('returns the producers of a local replica', () => {
     const { broker } = setUp({ isLeader: false })
     const request = { topics: [{ name: 't', partitionIndexes: [0, 1, 2] }] }
-    const response = sent(apis.describeProducers, 0, describeProducersHandler(broker)(request, contextOf(0)))
+    const response = roundTrip(apis.describeProducers, 0, describeProducersHandler(broker)(request, contextOf(0)))
     const returned = response.topics[0]?.partitions.map((it) => [it.errorCode, it.activeProducers.map((producer) => producer.producerId)])
     assert.deepEqual(returned, [
       [0, [5]],
@@ -166,7 +166,7 @@ describe('DescribeLogDirs', () => {
     const bad = { path: '/b', id: null, offline: true, partitions: [], futures: () => [], space: () => null }
     const handler = describeLogDirsHandler(Object.assign(broker, { directories: [good, bad] }))
     for (let version = 1; version <= 5; version += 1) {
-      const response = sent(apis.describeLogDirs, version, handler({ topics: null }, contextOf(version)))
+      const response = roundTrip(apis.describeLogDirs, version, handler({ topics: null }, contextOf(version)))
       assert.deepEqual(
         response.results.map((it) => [it.logDir, it.errorCode]),
         [
@@ -183,7 +183,7 @@ describe('DescribeLogDirs', () => {
       )
       assert.equal(response.results[0]?.usableBytes, version >= 4 ? 5 : -1)
     }
-    const others = sent(apis.describeLogDirs, 5, handler({ topics: [{ topic: 't', partitions: [1] }] }, contextOf(5)))
+    const others = roundTrip(apis.describeLogDirs, 5, handler({ topics: [{ topic: 't', partitions: [1] }] }, contextOf(5)))
     assert.deepEqual(others.results[0]?.topics, [])
   })
 })

@@ -10,7 +10,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
-import { ClusterWorld, type LogLine, type WorldSurroundings } from '../../sim/cluster-world.ts'
+import { ClusterWorld, type LogLine, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import { partitionOfKey } from '../coordinators/partition-of-key.ts'
 import { ReplicaCopy } from '../log-dirs/moves/replica-copy.ts'
 
@@ -32,12 +32,12 @@ function bug(): never {
   throw new AssertionError('injected bug')
 }
 
-async function setUp(deps: WorldSurroundings = { allowsContainedErrors: true }) {
+async function setUp(deps: ClusterWorldOptions = { allowsContainedErrors: true }) {
   const lines: LogLine[] = []
   const world = new ClusterWorld(1, 1, properties, { quorum: 'kraft', onLine: (line) => void lines.push(line), ...deps })
   await world.startAll()
   const ids = { bad: await createTopic(world, 'bad', 1), good: await createTopic(world, 'good', 1) }
-  const life = world.node(1).life ?? assert.fail('the node is down')
+  const life = world.node(1).incarnation ?? assert.fail('the node is down')
   const partition = (topic: string) => [...life.broker.partitions].find((it) => it.topic === topic) ?? assert.fail(`no ${topic}`)
   const produce = (topic: string) => produceRaw(world, 1, { topic, partition: 0 }, batchAt(BigInt(world.clock.wall()), 'key', 'value'))
   const linesOf = (event: string) => lines.filter((line) => line.event === event)

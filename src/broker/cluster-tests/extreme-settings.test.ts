@@ -49,7 +49,7 @@ test('compaction works with an unlimited dedupe buffer and any load factor', asy
 
 test('a move between log directories speeds up as soon as its rate limit is raised', async () => {
   const { world, set } = await setUp({ 'log.dirs': '/data/%id/a,/data/%id/b', 'log.cleaner.enable': 'false' })
-  const [partition = assert.fail('no partition')] = world.node(1).life?.broker.partitions ?? []
+  const [partition = assert.fail('no partition')] = world.node(1).incarnation?.broker.partitions ?? []
   const path = partition.directory.path.endsWith('a') ? '/data/1/b' : '/data/1/a'
   assert.equal(await set('replica.alter.log.dirs.io.max.bytes.per.second', '1'), ErrorCode.NONE)
   await world.clock.advance(100)

@@ -44,7 +44,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     // Clients take whatever slots the failover has freed.
     for (const id of survivors) await leak(world, id)
     world.start(killed)
-    await world.until(() => world.node(killed).life?.started === true && world.partition('t', 0)?.isr.length === 3, 20_000)
+    await world.until(() => world.node(killed).incarnation?.started === true && world.partition('t', 0)?.isr.length === 3, 20_000)
 
     const leader = world.leaderOf('t', 0)
     await assert.rejects(world.run(world.peer(leader).request(apis.apiVersions, 0, {}, { timeoutMs: requestMs })), { code: 'ECLOSED' })
@@ -96,7 +96,7 @@ test('brokers that are short of descriptors return retriable errors, keep their 
     for (const id of ids) {
       const stored = world.recordsOf(id, 't', 0)
       for (const [offset, value] of acknowledged) assert.equal(stored[offset]?.value?.toString(), value)
-      assert.equal(world.node(id).life?.failure, null)
+      assert.equal(world.node(id).incarnation?.failure, null)
     }
     assert.deepEqual(errors, [])
   }

@@ -119,7 +119,7 @@ test('older request versions get NOT_LEADER_OR_FOLLOWER, with the current leader
 test('a long poll is removed when its client disconnects', async () => {
   const { world, topicId, leader } = await setUp(6)
   await world.clock.advance(1_000)
-  const { broker } = world.node(leader).life ?? assert.fail()
+  const { broker } = world.node(leader).incarnation ?? assert.fail()
   const baseline = broker.pendingDeadlines
   const peer = world.peer(leader)
   track(world, fetchOver(peer, topicId, 0, 0, { maxWaitMs: 60_000 }))
@@ -182,8 +182,8 @@ test('a follower whose disk was full stays up and catches up once there is free 
   disk.fault = () => null
   await world.until(() => produced.at !== null, 40_000)
   assert.equal(produced.error, null)
-  const { life } = world.node(follower)
-  assert.equal(life?.failure, null, world.describe())
+  const { incarnation } = world.node(follower)
+  assert.equal(incarnation?.failure, null, world.describe())
   await world.until(() => world.recordsOf(follower, 't', 0).length === 1, 10_000)
 })
 
@@ -192,8 +192,8 @@ test('a restarted broker applies topic configurations to logs that it opened bef
   for (const id of [1, 2, 3]) world.kill(id)
   await world.startAll()
   await world.until(() => world.leaderOf('t', 0) >= 0, 10_000)
-  for (const { life } of world.nodes.values()) {
-    const hosted = [...(life?.broker.partitions ?? [])].find((it) => it.topic === 't') ?? assert.fail('no replica')
+  for (const { incarnation } of world.nodes.values()) {
+    const hosted = [...(incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't') ?? assert.fail('no replica')
     const { cleanupCompact, cleanupDelete, segmentBytes } = hosted.log.config
     assert.deepEqual(
       { cleanupCompact, cleanupDelete, segmentBytes },

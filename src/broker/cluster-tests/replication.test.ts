@@ -98,7 +98,7 @@ test('an idle follower learns the high watermark promptly after another follower
   world.freeze(frozen)
   await world.run(world.client().produce(at, value('a'), { timeoutMs: 25_000 }))
   await world.clock.advance(600)
-  const replica = [...(world.node(other).life?.broker.partitions ?? [])].find((it) => it.topic === 't')
+  const replica = [...(world.node(other).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')
   assert.equal(replica?.replica.highWatermark, 1)
 })
 
@@ -137,7 +137,7 @@ test('a controlled shutdown transfers leadership first, so produces continue imm
 test('a broker that stops during topic creation opens none of its partitions afterwards', async () => {
   for (let afterMs = 0; afterMs < 20; afterMs += 1) {
     const world = await cluster(5, 3, { 'controlled.shutdown.enable': 'false' })
-    const broker = world.node(1).life?.broker
+    const broker = world.node(1).incarnation?.broker
     assert.ok(broker !== undefined)
     const topic = { name: 't', partitions: 3, replicationFactor: 3, configs: new Map<string, string>() }
     const creating = world.client().createTopics([topic], limit)
@@ -158,7 +158,7 @@ test('topic configurations apply after a kill, a power loss and a clean shutdown
   for (const id of [first, second, third]) world.start(id)
   await world.untilAllServe()
   for (const id of world.nodes.keys()) {
-    const replica = [...(world.node(id).life?.broker.partitions ?? [])].find((it) => it.topic === 't')
+    const replica = [...(world.node(id).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')
     const { cleanupCompact, cleanupDelete, segmentMs } = replica?.log.config ?? {}
     assert.deepEqual(
       { cleanupCompact, cleanupDelete, segmentMs },

@@ -16,9 +16,9 @@ function cluster(nodes: number, seed: number, quorum: 'kraft' | 'zookeeper') {
 }
 
 async function stopTogether(world: ClusterWorld): Promise<void> {
-  const stops = [...world.nodes.values()].map(async ({ id, life }) => {
-    await life?.broker.stop()
-    await life?.controller.stop()
+  const stops = [...world.nodes.values()].map(async ({ id, incarnation }) => {
+    await incarnation?.broker.stop()
+    await incarnation?.controller.stop()
     world.kill(id)
   })
   await world.run(Promise.all(stops))

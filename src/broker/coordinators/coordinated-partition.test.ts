@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ContainedErrors } from '../../base/containment.ts'
 import { DiskError, type Log } from '../../base/ports.ts'
 import { NEVER } from '../../base/units.ts'
-import type { HostedLedger } from '../../state-machine/state-machine-host.ts'
+import type { HostedStateMachine } from '../../state-machine/state-machine-host.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
@@ -16,17 +16,17 @@ type Command = 'begin' | 'read' | 'park' | { readonly add: number }
 type Reply = number | ErrorName
 
 /** Sums the numbers in its log. Writes 100 when `alarm` is due. */
-class Sum implements HostedLedger<Command, number, Reply> {
+class Sum implements HostedStateMachine<Command, number, Reply> {
   sum = 0
   begun = false
   alarm = NEVER
 
   expectOffset(): void {}
   decide(_now: number, ticket: number, command: Command) {
-    if (command === 'park') return { records: [], answers: [] }
+    if (command === 'park') return { records: [], replies: [] }
     if (command === 'begin') this.begun = true
     const records = typeof command === 'object' ? [command.add] : []
-    return { records, answers: [{ to: ticket, reply: this.sum + (records[0] ?? 0) }] }
+    return { records, replies: [{ to: ticket, reply: this.sum + (records[0] ?? 0) }] }
   }
   replay(record: number): void {
     this.sum += record
@@ -36,7 +36,7 @@ class Sum implements HostedLedger<Command, number, Reply> {
     return this.alarm
   }
   wake() {
-    return { records: [100], answers: [] }
+    return { records: [100], replies: [] }
   }
 }
 
@@ -128,7 +128,7 @@ for (const method of ['wake', 'wakeAt'] as const) {
     await lead(0)
     submit('park')
     stateMachine().alarm = clock.mono() + 10
-    wakeQueue.look(partition)
+    wakeQueue.schedule(partition)
     t.mock.method(stateMachine(), method, () => assert.fail('injected bug'))
     await clock.advance(500)
     assert.deepEqual(replies, ['COORDINATOR_NOT_AVAILABLE'])

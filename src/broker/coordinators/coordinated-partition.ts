@@ -3,7 +3,7 @@ import { assert, AssertionError } from '../../base/assert.ts'
 import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
-import { type HostedLedger, StateMachineHost, type LedgerLog } from '../../state-machine/state-machine-host.ts'
+import { type HostedStateMachine, StateMachineHost, type StateMachineLog } from '../../state-machine/state-machine-host.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -12,7 +12,7 @@ import { loadLog, type ReadableLog } from './log-loading.ts'
 
 /** Adapts one type of coordinator to `CoordinatedPartition`: its state machine, record format and error responses. */
 export interface CoordinatorKind<Command, Rec, Reply> {
-  create(): HostedLedger<Command, Rec, Reply>
+  create(): HostedStateMachine<Command, Rec, Reply>
   /** Decodes one batch. Throws if the batch is unreadable, which fails the load. */
   records(header: BatchHeader, bytes: Buffer, at: number): readonly Rec[]
   /** Encodes the records as one batch. */
@@ -144,11 +144,11 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
 
   private newHost(): StateMachineHost<Command, Rec, Reply> {
     return new StateMachineHost<Command, Rec, Reply>({
-      make: () => this.kind.create(),
+      create: () => this.kind.create(),
       refuse: (command) => this.kind.refuse(command, this.writeError),
       commitTimeout: {
         afterMs: this.options.commitTimeoutMs,
-        answer: (command) => this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'),
+        respond: (command) => this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'),
       },
     })
   }
@@ -176,7 +176,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.state = { kind: 'idle' }
     this.refusedSince = null
     this.host = this.newHost()
-    this.options.wakeQueue.forget(this)
+    this.options.wakeQueue.cancel(this)
     host.resign()
     if (state.kind === 'active') this.logEvent('debug', 'coordinator-unloaded', 'Finished unloading offsets and group metadata')
   }
@@ -217,7 +217,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.host.lead(this.end(epoch))
     this.host.commitTo(this.hosted.replica.highWatermark)
     this.host.submit(this.options.clock.mono(), this.kind.activate, () => {})
-    this.options.wakeQueue.look(this)
+    this.options.wakeQueue.schedule(this)
     this.reloadIfWriteFailed()
   }
 
@@ -254,7 +254,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.options.log.write(level, event, `${this.hosted.name}: ${text}`)
   }
 
-  private end(epoch: Epoch): LedgerLog<Rec> {
+  private end(epoch: Epoch): StateMachineLog<Rec> {
     return {
       nextOffset: () => this.hosted.log.logEndOffset,
       append: (records) => (this.leadsIn(epoch) ? this.append(records) : null),
@@ -321,7 +321,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
       this.onUnexpectedError(error)
       if (!isSubmitted) respond(this.kind.refuse(command, 'COORDINATOR_NOT_AVAILABLE'))
     }
-    this.options.wakeQueue.look(this)
+    this.options.wakeQueue.schedule(this)
     this.reloadIfWriteFailed()
   }
 

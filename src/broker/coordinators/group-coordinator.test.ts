@@ -11,7 +11,7 @@ import { addTopic, FakeBroker, fakeConfig, topicId } from '../../sim/broker/fake
 import { ManualClock } from '../../sim/manual-clock.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
-import { SettingsOfTopics } from '../replicas/topic-settings.ts'
+import { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import { WakeQueue } from '../replicas/wake-queue.ts'
 import { FakeReplica } from './fixture.test.ts'
 import { GroupCoordinator } from './group-coordinator.ts'
@@ -42,7 +42,7 @@ class Groups {
     this.coordinator = new GroupCoordinator({
       image,
       config,
-      settings: new SettingsOfTopics(() => image, config),
+      settings: new TopicSettingsCache(() => image, config),
       clock,
       entropy,
       log,
@@ -77,7 +77,7 @@ class Groups {
     const schema = apis.consumerGroupHeartbeat.request
     const request = decode(schema, 1, encode(schema, 1, changes))
     const context = { version: 1, clientId: 'client', clientHost: '/127.0.0.1' }
-    const response = this.coordinator.ask('g', { api: 'consumerGroupHeartbeat', request, context })
+    const response = this.coordinator.submit('g', { api: 'consumerGroupHeartbeat', request, context })
     await this.pass(0)
     return response
   }

@@ -4,7 +4,7 @@ import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
-import type { GroupFact } from '../../groups/records/fact.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
@@ -26,7 +26,7 @@ export interface GroupCoordinatorOptions extends BrokerView {
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
-type Coordinated = CoordinatedPartition<GroupCommand, GroupFact, GroupReply>
+type Coordinated = CoordinatedPartition<GroupCommand, GroupLogRecord, GroupReply>
 
 interface Entry {
   readonly hosted: HostedPartition
@@ -65,7 +65,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
   start(): void {
     this.nextExpiry = this.options.clock.mono() + this.options.config.offsetsRetentionCheckIntervalMs
-    this.options.wakeQueue.look(this)
+    this.options.wakeQueue.schedule(this)
   }
 
   /**
@@ -104,7 +104,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return entry
   }
 
-  private kind(): CoordinatorKind<GroupCommand, GroupFact, GroupReply> {
+  private kind(): CoordinatorKind<GroupCommand, GroupLogRecord, GroupReply> {
     const { options, context } = this
     return {
       create: () => new GroupStateMachine(context),
@@ -144,13 +144,13 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return partitionOfKey(groupId, topic?.partitions.length ?? this.options.config.offsetsTopicNumPartitions)
   }
 
-  ask<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
+  submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
     const entry = this.entries.get(this.partitionFor(groupId))
     if (entry !== undefined) return submit(entry.coordinated, command)
     return Promise.resolve(responseOf(command, refusedReply(asCommand(command), 'NOT_COORDINATOR')))
   }
 
-  async askAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
+  async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
     return Promise.all([...this.entries.values()].map(({ coordinated }) => submit(coordinated, command)))
   }
 

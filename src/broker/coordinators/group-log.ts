@@ -1,6 +1,6 @@
 import type { Timestamp } from '../../base/units.ts'
 import { assert } from '../../base/assert.ts'
-import { type GroupFact, type GroupRecord, groupRecordTypes } from '../../groups/records/fact.ts'
+import { type GroupLogRecord, type GroupRecord, groupRecordTypes } from '../../groups/records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../groups/records/record-bytes.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import type { BatchHeader, Codec } from '../../protocol/records/batch-header.ts'
@@ -8,16 +8,16 @@ import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 
 /** Encodes the records as one batch without a producer id. Throws if a record cannot be encoded or the codec is unavailable. */
-export function encodeGroupBatch(records: readonly GroupFact[], timestamp: Timestamp, codec: Codec): Buffer {
+export function encodeGroupBatch(records: readonly GroupLogRecord[], timestamp: Timestamp, codec: Codec): Buffer {
   return buildBatch({ timestamp, codec }, records.map(bytesOf))
 }
 
-function bytesOf(record: GroupFact): { readonly key: Buffer; readonly value: Buffer | null } {
+function bytesOf(record: GroupLogRecord): { readonly key: Buffer; readonly value: Buffer | null } {
   assert(isRecord(record), `the coordinator cannot write a ${record.type} record`)
   return encodeGroupRecord(record)
 }
 
-function isRecord(record: GroupFact): record is GroupRecord {
+function isRecord(record: GroupLogRecord): record is GroupRecord {
   return record.type !== 'pendingOffset' && record.type !== 'endTransaction'
 }
 
@@ -30,7 +30,7 @@ export type OnUnknown = (keyType: number) => void
  * Decodes one batch of `__consumer_offsets`. Offsets in a transactional batch stay pending until the producer's transaction marker.
  * @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError
  */
-export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number, onUnknown: OnUnknown): readonly GroupFact[] {
+export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number, onUnknown: OnUnknown): readonly GroupLogRecord[] {
   const records = decodeRecords(bytes, at)
   if (header.isControl) {
     return records.flatMap((record) => {
@@ -40,7 +40,7 @@ export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number,
         : []
     })
   }
-  const groupRecords: GroupFact[] = []
+  const groupRecords: GroupLogRecord[] = []
   for (const { key, value } of records) {
     const record = decodeGroupRecord(key, value !== null && keepsBytes(key) ? Buffer.from(value) : value)
     if (record.type === 'unknown') onUnknown(record.keyType)
@@ -60,6 +60,6 @@ function keepsBytes(key: Buffer | null): boolean {
   return key !== null && key.length >= keyTypeBytes && keyTypesWithBytes.has(key.readInt16BE(0))
 }
 
-function pending(producerId: number, { key, value }: Extract<GroupRecord, { readonly type: 'offsetCommit' }>): GroupFact {
+function pending(producerId: number, { key, value }: Extract<GroupRecord, { readonly type: 'offsetCommit' }>): GroupLogRecord {
   return { type: 'pendingOffset', producerId, key, value }
 }

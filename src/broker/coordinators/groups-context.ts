@@ -2,19 +2,19 @@ import type { Clock, Entropy } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
-import type { GroupsWorld, GroupTopic, GroupTopics } from '../../groups/state.ts'
+import type { GroupsDeps, GroupTopic, GroupTopics } from '../../groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
-import type { SettingsOfTopics } from '../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
   /** The effective configuration, including dynamic updates. */
   readonly config: ServerConfig
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly clock: Clock
   readonly entropy: Entropy
 }
@@ -22,7 +22,7 @@ export interface BrokerView {
 const GROUP_VERSION = 'group.version'
 
 /** Gives the group state machines access to the broker's metadata, configuration, clock and randomness. */
-export class BrokerGroupsContext implements GroupsWorld {
+export class BrokerGroupsContext implements GroupsDeps {
   readonly topics: GroupTopics
   private readonly broker: BrokerView
   private known: {

@@ -4,13 +4,13 @@ import type { ConnectionLimits } from '../../server/limits.ts'
 import { MemoryBudget } from '../../server/memory-budget.ts'
 import { type Server, serve } from '../../server/serve.ts'
 import type { BrokerContext } from '../broker-context.ts'
-import { Gate } from '../gate.ts'
+import { StartupGate } from './startup-gate.ts'
 
 const stopGraceMs = 1_000
 
 /** The broker's listeners: every entry of `listeners` except the controller's. They share one memory budget. */
 export class Listeners {
-  readonly gate = new Gate()
+  readonly gate = new StartupGate()
   private readonly context: BrokerContext
   private servers: readonly Server[] = []
 

@@ -132,7 +132,7 @@ export class BackgroundTasks {
   private async expireQuarantined(): Promise<void> {
     for (const directory of this.directories) {
       if (directory.failure !== null) continue
-      await this.attempt('quarantine', directory, () => directory.expireSetAside(this.clock.wall() - quarantineRetentionMs))
+      await this.attempt('quarantine', directory, () => directory.expireQuarantined(this.clock.wall() - quarantineRetentionMs))
     }
   }
 

@@ -24,9 +24,9 @@ async function setUp(seed: number, replicas = 3, properties: Readonly<Record<str
 }
 
 async function restart(world: ClusterWorld, id: NodeId, replicas: number, between = (): void => {}): Promise<void> {
-  const { life } = world.node(id)
-  assert.ok(life !== null)
-  await world.run(life.broker.stop().then(() => life.controller.stop()))
+  const { incarnation } = world.node(id)
+  assert.ok(incarnation !== null)
+  await world.run(incarnation.broker.stop().then(() => incarnation.controller.stop()))
   world.kill(id)
   between()
   world.start(id)
@@ -155,9 +155,9 @@ test('corruption below the recovery point is not truncated as a torn write at st
 test('a log too corrupt to open is quarantined if its topic was deleted while the broker was down', async () => {
   const world = await setUp(6)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
-  const { life } = world.node(id)
-  assert.ok(life !== null)
-  await world.run(life.broker.stop().then(() => life.controller.stop()))
+  const { incarnation } = world.node(id)
+  assert.ok(incarnation !== null)
+  await world.run(incarnation.broker.stop().then(() => incarnation.controller.stop()))
   world.kill(id)
   corruptLogEnd(world, id)
   const other = id === 1 ? 2 : 1
@@ -171,9 +171,9 @@ test('a log too corrupt to open is quarantined if its topic was deleted while th
 test('an only replica too corrupt to open is kept until its topic is deleted, and then quarantined', async () => {
   const world = await setUp(8, 1)
   const id = world.leaderOf('t', 0)
-  const { life } = world.node(id)
-  assert.ok(life !== null)
-  await world.run(life.broker.stop().then(() => life.controller.stop()))
+  const { incarnation } = world.node(id)
+  assert.ok(incarnation !== null)
+  await world.run(incarnation.broker.stop().then(() => incarnation.controller.stop()))
   world.kill(id)
   corruptLogEnd(world, id)
   world.start(id)

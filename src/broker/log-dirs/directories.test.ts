@@ -42,7 +42,7 @@ test('when one of two directories fails, only its replicas leave the ISR, and th
   const { records } = await world.run(world.client().fetch({ topic: 't', partition: 0 }, 0, { ...limit, maxWaitMs: 100 }))
   assert.deepEqual(textsOf(records), ['before', 'after'])
   await world.clock.advance(31_000)
-  assert.equal(world.node(id).life?.failure, null)
+  assert.equal(world.node(id).incarnation?.failure, null)
   assert.deepEqual(
     isrs().map((isr) => isr.includes(id)),
     [0, 1, 2, 3].map((at) => !affected.includes(at)),
@@ -63,7 +63,7 @@ test('a broker starts without a directory that fails to open, and does not re-cr
   world.kill(1)
   disk.readFault = (path) => (path === '/data/b/meta.properties' ? 'EIO' : null)
   world.start(1)
-  await world.until(() => world.node(1).life?.started === true, 20_000)
+  await world.until(() => world.node(1).incarnation?.started === true, 20_000)
   await world.clock.advance(15_000)
   for (const at of [0, 1, 2, 3]) {
     assert.equal(world.partition('t', at)?.isr.includes(1), !inB.includes(at), `t-${at}`)
@@ -84,7 +84,7 @@ test('a log that cannot open on a full disk is not re-created in another directo
   const [holder = ''] = holders()
   disk.fault = (action, path) => (action === 'write' && path.startsWith(`${holder}/t-0/`) ? 'ENOSPC' : null)
   world.start(1)
-  await world.until(() => world.node(1).life?.started === true, 10_000)
+  await world.until(() => world.node(1).incarnation?.started === true, 10_000)
   await world.clock.advance(3_000)
   assert.deepEqual(holders(), [holder])
   disk.fault = () => null
@@ -99,9 +99,9 @@ test('the broker exits if it cannot report a failed directory to the controller 
   const id = 3
   for (const other of [1, 2]) world.freeze(other)
   world.node(id).disk.fault = (action, path) => (action === 'sync' && path.startsWith('/data/b') ? 'EIO' : null)
-  await world.until(() => world.node(id).life?.failure !== null, 90_000)
+  await world.until(() => world.node(id).incarnation?.failure !== null, 90_000)
   assert.match(
-    world.node(id).life?.failure ?? '',
+    world.node(id).incarnation?.failure ?? '',
     /data.b has failed, and the failure could not be reported to the controller within 2000 ms/,
   )
 })
@@ -112,8 +112,8 @@ test('the broker exits when its last log directory fails', async () => {
   await createTopic(world, 't', 3, { 'flush.messages': '1' })
   world.node(3).disk.fault = (action, path) => (action === 'sync' && path.includes('/t-0/') ? 'EIO' : null)
   const produced = world.client().produce({ topic: 't', partition: 0 }, [{ value: Buffer.from('a') }], limit)
-  await world.until(() => world.node(3).life?.failure !== null, 5_000)
-  assert.match(world.node(3).life?.failure ?? '', /last log directory has failed/)
+  await world.until(() => world.node(3).incarnation?.failure !== null, 5_000)
+  assert.match(world.node(3).incarnation?.failure ?? '', /last log directory has failed/)
   world.kill(3)
   await world.run(produced)
 })
@@ -141,8 +141,8 @@ test('a node exits when the directory with its metadata log fails, even if anoth
   disk.fault = (action, path) => (action === 'sync' && path.startsWith(`/data/a/${failing}/`) ? 'EIO' : null)
   const client = world.client()
   const produced = client.produce({ topic: 't', partition: Number(failing.slice(2)) }, [{ value: Buffer.from('a') }], limit)
-  await world.until(() => world.node(2).life?.failure !== null, 5_000)
-  assert.match(world.node(2).life?.failure ?? '', /the metadata log directory \/data\/a has failed/)
+  await world.until(() => world.node(2).incarnation?.failure !== null, 5_000)
+  assert.match(world.node(2).incarnation?.failure ?? '', /the metadata log directory \/data\/a has failed/)
   world.kill(2)
   await world.run(produced)
   client.close()

@@ -69,7 +69,7 @@ function openOne(
       onCorruption: 'refuse',
       openConcurrency: recoveryConcurrency,
       onOffline: (error) => events.onOffline(path, error),
-      onRot: (topic, partition, error) => events.onCorruption(topic, partition, error),
+      onCorruptionDetected: (topic, partition, error) => events.onCorruption(topic, partition, error),
     })
   } catch (error) {
     if (!(error instanceof DiskError)) throw error

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import { ControllerStand } from '../../sim/controller-stand.ts'
+import { FakeControllers } from '../../sim/fake-controllers.ts'
 import { ControllerChannel } from '../metadata/controller-channel.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
 
@@ -24,14 +24,14 @@ function responseTo(request: Request, errorOf: (partition: number) => number = (
 }
 
 async function setUp(handler: Handler<'assignReplicasToDirs'> = (request) => responseTo(request)) {
-  const controller = new ControllerStand()
+  const controller = new FakeControllers()
   const requests: Request[] = []
   const assignReplicasToDirs: Handler<'assignReplicasToDirs'> = (request, context) => {
     requests.push(request)
     return handler(request, context)
   }
   await controller.listen(1, { assignReplicasToDirs })
-  controller.leads(1)
+  controller.setLeader(1)
   const channel = new ControllerChannel(controller.ports, 'test', () => controller.leader)
   return { controller, requests, assignments: new DirectoryAssignments(controller.ports, channel, 7, () => 70) }
 }
@@ -75,12 +75,12 @@ test('a request that fails as a whole or finds no controller is retried with exp
   await controller.clock.advance(3_000)
   const soon = requests.length
   assert.ok(soon >= 3 && soon <= 7, `${soon} requests`)
-  controller.nobodyLeads()
+  controller.clearLeader()
   await controller.clock.advance(30_000)
   assert.equal(assignments.hasPending(idA), true)
   assignments.stop()
   const sent = requests.length
-  controller.leads(1)
+  controller.setLeader(1)
   await controller.clock.advance(30_000)
   assert.equal(requests.length, sent)
 })

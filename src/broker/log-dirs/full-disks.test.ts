@@ -29,7 +29,7 @@ function empty(world: ClusterWorld, id: NodeId): void {
 }
 
 function assertAllRunning(world: ClusterWorld): void {
-  for (const { id, life } of world.nodes.values()) assert.equal(life?.failure, null, `node ${id} is running`)
+  for (const { id, incarnation } of world.nodes.values()) assert.equal(incarnation?.failure, null, `node ${id} is running`)
 }
 
 const ids = [1, 2, 3]
@@ -94,13 +94,13 @@ describe('a full disk', () => {
     const { topics: created } = await ask(world, controller, apis.createTopics, { topics, timeoutMs: requestMs })
     const topicId = created[0]?.topicId ?? ''
     await world.run(client.produce({ topic: 'idle', partition: 0 }, value('a'), limit))
-    for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { cut: true }) // prettier-ignore
-    const isrOf = () => world.node(controller).life?.controller.image.partition(topicId, 0)?.isr ?? []
+    for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { blocked: true }) // prettier-ignore
+    const isrOf = () => world.node(controller).incarnation?.controller.image.partition(topicId, 0)?.isr ?? []
     fill(world, follower)
     await world.until(() => !isrOf().includes(follower), failoverMsMax)
     empty(world, follower)
     await world.clock.advance(recoveryMsMax)
-    for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { cut: false }) // prettier-ignore
+    for (const [from, to] of [[leader, controller], [controller, leader]] as const) world.network.change(placeOf(from), placeOf(to), { blocked: false }) // prettier-ignore
     await world.until(() => isrOf().length === 3, recoveryMsMax)
     assert.equal(world.leaderOf('idle', 0), leader)
   })
@@ -122,7 +122,7 @@ describe('a full disk', () => {
     await world.until(() => world.activeController() !== null, 5_000)
     await createTopic(world, 'u', 1)
     world.start(active)
-    await world.until(() => world.node(active).life?.started === true, 10_000)
+    await world.until(() => world.node(active).incarnation?.started === true, 10_000)
     assertAllRunning(world)
     for (const id of ids) empty(world, id)
     await world.until(isrIs(world, 3), recoveryMsMax)
@@ -148,7 +148,7 @@ describe('a full disk', () => {
     world.kill(id)
     world.node(id).disk.fault = (action, path) => (action === 'write' && path.endsWith('.index') ? 'ENOSPC' : null)
     world.start(id)
-    await world.until(() => world.node(id).life?.started === true, 10_000)
+    await world.until(() => world.node(id).incarnation?.started === true, 10_000)
     await world.clock.advance(3_000)
     assert.match(world.lines.join('\n'), /Failed to open the log of last-0 \(its files are unchanged\): write .* ENOSPC/)
     world.node(id).disk.fault = () => null
@@ -166,7 +166,7 @@ describe('a full disk', () => {
     const { disk } = world.node(id)
     disk.fault = (action, path) => (action === 'write' && path.endsWith('.index') ? 'ENOSPC' : null)
     world.start(id)
-    await world.until(() => world.node(id).life?.started === true, 10_000)
+    await world.until(() => world.node(id).incarnation?.started === true, 10_000)
     await ask(world, id, apis.deleteTopics, { topics: [{ name: 't', topicId: NO_UUID }], timeoutMs: requestMs })
     const left = () => disk.list(`/data/${id}`).filter((name) => name.startsWith('t-0'))
     await world.until(() => left().length === 0, 20_000)
@@ -212,7 +212,7 @@ describe('a full disk', () => {
     await world.clock.advance(3_000)
     await world.stop(leader)
     world.start(leader)
-    await world.until(() => world.node(leader).life?.started === true, 10_000)
+    await world.until(() => world.node(leader).incarnation?.started === true, 10_000)
     await world.run(client.produce(at, value('b'), limit))
     empty(world, leader)
     await world.until(isrIs(world, 3), recoveryMsMax)

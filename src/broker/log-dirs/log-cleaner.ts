@@ -2,8 +2,8 @@ import { type Clock, DiskError, type Entropy, type Log, type Timer } from '../..
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { type CleaningPlan, isDueForCleaning } from '../../log/compaction/cleaning-plan.ts'
-import { type CleaningMeans, CleanerThrottle } from '../../log/compaction/cleaning-run.ts'
-import type { Cleaned, CleaningOutcome } from '../../log/compaction/cleaning.ts'
+import { type CleanerOptions, CleanerThrottle } from '../../log/compaction/cleaning-run.ts'
+import type { Cleaned, CleaningOutcome } from '../../log/compaction/cleaner.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -144,7 +144,7 @@ export class LogCleaner {
       return false
     }
     try {
-      await directory.noteCleaned(log)
+      await directory.checkpointCleanedOffset(log)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.log.write('error', 'cleaner-checkpoint-failed', `Failed to write the cleaner checkpoint of ${partition.name}: ${error.message}`)
@@ -154,7 +154,7 @@ export class LogCleaner {
     return true
   }
 
-  private cleaningDeps(): CleaningMeans {
+  private cleaningDeps(): CleanerOptions {
     const settings = this.settings()
     const share = Math.max(1, settings.logCleanerThreads)
     const bytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
@@ -180,11 +180,11 @@ export class LogCleaner {
       `Log cleaner cleaned ${partition.name} up to offset ${cleanedOffset} in ${Math.round(ms)} ms: ${bytesBefore} bytes before, ${bytesAfter} after`,
       { bytesBefore, bytesAfter, cleanedOffset },
     )
-    if (done.batchesInSubstituteCodec === 0) return
+    if (done.batchesInFallbackCodec === 0) return
     this.log.write(
       'warn',
       'codec-substituted',
-      `${partition.name}: the log cleaner wrote ${done.batchesInSubstituteCodec} batches with gzip, because this Node.js version cannot compress with their original codec`,
+      `${partition.name}: the log cleaner wrote ${done.batchesInFallbackCodec} batches with gzip, because this Node.js version cannot compress with their original codec`,
     )
   }
 

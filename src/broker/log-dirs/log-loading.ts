@@ -1,7 +1,7 @@
 import { DiskError, isOutOfSpace, type Log, type Ports } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { LogConfig } from '../../log/log-config.ts'
-import { holdPartitions } from '../../log/directory/stray-logs.ts'
+import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 
 /** Interval between progress lines while logs are loading. */
@@ -35,7 +35,7 @@ export async function openAllLogs(
   const count = directories.reduce((sum, directory) => sum + directory.logs.size, 0)
   log.write('info', 'logs-loaded', `Loaded ${count} logs in ${ms} ms`, { logs: count, ms })
   // Shutdown markers without any log are left over from a cluster whose data was removed.
-  const hasLogs = holdPartitions(
+  const hasLogs = holdAnyPartition(
     disk,
     directories.map(({ path }) => path),
   )

@@ -73,7 +73,7 @@ export class LogStartSync {
 /** A leader's log start offset never exceeds its high watermark, so every local record below `offset` can be deleted. */
 function advanceLogStart(partition: HostedPartition, offset: number): void {
   if (offset <= partition.log.logStartOffset) return
-  partition.tell({ type: 'leaderSaid', leaderEpoch: partition.replica.leaderEpoch, highWatermark: offset })
+  partition.step({ type: 'leaderResponded', leaderEpoch: partition.replica.leaderEpoch, highWatermark: offset })
   partition.moveLogStart(Math.min(offset, partition.log.logEndOffset))
 }
 

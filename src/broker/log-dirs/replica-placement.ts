@@ -4,7 +4,7 @@ import {
   DIRECTORY_MIGRATING,
   DIRECTORY_UNASSIGNED,
   directoryOf,
-  isTrusted,
+  isInIsrOrElr,
   type PartitionImage,
 } from '../../metadata/partition-image.ts'
 
@@ -51,7 +51,7 @@ export function chooseDirectory<P extends PlacementDirectory>(
   if (hasUnknownDirectories && assigned !== DIRECTORY_LOST && isGone(assigned, healthy)) return 'offline'
   const assignedDirectory = healthy.find((it) => idOf(it) === assigned)
   const holder = assignedDirectory?.holds(name) === true ? assignedDirectory : healthy.find((it) => it.holds(name))
-  if (isGone(assigned, healthy) && isTrusted(state, broker)) return assigned === DIRECTORY_LOST && holder !== undefined ? holder : 'lost'
+  if (isGone(assigned, healthy) && isInIsrOrElr(state, broker)) return assigned === DIRECTORY_LOST && holder !== undefined ? holder : 'lost'
   return holder ?? preferred ?? assignedDirectory ?? fewest(healthy) ?? 'offline'
 }
 
@@ -60,7 +60,7 @@ export function directoryToReport(state: PartitionImage, broker: NodeId, actual:
   const assigned = directoryOf(state, broker)
   if (assigned === undefined || assigned === actual) return null
   if (!isGone(assigned, own)) return actual
-  return assigned === DIRECTORY_LOST && isTrusted(state, broker) ? actual : null
+  return assigned === DIRECTORY_LOST && isInIsrOrElr(state, broker) ? actual : null
 }
 
 /** Whether the metadata assigns a directory that this broker does not have. */

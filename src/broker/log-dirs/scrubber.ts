@@ -1,6 +1,6 @@
 import { type Clock, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { ScrubbingMeans } from '../../log/scrubbing/scrubbing.ts'
+import type { ScrubControl } from '../../log/scrubbing/scrubber.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import { type TaskFailureDeps, TaskFailures } from './task-failures.ts'
@@ -83,11 +83,11 @@ export class Scrubber {
   }
 
   private async scrub(partition: HostedPartition): Promise<{ readonly bytes: number; readonly isCorrupt: boolean }> {
-    const deps: ScrubbingMeans = { pause: (bytes) => this.pause(bytes), isStopped: () => this.stopped }
+    const deps: ScrubControl = { pause: (bytes) => this.pause(bytes), isStopped: () => this.stopped }
     try {
-      const { bytes, rot } = await partition.log.scrub(deps)
+      const { bytes, corruption } = await partition.log.scrub(deps)
       this.failures.onSuccess(partition)
-      return { bytes, isCorrupt: rot !== null }
+      return { bytes, isCorrupt: corruption !== null }
     } catch (error) {
       if (error instanceof DiskError) this.log.write('warn', 'scrub-failed', `Failed to scrub ${partition.name}: ${error.message}`)
       else this.failures.onError(partition, error)

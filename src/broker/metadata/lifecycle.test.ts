@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handlers, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import { ControllerStand } from '../../sim/controller-stand.ts'
+import { FakeControllers } from '../../sim/fake-controllers.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle, RegistrationRefusedError } from './lifecycle.ts'
 
@@ -22,7 +22,7 @@ const unfenced: HeartbeatResponse = {
 async function setUp(
   script: { readonly register?: () => [number, number]; readonly heartbeat?: (request: Heartbeat) => HeartbeatResponse } = {},
 ) {
-  const controller = new ControllerStand()
+  const controller = new FakeControllers()
   const registrations: RequestOf<'brokerRegistration'>[] = []
   const heartbeats: (Heartbeat & { readonly at: number })[] = []
   const broker = { metadataOffset: 5, registered: 0, isRegistrationIncomplete: false }
@@ -38,7 +38,7 @@ async function setUp(
     },
   }
   await controller.listen(1, handlers)
-  controller.leads(1)
+  controller.setLeader(1)
   const channel = new ControllerChannel(controller.ports, 'test', () => controller.leader)
   const lifecycle = new BrokerLifecycle(controller.ports, channel, {
     brokerId: 7,
@@ -218,7 +218,7 @@ test('a controlled shutdown ends early when no controller responds', async () =>
   const { controller, lifecycle } = await setUp()
   await controller.run(lifecycle.start(-1))
   controller.network.kill('127.0.0.1', 1)
-  controller.nobodyLeads()
+  controller.clearLeader()
   const from = controller.clock.mono()
   await controller.run(lifecycle.controlledShutdown(10_000))
   assert.ok(controller.clock.mono() - from < 3_000)
@@ -244,11 +244,11 @@ test('without a controller, a broker keeps sending heartbeats, warns once, and r
   const { controller, handlers, lifecycle, heartbeats } = await setUp()
   await controller.run(lifecycle.start(-1))
   controller.network.kill('127.0.0.1', 1)
-  controller.nobodyLeads()
+  controller.clearLeader()
   await controller.clock.advance(3_000)
   const before = heartbeats.length
   await controller.listen(2, handlers)
-  controller.leads(2)
+  controller.setLeader(2)
   await controller.clock.advance(heartbeatIntervalMs + 100)
   assert.ok(heartbeats.length > before)
   assert.equal(controller.lines.filter((line) => line.includes('heartbeat-unanswered')).length, 1)

@@ -5,7 +5,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
-import { aliveBroker, lacksDirectories, registrationOf } from './self.ts'
+import { aliveBroker, lacksDirectories, registrationOf } from './registration.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -90,7 +90,7 @@ export class MetadataManager {
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onRegistered: () => {
-        for (const directory of directories) void directory.noteRunning(this.lifecycle.brokerEpoch)
+        for (const directory of directories) void directory.markRunning(this.lifecycle.brokerEpoch)
         this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))
         this.publisher.maybeStartReplicas()
       },

@@ -3,7 +3,7 @@ import type { Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
-import type { Gate } from '../gate.ts'
+import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
@@ -13,7 +13,7 @@ export interface MetadataSubscribers {
   readonly replicas: ReplicaManager
   readonly groups: GroupCoordinator
   /** Opens once this broker's replicas are open. */
-  readonly gate: Gate
+  readonly gate: StartupGate
 }
 
 /** Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). */

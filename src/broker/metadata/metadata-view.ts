@@ -80,6 +80,10 @@ export class MetadataView {
 
   private reconfigure(): void {
     const { configs } = this.image
-    this.config = reconfigured(this.staticConfig, configs.ofAllBrokers(), configs.of(ResourceType.BROKER, String(this.staticConfig.nodeId)))
+    this.config = reconfigured(
+      this.staticConfig,
+      configs.clusterDefaults(),
+      configs.of(ResourceType.BROKER, String(this.staticConfig.nodeId)),
+    )
   }
 }

@@ -37,7 +37,7 @@ test('a node that lost power is not elected leader, even if it was the last ISR 
     for (const id of others) world.kill(id)
     await world.until(() => world.activeController() !== null && world.leaderOf('t', 0) === -1, 20_000)
     world.start(powerless)
-    await world.until(() => world.node(powerless).life?.started === true, 10_000)
+    await world.until(() => world.node(powerless).incarnation?.started === true, 10_000)
     assert.equal(world.leaderOf('t', 0), -1, 'no replica with all records is up')
     assert.ok(!elrOf(world).includes(powerless) && elrOf(world).length > 0, `eligible: ${elrOf(world).join()}`)
     for (const id of others) world.start(id)

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { IsrAnswer, PartitionEffect, PartitionInput } from '../../replication/partition-replica.ts'
+import type { IsrResponse, PartitionEffect, PartitionInput } from '../../replication/partition-replica.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import { ControllerStand, standHost } from '../../sim/controller-stand.ts'
+import { FakeControllers, fakeControllerHost } from '../../sim/fake-controllers.ts'
 import { ControllerChannel } from '../metadata/controller-channel.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
 
@@ -13,14 +13,14 @@ type Request = RequestOf<'alterPartition'>
 /** A fake partition that records the results of its proposals. */
 class Proposer {
   readonly partition: number
-  readonly results: [number, IsrAnswer][] = []
+  readonly results: [number, IsrResponse][] = []
 
   constructor(partition: number) {
     this.partition = partition
   }
 
-  tell(input: PartitionInput): void {
-    if (input.type === 'isrAnswered') this.results.push([input.proposal, input.answer])
+  step(input: PartitionInput): void {
+    if (input.type === 'isrResponse') this.results.push([input.proposal, input.response])
   }
 
   get errors(): readonly [number, number][] {
@@ -55,14 +55,14 @@ function acceptAll(request: Request): ResponseDraftOf<'alterPartition'> {
 }
 
 async function setUp(handler: Handler<'alterPartition'> = acceptAll) {
-  const controller = new ControllerStand()
+  const controller = new FakeControllers()
   const requests: Request[] = []
   const alterPartition: Handler<'alterPartition'> = (request, context) => {
     requests.push(request)
     return handler(request, context)
   }
   await controller.listen(1, { alterPartition })
-  controller.leads(1)
+  controller.setLeader(1)
   const channel = new ControllerChannel(controller.ports, 'test', () => controller.leader)
   return { controller, requests, proposals: new AlterPartitionManager(controller.ports, channel, 7, () => 70) }
 }
@@ -142,7 +142,7 @@ test('a lost response is reported once as an unknown outcome, and the request is
   const [partition, next] = [new Proposer(0), new Proposer(1)]
   proposals.propose(partition, proposal(1, [7]))
   await controller.clock.advance(50)
-  controller.network.kill(standHost, 1)
+  controller.network.kill(fakeControllerHost, 1)
   await controller.clock.advance(500)
   assert.deepEqual(partition.errors, [[1, ErrorCode.NETWORK_EXCEPTION]])
   assert.equal(requests.length, 1)
@@ -155,9 +155,9 @@ test('a lost response is reported once as an unknown outcome, and the request is
 test('a proposal submitted while a result is being delivered goes into a new request', async () => {
   const { controller, requests, proposals } = await setUp()
   const partition = new Proposer(0)
-  const tell = partition.tell.bind(partition)
-  partition.tell = (input) => {
-    tell(input)
+  const step = partition.step.bind(partition)
+  partition.step = (input) => {
+    step(input)
     if (partition.results.length === 1) proposals.propose(partition, proposal(2, [7, 8], 6))
   }
   proposals.propose(partition, proposal(1, [7]))

@@ -5,7 +5,7 @@ import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
-import type { IsrAnswer, PartitionEffect } from '../../replication/partition-replica.ts'
+import type { IsrResponse, PartitionEffect } from '../../replication/partition-replica.ts'
 import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
@@ -16,7 +16,7 @@ const alterPartitionTimeoutMs: Millis = 5_000
 const alterPartitionVersion = apis.alterPartition.versionMax
 
 /** The partition that submits a proposal and receives its result. */
-type Proposer = Pick<HostedPartition, 'partition' | 'tell'>
+type Proposer = Pick<HostedPartition, 'partition' | 'step'>
 
 interface PendingProposal {
   readonly partition: Proposer
@@ -123,25 +123,25 @@ function newestOfEach(queued: readonly PendingProposal[]): readonly PendingPropo
   return [...new Map(queued.map((it) => [`${it.proposal.topicId}:${it.partition.partition}`, it])).values()]
 }
 
-function complete({ partition, proposal }: PendingProposal, result: IsrAnswer): void {
-  partition.tell({ type: 'isrAnswered', proposal: proposal.proposal, answer: result })
+function complete({ partition, proposal }: PendingProposal, result: IsrResponse): void {
+  partition.step({ type: 'isrResponse', proposal: proposal.proposal, response: result })
 }
 
 /**
  * The result for a partition that the response does not list: the top-level error, or NETWORK_EXCEPTION (unknown outcome) without a
  * response.
  */
-function missingResult(response: AlterPartitionResponse | null): IsrAnswer {
+function missingResult(response: AlterPartitionResponse | null): IsrResponse {
   const code = response?.errorCode ?? ErrorCode.NETWORK_EXCEPTION
   return { error: (code === ErrorCode.NONE ? ErrorCode.UNKNOWN_SERVER_ERROR : code) as Exclude<ErrorCode, 0> }
 }
 
-function resultsOf(response: AlterPartitionResponse | null): ReadonlyMap<Uuid, ReadonlyMap<number, IsrAnswer>> {
+function resultsOf(response: AlterPartitionResponse | null): ReadonlyMap<Uuid, ReadonlyMap<number, IsrResponse>> {
   return new Map(
     (response?.topics ?? []).map((topic) => [
       topic.topicId,
       new Map(
-        topic.partitions.map((it): [number, IsrAnswer] => [
+        topic.partitions.map((it): [number, IsrResponse] => [
           it.partitionIndex,
           it.errorCode === ErrorCode.NONE
             ? { error: ErrorCode.NONE, isr: it.isr, leaderEpoch: it.leaderEpoch, partitionEpoch: it.partitionEpoch }

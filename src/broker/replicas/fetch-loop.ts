@@ -14,7 +14,7 @@ import { ReplicaFetcher } from '../../replication/replica-fetcher.ts'
 import { truncationOffset } from '../../replication/truncation.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
-import { type AppendQueues, endAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
+import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import { leaderOffsets } from './leader-offsets.ts'
 
@@ -166,7 +166,7 @@ export class FetchLoop {
     const isStale = (): boolean => generation !== this.generation || this.stopped
     const options = { timeoutMs: (request.maxWaitMs ?? 0) + this.options.requestTimeoutMs }
     try {
-      await this.connected().requestInTurn(apis.fetch, apis.fetch.versionMax, request, options, (response) => {
+      await this.connected().requestInPlace(apis.fetch, apis.fetch.versionMax, request, options, (response) => {
         if (isStale()) return undefined
         const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
         if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
@@ -198,7 +198,7 @@ export class FetchLoop {
   private async applyInSlices(actions: readonly FetchAction<Buffer>[]): Promise<void> {
     for (const action of actions) {
       const partition = this.deps.hosted.get(action.topicId, action.partition)
-      if (partition !== undefined) await this.queues.inTurn(partition, () => this.applyLargeAction(partition, action))
+      if (partition !== undefined) await this.queues.enqueue(partition, () => this.applyLargeAction(partition, action))
       if (action.type === 'append') largeFrames.release(action.records)
       await yieldToEventLoop(this.deps.ports.clock)
     }
@@ -215,7 +215,7 @@ export class FetchLoop {
       await writeAhead(this.deps.ports.clock, records.length, this.longAppends.pieceBytes, write)
     }
     if (!isStale()) this.apply(action)
-    endAhead(partition, this.deps.onDiskError)
+    discardWriteAhead(partition, this.deps.onDiskError)
   }
 
   private apply(action: FetchAction): void {
@@ -279,7 +279,7 @@ export class FetchLoop {
     partition: HostedPartition,
     offsets: { readonly leaderEpoch: Epoch; readonly highWatermark: Offset; readonly logStartOffset: Offset },
   ): void {
-    partition.tell({ type: 'leaderSaid', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
+    partition.step({ type: 'leaderResponded', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
     // Follow the leader's log start offset, up to the local log end. The next fetch reports it, which advances the leader's low watermark.
     if (offsets.logStartOffset <= partition.log.logStartOffset) return
     partition.moveLogStart(Math.min(offsets.logStartOffset, partition.log.logEndOffset))
@@ -305,8 +305,8 @@ export class FetchLoop {
   private updatePosition(partition: HostedPartition, leaderEpoch: Epoch): void {
     const { topicId, partition: index, log } = partition
     if (partition.isDurable) return this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))
-    if (!this.fetcher.settling(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return
-    partition.awaitSettled(log.logEndOffset, (isDurable) => {
+    if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return
+    partition.awaitDurable(log.logEndOffset, (isDurable) => {
       // Meanwhile the replica may have changed epoch, become leader or been removed. The epoch identifies it to the fetcher.
       if (!isDurable || this.stopped || partition.replica.leaderEpoch !== leaderEpoch) return
       this.updatePosition(partition, leaderEpoch)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Clock, DiskError } from '../../base/ports.ts'
-import { StillClock } from '../../sim/log-world.ts'
+import { FixedClock } from '../../sim/log-world.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { GroupCommit } from './group-commit.ts'
 
@@ -33,7 +33,7 @@ async function runMicrotasks(): Promise<void> {
   for (let i = 0; i < 10; i++) await Promise.resolve()
 }
 
-function setUp(flushMessages: number, clock: Clock = new StillClock()) {
+function setUp(flushMessages: number, clock: Clock = new FixedClock()) {
   const log = new SlowLog()
   log.config = { flushMessages }
   const advances: number[] = []
@@ -140,7 +140,7 @@ test('a log that opens with unflushed records is durable only up to its flushed 
   const log = new SlowLog()
   log.logEndOffset = 10
   log.flushedOffset = 4
-  const groupCommit = new GroupCommit(log, new StillClock(), () => {})
+  const groupCommit = new GroupCommit(log, new FixedClock(), () => {})
   assert.deepEqual([groupCommit.offset, groupCommit.isDurable], [4, false])
   await runMicrotasks()
   await log.completeFlush()

@@ -104,7 +104,7 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Calls `done(true)` when the durable offset reaches `offset`, or `done(false)` if the wait is aborted. */
-  awaitSettled(offset: Offset, done: DurableCallback): void {
+  awaitDurable(offset: Offset, done: DurableCallback): void {
     this.groupCommit.await(offset, done)
   }
 
@@ -117,12 +117,12 @@ export class HostedPartition implements Sleeper {
   configure(config: LogConfig, minInsyncReplicas: number): void {
     this.log.config = config
     this.groupCommit.refresh()
-    this.tell({ type: 'configured', minInsyncReplicas })
+    this.step({ type: 'configured', minInsyncReplicas })
     this.onDurableOffsetChanged()
   }
 
   private onDurableOffsetChanged(): void {
-    this.tell({ type: 'settled', settledOffset: this.groupCommit.offset })
+    this.step({ type: 'flushed', durableOffset: this.groupCommit.offset })
   }
 
   /** While held, `flush.messages` starts no flush, and requests that need one keep waiting. */
@@ -147,14 +147,14 @@ export class HostedPartition implements Sleeper {
     this.deps.unfollow(this)
   }
 
-  tell(input: PartitionInput): void {
+  step(input: PartitionInput): void {
     try {
       const effects = this.replica.step(this.deps.clock.mono(), input)
       if (effects.length > 0) this.applyEffects(effects)
     } catch (error) {
       throw asFatal(`replication of ${this.name}`, error)
     }
-    this.deps.wakeQueue.look(this)
+    this.deps.wakeQueue.schedule(this)
   }
 
   wakeAt(): Millis {
@@ -184,19 +184,19 @@ export class HostedPartition implements Sleeper {
    */
   writeAheadAsLeader(records: Buffer, now: Timestamp, pieceBytes: number): boolean {
     if (!this.isLeader || this.directory.isFull) return true
-    return this.log.writeAheadAsLeader(records, this.replica.leaderEpoch, now, pieceBytes)
+    return this.log.writeChunkAsLeader(records, this.replica.leaderEpoch, now, pieceBytes)
   }
 
   writeAheadAsFollower(records: Buffer, epoch: Epoch, pieceBytes: number): boolean {
     if (this.isLeader || this.directory.isFull || this.startInsideBatch(records) !== null) return true
-    return this.log.writeAheadAsFollower(records, epoch, pieceBytes)
+    return this.log.writeChunkAsFollower(records, epoch, pieceBytes)
   }
 
   /** Appends the records of a fetch response from leader epoch `epoch`. @throws DiskError, with nothing changed */
   appendAsFollower(records: Buffer, epoch: Epoch): FollowerOutcome {
     this.requireFreeSpace()
     const start = this.startInsideBatch(records)
-    if (start !== null) this.directory.demandRoom(records.length + truncationBytes)
+    if (start !== null) this.directory.requireFreeSpace(records.length + truncationBytes)
     if (start !== null) this.log.truncateFullyAndStartAt(baseOffsetAt(records, 0))
     if (start !== null) this.move?.truncated()
     const outcome = this.log.appendAsFollower(records, epoch)
@@ -218,7 +218,7 @@ export class HostedPartition implements Sleeper {
 
   private stepAppended(): void {
     this.groupCommit.update()
-    this.tell({ type: 'appended', logEndOffset: this.log.logEndOffset, settledOffset: this.groupCommit.offset })
+    this.step({ type: 'appended', logEndOffset: this.log.logEndOffset, durableOffset: this.groupCommit.offset })
   }
 
   private onAppended(): void {
@@ -257,21 +257,21 @@ export class HostedPartition implements Sleeper {
 
   /** @throws DiskError: ENOSPC with nothing changed */
   truncateTo(offset: Offset): void {
-    this.directory.demandRoom(truncationBytes)
+    this.directory.requireFreeSpace(truncationBytes)
     this.log.truncateTo(offset)
     this.move?.truncated()
     this.groupCommit.update()
-    this.tell({ type: 'truncated', logEndOffset: this.log.logEndOffset })
+    this.step({ type: 'truncated', logEndOffset: this.log.logEndOffset })
   }
 
   /** @throws DiskError: ENOSPC with nothing changed */
   truncateFullyAndStartAt(offset: Offset): void {
-    this.directory.demandRoom(truncationBytes)
+    this.directory.requireFreeSpace(truncationBytes)
     this.log.truncateFullyAndStartAt(offset)
     this.move?.truncated()
     this.groupCommit.update()
-    this.tell({ type: 'truncated', logEndOffset: this.log.logEndOffset })
-    this.tell({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
+    this.step({ type: 'truncated', logEndOffset: this.log.logEndOffset })
+    this.step({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
   }
 
   moveLogStart(offset: Offset): void {
@@ -281,7 +281,7 @@ export class HostedPartition implements Sleeper {
 
   /** Also called after retention has deleted segments. */
   logStartMoved(): void {
-    this.tell({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
+    this.step({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
     this.deps.touched(this, 'state')
   }
 
@@ -290,7 +290,7 @@ export class HostedPartition implements Sleeper {
     const ticket = this.nextTicket
     this.nextTicket += 1
     this.produces.set(ticket, done)
-    this.tell({ type: 'produce', ticket, lastOffset, deadline })
+    this.step({ type: 'produce', ticket, lastOffset, deadline })
   }
 
   /** Calls `listener` whenever the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
@@ -341,10 +341,10 @@ export class HostedPartition implements Sleeper {
   /** Takes the replica offline: completes all waiting requests and stops fetching. The caller deletes or abandons the log. */
   close(): void {
     this.groupCommit.stop()
-    this.tell({ type: 'unassigned' })
+    this.step({ type: 'unassigned' })
     this.following = null
     this.deps.unfollow(this)
-    this.deps.wakeQueue.forget(this)
+    this.deps.wakeQueue.cancel(this)
     assert(this.produces.size === 0, `${this.name} still has ${this.produces.size} pending produces`)
   }
 }

@@ -8,26 +8,26 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
+import { isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../../replication/partition-replica.ts'
 import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
 import { logOpenFailure } from '../log-dirs/log-loading.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { OpenQueue } from './openings.ts'
+import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
 import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
 import type { Quarantine } from './quarantine.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
-import type { SettingsOfTopics } from './topic-settings.ts'
+import type { TopicSettingsCache } from './topic-settings.ts'
 
 export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
   readonly replica: PartitionReplicaOptions
   /** A getter for the current image, which a snapshot may replace. */
   readonly image: ClusterImage
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly directories: readonly LogDirectory[]
   /** Some entries of `log.dirs` failed to open, so their directory ids are unknown. */
   readonly hasUnknownDirectories: boolean
@@ -147,7 +147,7 @@ export class HostedPartitions {
   }
 
   private onBrokersChanged(): void {
-    for (const partition of this.all()) if (partition.isLeader) partition.tell({ type: 'brokersChanged' })
+    for (const partition of this.all()) if (partition.isLeader) partition.step({ type: 'brokersChanged' })
   }
 
   private onPartition(topic: TopicImage, state: PartitionImage): void {
@@ -175,7 +175,7 @@ export class HostedPartitions {
   private assign(hosted: HostedPartition, state: PartitionImage): void {
     if (this.options.quarantine.nextStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
-    hosted.tell({
+    hosted.step({
       type: 'assigned',
       assignment: {
         topicId: state.topicId,
@@ -190,7 +190,7 @@ export class HostedPartitions {
         removingReplicas: state.removingReplicas,
         minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
         logEndOffset: hosted.log.logEndOffset,
-        settledOffset: hosted.durableOffset,
+        durableOffset: hosted.durableOffset,
         logStartOffset: hosted.log.logStartOffset,
         storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
       },
@@ -212,7 +212,7 @@ export class HostedPartitions {
     hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     try {
-      hosted.directory.setAside(hosted.topic, hosted.partition)
+      hosted.directory.quarantine(hosted.topic, hosted.partition)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.options.log.write('error', 'partition-not-set-aside', `Failed to quarantine the log of ${hosted.name}: ${error.message}`)
@@ -263,7 +263,7 @@ export class HostedPartitions {
     ofTopic.set(partition, hosted)
     this.options.moves.onHosted(hosted)
     this.assign(hosted, state)
-    if (log.doubt !== null) this.onCorruption(topic.name, partition, log.doubt)
+    if (log.suspectedCorruption !== null) this.onCorruption(topic.name, partition, log.suspectedCorruption)
   }
 
   /** A log with the same name but another topic id belongs to a topic that was deleted while this broker was down (REP-17). */
@@ -274,14 +274,14 @@ export class HostedPartitions {
       return existing
     }
     const state = this.assignedState(topic.id, partition)
-    const isInIsrOrElr = state !== undefined && isTrusted(state, this.options.brokerId)
-    if (existing?.topicId === null && isInIsrOrElr) {
+    const isElectable = state !== undefined && isInIsrOrElr(state, this.options.brokerId)
+    if (existing?.topicId === null && isElectable) {
       // partition.metadata is missing or unreadable. The replica is in the ISR or ELR, which it can only have joined with the right log.
       existing.assignTopicId(topic.id)
       existing.config = this.options.settings.of(topic.name).log
       return existing
     }
-    if (existing !== undefined) directory.setAside(topic.name, partition)
+    if (existing !== undefined) directory.quarantine(topic.name, partition)
     return await directory.create(topic.name, partition, topic.id, this.options.settings.of(topic.name).log)
   }
 

@@ -2,7 +2,7 @@ import type { Log } from '../../base/ports.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { OldFormatError } from '../../log/old-format.ts'
-import { DIRECTORY_LOST, directoryOf, isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
+import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { corruptionFields, stepForUnopened } from './quarantine.ts'
@@ -36,12 +36,12 @@ export function removeUnassignedLogs(
         isAnyAssigned ? 'deleting its log' : "keeping its log as -stray for a while, because none of this broker's logs is assigned",
       )
       if (isAnyAssigned) directory.remove(it.topic, it.partition)
-      else directory.setAside(it.topic, it.partition)
+      else directory.quarantine(it.topic, it.partition)
     }
     for (const it of [...directory.corrupt.values()]) {
       if (isAssigned(it.at)) continue
       logUnassigned(log, it.at, keptAsStray)
-      directory.setAside(it.at.topic, it.at.partition)
+      directory.quarantine(it.at.topic, it.at.partition)
     }
   }
 }
@@ -61,7 +61,7 @@ export function removeUnhosted({ directories, log }: Pick<LeftoverLogDeps, 'dire
     }
     if (directory.corrupt.has(name)) {
       logUnassigned(log, at, keptAsStray)
-      directory.setAside(at.topic, at.partition)
+      directory.quarantine(at.topic, at.partition)
     }
   }
 }
@@ -97,9 +97,9 @@ export function discardOrphanedFutures(deps: LeftoverLogDeps, topic: TopicImage,
 /** Reports an unusable replica as LOST. Returns true once the cluster does not rely on it, so that its files can be discarded. */
 function reportLost(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
   const { brokerId, assignments } = deps
-  if (isTrusted(state, brokerId) && directoryOf(state, brokerId) !== DIRECTORY_LOST)
+  if (isInIsrOrElr(state, brokerId) && directoryOf(state, brokerId) !== DIRECTORY_LOST)
     assignments.report({ topicId: topic.id, partition: state.partition, directory: DIRECTORY_LOST })
-  return !isTrusted(state, brokerId) || stepForUnopened(state, brokerId) !== 'wait'
+  return !isInIsrOrElr(state, brokerId) || stepForUnopened(state, brokerId) !== 'wait'
 }
 
 /**
@@ -120,7 +120,7 @@ export function quarantineUnopenedLog(deps: LeftoverLogDeps, topic: TopicImage, 
     log.write('error', 'replica-irreplaceable', `${name}: ${corruption.message}. ${unopenedRemedy}`, corruptionFields(corruption))
     return false
   }
-  holder.setAside(topic.name, state.partition)
+  holder.quarantine(topic.name, state.partition)
   log.write(
     'warn',
     'replica-set-aside',

@@ -1,7 +1,7 @@
 import type { Log } from '../../base/ports.ts'
 import type { Epoch, NodeId, Uuid } from '../../base/units.ts'
 import type { CorruptLogError } from '../../log/outcomes.ts'
-import { DIRECTORY_LOST, directoryOf, isTrusted, type PartitionImage } from '../../metadata/partition-image.ts'
+import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 
 /** The properties of a replica that the quarantine needs. */
@@ -71,7 +71,7 @@ export class Quarantine {
     this.log.write(
       'error',
       'replica-rotten',
-      `Found corruption in ${replica.name} at offset ${error.soundUntil}: ${error.message}`,
+      `Found corruption in ${replica.name} at offset ${error.validUntil}: ${error.message}`,
       corruptionFields(error),
     )
     replica.markCorrupt()
@@ -100,7 +100,7 @@ const remedy =
   'another replica. If there is none, delete the records up to the end of the corruption (kafka-delete-records), or stop the broker and restore the file from a backup.'
 
 export function corruptionFields(error: CorruptLogError): Readonly<Record<string, string | number>> {
-  return { file: error.path, position: error.position, offset: error.soundUntil, reason: error.reason }
+  return { file: error.path, position: error.position, offset: error.validUntil, reason: error.reason }
 }
 
 /** `reportedInEpoch` is the leader epoch in which the replica was reported as LOST, or null. */
@@ -108,7 +108,7 @@ export function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: 
   if (state.isr.includes(broker)) return state.isr.length > 1 ? 'report-lost' : 'wait'
   if (state.leader < 0 || state.leader === broker) return 'wait'
   const isLost =
-    !isTrusted(state, broker) &&
+    !isInIsrOrElr(state, broker) &&
     directoryOf(state, broker) === DIRECTORY_LOST &&
     reportedInEpoch !== null &&
     state.leaderEpoch > reportedInEpoch
@@ -117,5 +117,5 @@ export function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: 
 
 /** The next step for a log that was too corrupt to open, and so was never served. */
 export function stepForUnopened(state: PartitionImage, broker: NodeId): QuarantineStep {
-  return !isTrusted(state, broker) && state.leader >= 0 && state.leader !== broker ? 'quarantine' : 'wait'
+  return !isInIsrOrElr(state, broker) && state.leader >= 0 && state.leader !== broker ? 'quarantine' : 'wait'
 }

@@ -7,8 +7,8 @@ function waitsWith(properties: Readonly<Record<string, string>>): readonly numbe
   const node = { 'process.roles': 'broker', 'node.id': '1', 'controller.listener.names': 'C', 'controller.quorum.voters': '2@localhost:1' }
   const parsed = parseServerConfig(Object.entries({ ...node, ...properties }).map(([name, value], at) => ({ name, value, line: at + 1 })))
   assert.ok('config' in parsed, JSON.stringify(parsed))
-  const { maxWaitMs, restWaitMs } = fetcherOptions(parsed.config)
-  return [maxWaitMs, restWaitMs]
+  const { maxWaitMs, idleWaitMs } = fetcherOptions(parsed.config)
+  return [maxWaitMs, idleWaitMs]
 }
 
 test('the idle fetch wait is longer, in whole milliseconds, and at most a fifth of replica.lag.time.max.ms', () => {

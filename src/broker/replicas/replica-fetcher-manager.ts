@@ -22,7 +22,7 @@ export function fetcherOptions(config: ServerConfig): FetchLoopOptions {
   return {
     replicaId: config.nodeId,
     maxWaitMs,
-    restWaitMs: Math.max(maxWaitMs, Math.min(idleWaitFactor * maxWaitMs, idleWaitMsMax(config), intMax)),
+    idleWaitMs: Math.max(maxWaitMs, Math.min(idleWaitFactor * maxWaitMs, idleWaitMsMax(config), intMax)),
     minBytes: config.replicaFetchMinBytes,
     maxBytes: config.replicaFetchResponseMaxBytes,
     partitionMaxBytes: config.replicaFetchMaxBytes,

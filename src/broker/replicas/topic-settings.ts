@@ -1,6 +1,6 @@
-import { type BrokerLayers, merged } from '../../config/layers.ts'
+import { type BrokerLayers, mergeLayers } from '../../config/layers.ts'
 import type { ConfigLayer, ServerConfig, TopicConfig } from '../../config/server-config.ts'
-import { logSettings, topicConfigOf } from '../../config/topic-config.ts'
+import { logSettings, topicConfigOf } from '../../config/effective-topic-config.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
@@ -11,7 +11,7 @@ export interface TopicSettings {
 }
 
 /** Caches the effective configuration of each topic until a configuration changes. All partitions of a topic share one object. */
-export class SettingsOfTopics {
+export class TopicSettingsCache {
   private readonly currentImage: () => ClusterImage
   private readonly config: ServerConfig
   private readonly byTopic = new Map<string, TopicSettings>()
@@ -34,7 +34,7 @@ export class SettingsOfTopics {
 
   /** This broker's settings, both dynamic and static. */
   ofBroker(): ConfigLayer {
-    this.broker ??= merged(this.layers())
+    this.broker ??= mergeLayers(this.layers())
     return this.broker
   }
 
@@ -43,8 +43,8 @@ export class SettingsOfTopics {
     const { configs } = this.currentImage()
     return {
       dynamicBroker: configs.of(ResourceType.BROKER, String(this.config.nodeId)),
-      dynamicDefault: configs.ofAllBrokers(),
-      given: this.config.given,
+      dynamicDefault: configs.clusterDefaults(),
+      staticConfig: this.config.staticConfig,
     }
   }
 

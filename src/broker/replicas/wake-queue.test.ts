@@ -31,8 +31,8 @@ function setUp() {
 test('sleepers wake at their deadlines, in order, and again at their next deadline', async () => {
   const { clock, queue } = setUp()
   const [one, other] = [new Planned(30, 50), new Planned(10, 40)]
-  queue.look(one)
-  queue.look(other)
+  queue.schedule(one)
+  queue.schedule(other)
   await clock.advance(100)
   assert.deepEqual(
     [one.woken, other.woken],
@@ -47,9 +47,9 @@ test('sleepers wake at their deadlines, in order, and again at their next deadli
 test('a sleeper whose deadline moves earlier wakes then, and only once', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(80)
-  queue.look(sleeper)
+  queue.schedule(sleeper)
   sleeper.plan = [20]
-  queue.look(sleeper)
+  queue.schedule(sleeper)
   await clock.advance(200)
   assert.deepEqual(sleeper.woken, [20])
 })
@@ -57,7 +57,7 @@ test('a sleeper whose deadline moves earlier wakes then, and only once', async (
 test('a sleeper whose deadline moves later does not wake early, even if it is not rescheduled', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(20)
-  queue.look(sleeper)
+  queue.schedule(sleeper)
   sleeper.plan = [90]
   await clock.advance(60)
   assert.deepEqual(sleeper.woken, [])
@@ -68,11 +68,11 @@ test('a sleeper whose deadline moves later does not wake early, even if it is no
 test('a cancelled sleeper does not wake until it is scheduled again', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(20)
-  queue.look(sleeper)
-  queue.forget(sleeper)
+  queue.schedule(sleeper)
+  queue.cancel(sleeper)
   await clock.advance(50)
   assert.deepEqual(sleeper.woken, [])
-  queue.look(sleeper)
+  queue.schedule(sleeper)
   await clock.advance(1)
   assert.deepEqual(sleeper.woken, [50])
 })
@@ -81,8 +81,8 @@ test('a sleeper whose deadline never advances blocks neither the event loop nor 
   const { clock, queue } = setUp()
   const restless: Sleeper & { count: number } = { count: 0, wakeAt: () => 10, wake: () => void (restless.count += 1) }
   const other = new Planned(12)
-  queue.look(restless)
-  queue.look(other)
+  queue.schedule(restless)
+  queue.schedule(other)
   await clock.advance(20)
   assert.deepEqual(other.woken, [12])
   assert.ok(restless.count >= 5 && restless.count <= 11, `${restless.count} times`)
@@ -94,10 +94,10 @@ test('a sleeper that is cancelled by another with the same deadline does not wak
   const first = new Planned(10)
   first.wake = () => {
     first.plan = []
-    queue.forget(second)
+    queue.cancel(second)
   }
-  queue.look(first)
-  queue.look(second)
+  queue.schedule(first)
+  queue.schedule(second)
   await clock.advance(50)
   assert.deepEqual(second.woken, [])
 })
@@ -105,9 +105,9 @@ test('a sleeper that is cancelled by another with the same deadline does not wak
 test('no sleeper wakes after stop', async () => {
   const { clock, queue } = setUp()
   const sleeper = new Planned(10)
-  queue.look(sleeper)
+  queue.schedule(sleeper)
   queue.stop()
-  queue.look(new Planned(5))
+  queue.schedule(new Planned(5))
   await clock.advance(50)
   assert.deepEqual(sleeper.woken, [])
 })

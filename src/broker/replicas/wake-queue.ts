@@ -42,7 +42,7 @@ export class WakeQueue {
   }
 
   /** Must be called whenever the sleeper's `wakeAt` may have moved earlier. */
-  look(sleeper: Sleeper): void {
+  schedule(sleeper: Sleeper): void {
     this.addEntry(sleeper, sleeper.wakeAt())
   }
 
@@ -59,7 +59,7 @@ export class WakeQueue {
   }
 
   /** The sleeper will not wake until the next `schedule`. */
-  forget(sleeper: Sleeper): void {
+  cancel(sleeper: Sleeper): void {
     const entry = this.entries.get(sleeper)
     if (entry === undefined) return
     entry.sleeper = null

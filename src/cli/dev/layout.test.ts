@@ -177,7 +177,7 @@ test('conflicting or malformed ZooKeeper options are rejected before anything is
     assert.throws(() => layOut(options(data, more)), { name: 'LayoutProblem', exitCode: exitCodes.usage, message })
   refused({ zookeeper: 'a:2181', withZookeeper: 3 }, /Use only one of them/)
   refused({ zookeeperHome: '/opt/zookeeper' }, /requires --with-zookeeper/)
-  refused({ zookeeper: 'a:2181:3' }, /^--zookeeper: 'a:2181:3' in .* expected is host:port/)
+  refused({ zookeeper: 'a:2181:3' }, /^--zookeeper: 'a:2181:3' in .* expected host:port/)
   refused({ zookeeper: 'a:2181/x//y' }, /^--zookeeper: the chroot of/)
   refused({ set: ['zookeeper.connect=a:2181'] }, /'odradek dev' manages this property.*--zookeeper/)
   assert.ok(!existsSync(join(data, 'cluster.json')))

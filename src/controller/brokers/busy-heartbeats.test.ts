@@ -27,7 +27,7 @@ function setUp() {
     return command as unknown as ControllerCommand
   }
   const beat = (brokerId: number, overrides: object = {}): ControllerReply | null =>
-    (controller.host.ledger as ControllerStateMachine).respondWhileBusy(controller.now, heartbeat(brokerId, overrides), pending)
+    (controller.host.stateMachine as ControllerStateMachine).respondWhileBusy(controller.now, heartbeat(brokerId, overrides), pending)
   return { controller, pending, beat, heartbeat }
 }
 

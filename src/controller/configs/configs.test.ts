@@ -93,7 +93,7 @@ test('an invalid change is rejected and leaves its resource unchanged', () => {
 test('broker configs are set per broker or cluster-wide', () => {
   const controller = new TestController().up(1)
   assert.equal(alter(controller, BROKER, '', [['log.retention.ms', SET, '7000']]), 'NONE')
-  assert.equal(controller.image.configs.ofAllBrokers().get('log.retention.ms'), '7000')
+  assert.equal(controller.image.configs.clusterDefaults().get('log.retention.ms'), '7000')
   assert.match(alter(controller, BROKER, '1', [['node.id', SET, '7']]), /^INVALID_REQUEST: Cannot update these configs dynamically/)
 })
 

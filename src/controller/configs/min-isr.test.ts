@@ -28,8 +28,8 @@ function levels(controller: TestController, level: number, upgradeType = 1) {
 
 test('a new cluster with ELR stores a cluster-level min.insync.replicas', () => {
   const controller = new TestController({ elr: true, given })
-  assert.equal(controller.image.configs.ofAllBrokers().get(MIN_ISR), '2', "the controller's static value")
-  assert.equal(new TestController({ given }).image.configs.ofAllBrokers().get(MIN_ISR), undefined)
+  assert.equal(controller.image.configs.clusterDefaults().get(MIN_ISR), '2', "the controller's static value")
+  assert.equal(new TestController({ given }).image.configs.clusterDefaults().get(MIN_ISR), undefined)
 })
 
 test('with ELR, the cluster-level min.insync.replicas can be changed, but not removed or overridden per broker', () => {
@@ -91,7 +91,7 @@ test('enabling ELR needs metadata.version 4.0-IV1 and sets min.insync.replicas; 
   }))
   configure(controller, BROKER, '1', '1')
   assert.equal(controller.call('updateFeatures', { featureUpdates: both }).errorCode, 0)
-  assert.equal(controller.image.configs.ofAllBrokers().get(MIN_ISR), '2')
+  assert.equal(controller.image.configs.clusterDefaults().get(MIN_ISR), '2')
   assert.equal(controller.image.configs.of(BROKER, '1').get(MIN_ISR), undefined, 'per-broker values are removed')
   controller.createTopic('t', [[1, 2]])
   dies(controller, 2)

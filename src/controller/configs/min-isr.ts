@@ -42,7 +42,7 @@ function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
 export function addClusterMinIsr(state: ControllerState, out: RecordBatch): void {
   const { configs } = state.image
   const record = { resourceType: ResourceType.BROKER, name: MIN_ISR }
-  if (!configs.ofAllBrokers().has(MIN_ISR)) {
+  if (!configs.clusterDefaults().has(MIN_ISR)) {
     const value = state.rules.topicValue(MIN_ISR, new Map(), new Map())
     out.add('config', { ...record, resourceName: '', value })
   }

@@ -42,7 +42,7 @@ function grow(state: ControllerState, requested: Topic, partitionsLeft: number, 
   if ('errorCode' in partitions) return partitions
   if (validateOnly) return done
   const { configs } = state.image
-  const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.ofAllBrokers()))
+  const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
   partitions.forEach((partition, at) => addPartition(state, { topicId: topic.id, minIsr }, has + at, partition, out))
   return done
 }

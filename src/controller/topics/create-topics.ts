@@ -93,7 +93,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   if (out !== null) {
     for (const [name, value] of configs) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
-    const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.ofAllBrokers()))
+    const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
     partitions.forEach((partition, at) => addPartition(state, { topicId, minIsr }, at, partition, out))
   }
   return {
@@ -102,7 +102,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
     errorMessage: null,
     numPartitions: partitions.length,
     replicationFactor: partitions[0]?.replicas.length ?? -1,
-    configs: context.version >= 5 ? state.rules.topicConfigs(configs, state.image.configs.ofAllBrokers()) : null,
+    configs: context.version >= 5 ? state.rules.topicConfigs(configs, state.image.configs.clusterDefaults()) : null,
   }
 }
 

@@ -8,7 +8,7 @@ import { encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupApi, GroupReply, GroupRequest, GroupResponse } from '../commands.ts'
 import { OffsetStore } from '../offsets/offset-store.ts'
-import type { GroupRecord, GroupRecordOf } from '../records/fact.ts'
+import type { GroupRecord, GroupRecordOf } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
 import type { GroupSettings } from '../settings.ts'
@@ -96,13 +96,13 @@ export class Coordinator {
     const result = new ResultBuilder(this.now)
     run(result)
     if (this.failing && result.records.length > 0) {
-      this.refused += result.answers.length
-      for (const { to, reply } of result.answers)
+      this.refused += result.replies.length
+      for (const { to, reply } of result.replies)
         this.replies.set(to, { ...reply, response: { errorCode: ErrorCode.NOT_COORDINATOR } } as GroupReply)
       return
     }
     for (const record of result.records) this.replay(readBack(record))
-    for (const { to, reply } of result.answers) {
+    for (const { to, reply } of result.replies) {
       assert.ok(!this.replies.has(to), `ticket ${to} got two responses`)
       this.checkEncodable(to, reply)
       this.replies.set(to, reply)

@@ -1,5 +1,5 @@
 import type { Timestamp } from '../../base/units.ts'
-import type { GroupRecordOf, GroupValue } from '../records/fact.ts'
+import type { GroupRecordOf, GroupValue } from '../records/group-record.ts'
 import { encodeGroupRecord } from '../records/record-bytes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { type ClassicMember, noBytes } from './classic-member.ts'

@@ -1,4 +1,4 @@
-import type { GroupRecordOf } from '../records/fact.ts'
+import type { GroupRecordOf } from '../records/group-record.ts'
 import type { GroupsState } from '../state.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { cancelDeadlines, joinKey } from './session.ts'

@@ -1,5 +1,5 @@
 import type { Millis, Uuid } from '../../base/units.ts'
-import type { GroupRecordOf, GroupValue } from '../records/fact.ts'
+import type { GroupRecordOf, GroupValue } from '../records/group-record.ts'
 
 /** A member's partitions by topic, each with the epoch at which it was assigned (KIP-1251). Topics without partitions are omitted. */
 export type OwnedPartitions = ReadonlyMap<Uuid, ReadonlyMap<number, number>>

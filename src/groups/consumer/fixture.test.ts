@@ -8,7 +8,7 @@ import type { Draft, Message } from '../../protocol/schema.ts'
 import { replayGroupMetadata } from '../classic/replay.ts'
 import type { GroupReply } from '../commands.ts'
 import { OffsetStore } from '../offsets/offset-store.ts'
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder } from '../result-builder.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../settings.ts'
@@ -159,7 +159,7 @@ export class ConsumerHarness {
   }
 
   private onlyReply(result: ResultBuilder): GroupReply {
-    const [response, ...others] = result.answers
+    const [response, ...others] = result.replies
     assert.ok(response !== undefined && others.length === 0)
     assert.equal(response.to, this.ticket)
     return response.reply

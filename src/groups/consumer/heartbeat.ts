@@ -30,7 +30,7 @@ export function consumerGroupHeartbeat(state: GroupsState, result: ResultBuilder
   const tentative = new ResultBuilder(result.now)
   const outcome = respond(state, tentative, command)
   const response = isRefusal(outcome) ? errorResponse(outcome) : writeIfFits(state, result, tentative, command.request.groupId, outcome)
-  for (const { to, reply } of tentative.answers) result.respond(to, reply)
+  for (const { to, reply } of tentative.replies) result.respond(to, reply)
   result.respond(command.ticket, { api: 'consumerGroupHeartbeat', response })
 }
 

@@ -1,5 +1,5 @@
 import type { MemberAssignment } from '../assignors/assign.ts'
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import type { ResolvedRegex } from './consumer-group.ts'
 import { type ConsumerMember, type OwnedPartitions, stateNumber } from './consumer-member.ts'
 

@@ -1,5 +1,5 @@
 import type { MemberAssignment } from '../assignors/assign.ts'
-import type { GroupRecord, GroupRecordOf } from '../records/fact.ts'
+import type { GroupRecord, GroupRecordOf } from '../records/group-record.ts'
 import type { GroupsState } from '../state.ts'
 import { ConsumerGroup, initialEpoch, type ResolvedRegex } from './consumer-group.ts'
 import { leaveEpoch, newMember, noPartitions, withCurrentAssignment, withMetadata } from './consumer-member.ts'

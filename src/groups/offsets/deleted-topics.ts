@@ -1,4 +1,4 @@
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { cleanupPauseMs } from './expiry.ts'

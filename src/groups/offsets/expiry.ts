@@ -1,7 +1,7 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
 import type { ExpiryBasis, Group } from '../group.ts'
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { BatchSpace } from './record-size.ts'

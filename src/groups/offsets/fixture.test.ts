@@ -9,7 +9,7 @@ import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { replayGroupMetadata } from '../classic/replay.ts'
 import type { ApiReply } from '../commands.ts'
 import type { AnyGroup, Group } from '../group.ts'
-import type { GroupFact, GroupKey, GroupRecord, GroupValue } from '../records/fact.ts'
+import type { GroupLogRecord, GroupKey, GroupRecord, GroupValue } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
 import type { GroupSettings } from '../settings.ts'
@@ -153,10 +153,10 @@ export class OffsetsHarness {
     run(result)
     this.written = result.records
     for (const record of result.records) this.replay(throughBytes(record))
-    return result.answers
+    return result.replies
   }
 
-  replay(record: GroupFact): void {
+  replay(record: GroupLogRecord): void {
     if (record.type === 'offsetCommit' || record.type === 'pendingOffset') replayOffset(this.state, record)
     else if (record.type === 'endTransaction') this.state.offsets.endTransaction(record)
     else if (record.type !== 'groupMetadata') assert.fail(`unexpected ${record.type} record in an offsets test`)

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupResponse } from '../commands.ts'
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { fitInOneBatch } from './record-size.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import type { GroupValue } from '../records/fact.ts'
+import type { GroupValue } from '../records/group-record.ts'
 import { offsetKey, offsetValue } from './fixture.test.ts'
 import { OffsetStore } from './offset-store.ts'
 

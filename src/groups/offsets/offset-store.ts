@@ -1,4 +1,4 @@
-import type { EndTransactionRecord, GroupKey, GroupValue, PendingOffsetRecord } from '../records/fact.ts'
+import type { EndTransactionRecord, GroupKey, GroupValue, PendingOffsetRecord } from '../records/group-record.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import { type CommittedOffset, TopicOffsets } from './topic-offsets.ts'
 

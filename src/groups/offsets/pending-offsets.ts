@@ -1,5 +1,5 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
-import type { GroupKey, GroupValue, PendingOffsetRecord } from '../records/fact.ts'
+import type { GroupKey, GroupValue, PendingOffsetRecord } from '../records/group-record.ts'
 
 type Key = GroupKey<'offsetCommit'>
 type Value = GroupValue<'offsetCommit'>

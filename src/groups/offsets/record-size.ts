@@ -1,5 +1,5 @@
 import { recordBytes } from '../../protocol/records/record-size.ts'
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import { encodeGroupRecord } from '../records/record-bytes.ts'
 
 /** The header size of a v2 record batch. */

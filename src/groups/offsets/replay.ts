@@ -1,5 +1,5 @@
 import { createSimpleGroup } from '../classic/classic-group.ts'
-import type { GroupRecordOf, PendingOffsetRecord } from '../records/fact.ts'
+import type { GroupRecordOf, PendingOffsetRecord } from '../records/group-record.ts'
 import type { GroupsState } from '../state.ts'
 
 /**

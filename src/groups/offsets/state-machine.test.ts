@@ -7,7 +7,7 @@ import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupCommand, GroupReply } from '../commands.ts'
 import { GroupStateMachine } from '../group-state-machine.ts'
-import type { GroupFact } from '../records/fact.ts'
+import type { GroupLogRecord } from '../records/group-record.ts'
 import { offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
@@ -16,7 +16,7 @@ const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
 class Groups {
   readonly harness: OffsetsHarness
   readonly stateMachine: GroupStateMachine
-  readonly log: GroupFact[] = []
+  readonly log: GroupLogRecord[] = []
   private now = 0
   private ticket: Ticket = 0
 
@@ -27,14 +27,14 @@ class Groups {
 
   call(command: GroupCommand): GroupReply {
     this.ticket += 1
-    const { records, answers } = this.stateMachine.decide(this.now, this.ticket, command)
+    const { records, replies } = this.stateMachine.decide(this.now, this.ticket, command)
     this.append(records)
-    const [response] = answers
-    assert.ok(response !== undefined && answers.length === 1 && response.to === this.ticket)
+    const [response] = replies
+    assert.ok(response !== undefined && replies.length === 1 && response.to === this.ticket)
     return response.reply
   }
 
-  append(records: readonly GroupFact[]): void {
+  append(records: readonly GroupLogRecord[]): void {
     for (const record of records) this.stateMachine.replay(record)
     this.log.push(...records)
   }

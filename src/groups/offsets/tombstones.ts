@@ -1,4 +1,4 @@
-import type { GroupRecord } from '../records/fact.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import type { OffsetStore } from './offset-store.ts'
 
 export function offsetTombstone(groupId: string, topic: string, partition: number): GroupRecord {

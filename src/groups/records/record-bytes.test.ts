@@ -7,7 +7,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { Schema } from '../../protocol/schema.ts'
 import { mutate } from '../../sim/wire/mutate.ts'
 import { randomMessage } from '../../sim/wire/random-message.ts'
-import { type GroupRecord, groupRecordTypes } from './fact.ts'
+import { type GroupRecord, groupRecordTypes } from './group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from './record-bytes.ts'
 
 const topicId = 'VmG1Xq2yRg2k3sTnJw7ZQA'

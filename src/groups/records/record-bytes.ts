@@ -2,7 +2,7 @@ import { codec } from '../../protocol/codec.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
 import { type Schema, within } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import { type GroupRecord, type GroupRecordType, groupRecordTypes } from './fact.ts'
+import { type GroupRecord, type GroupRecordType, groupRecordTypes } from './group-record.ts'
 
 /**
  * Record encoding (CoordinatorRecordSerde): the key is an int16 record type followed by the key message, and the value is an int16 version

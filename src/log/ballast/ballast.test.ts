@@ -64,7 +64,7 @@ describe('the ballast', () => {
     ballast.start()
     await clock.advance(10)
     fill()
-    ballast.giveUp(new DiskError('ENOSPC', '/m/log', 'write'))
+    ballast.release(new DiskError('ENOSPC', '/m/log', 'write'))
     await clock.advance(10_000)
     assert.equal(size(), 0)
     disk.remove('/m/filler')

@@ -56,7 +56,7 @@ export class Ballast {
   }
 
   /** Deletes the file. Returns false if it did not exist or could not be deleted. */
-  giveUp(cause: DiskError): boolean {
+  release(cause: DiskError): boolean {
     const { disk, log } = this.ports
     try {
       if (!disk.exists(this.path)) return false
@@ -80,7 +80,7 @@ export class Ballast {
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.ports.log.write('debug', 'ballast-not-taken', error.message)
-      if (isOutOfSpace(error)) this.giveUp(error)
+      if (isOutOfSpace(error)) this.release(error)
     }
     if (!this.stopped) this.timer = this.ports.clock.after(checkIntervalMs, () => void this.maintain(), checkIntervalMs / 4)
   }

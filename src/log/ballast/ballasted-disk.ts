@@ -23,7 +23,7 @@ export class BallastedDisk implements Disk {
     if (this.writes !== 'all') return this.disk.open(path, options)
     const { ballast } = this
     return new BallastedFile(
-      insisting(ballast, () => this.disk.open(path, options)),
+      withBallastRetry(ballast, () => this.disk.open(path, options)),
       ballast,
     )
   }
@@ -78,7 +78,7 @@ export class BallastedDisk implements Disk {
   }
 
   replaceSmallSync(path: string, content: Buffer | string): void {
-    insisting(this.ballast, () => this.disk.replaceSmallSync(path, content))
+    withBallastRetry(this.ballast, () => this.disk.replaceSmallSync(path, content))
   }
 
   syncDirectory(path: string): Promise<void> {
@@ -114,7 +114,7 @@ export class BallastedDisk implements Disk {
   }
 
   private change(change: () => void): void {
-    if (this.writes === 'all') insisting(this.ballast, change)
+    if (this.writes === 'all') withBallastRetry(this.ballast, change)
     else change()
   }
 }
@@ -135,7 +135,7 @@ class BallastedFile implements File {
   }
 
   write(position: number, buffers: readonly Buffer[]): void {
-    insisting(this.ballast, () => this.file.write(position, buffers))
+    withBallastRetry(this.ballast, () => this.file.write(position, buffers))
   }
 
   async writeAsync(position: number, buffers: readonly Buffer[]): Promise<void> {
@@ -156,7 +156,7 @@ class BallastedFile implements File {
   }
 
   truncate(size: number): void {
-    insisting(this.ballast, () => this.file.truncate(size))
+    withBallastRetry(this.ballast, () => this.file.truncate(size))
   }
 
   sync(): Promise<void> {
@@ -173,7 +173,7 @@ class BallastedFile implements File {
 }
 
 /** Runs `change`. If it runs out of space and the ballast can be released, runs it once more. */
-export function insisting<T>(ballast: Ballast, change: () => T): T {
+export function withBallastRetry<T>(ballast: Ballast, change: () => T): T {
   try {
     return change()
   } catch (error) {
@@ -183,5 +183,5 @@ export function insisting<T>(ballast: Ballast, change: () => T): T {
 }
 
 function releaseForRetry(ballast: Ballast, error: unknown): boolean {
-  return isOutOfSpace(error) && ballast.giveUp(error)
+  return isOutOfSpace(error) && ballast.release(error)
 }

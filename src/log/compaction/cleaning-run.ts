@@ -40,7 +40,7 @@ export class CleanerThrottle {
 }
 
 /** The resources and limits of one cleaning pass. */
-export interface CleaningMeans {
+export interface CleanerOptions {
   /** This pass's share of `log.cleaner.dedupe.buffer.size`. */
   readonly dedupeBytesMax: number
   /** `log.cleaner.io.buffer.load.factor` */
@@ -59,14 +59,14 @@ export interface CleaningMeans {
 /** The state that all steps of one cleaning pass share: time slicing, throttling, the read buffer and the abort check. */
 export class CleaningRun {
   readonly log: LocalLog
-  readonly options: CleaningMeans
+  readonly options: CleanerOptions
   bytesRead = 0
   private readonly clock: Clock
   private generation: number
   private sliceEnds: Millis
   private window: Buffer = Buffer.alloc(0)
 
-  constructor(log: LocalLog, options: CleaningMeans) {
+  constructor(log: LocalLog, options: CleanerOptions) {
     this.log = log
     this.options = options
     this.clock = log.ports.clock

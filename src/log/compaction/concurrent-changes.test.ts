@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import { makeBatch } from '../../sim/log-world.ts'
+import { buildTestBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { append, clean, compactedWorld, start, tryToClean } from './fixture.test.ts'
 
@@ -53,7 +53,7 @@ for (const [what, disturb] of [
         [],
       )
       assert.ok((log.cleanedOffset ?? 0) <= log.logEndOffset)
-      log.appendAsLeader(makeBatch(), 1, start)
+      log.appendAsLeader(buildTestBatch(), 1, start)
       const described = { ...log.describe(), flushed: 0 }
       world.disk.kill()
       assert.deepEqual({ ...(await world.open({ logStartOffset: log.logStartOffset })).describe(), flushed: 0 }, described)

@@ -4,11 +4,11 @@ import { batchHeaders, type Codec } from '../../protocol/records/batch-header.ts
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { controlKey } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import { LogWorld, readAll, StillClock } from '../../sim/log-world.ts'
+import { LogWorld, readAll, FixedClock } from '../../sim/log-world.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import type { Cleaned, CleaningOutcome } from './cleaning.ts'
-import { type CleaningMeans, CleanerThrottle } from './cleaning-run.ts'
+import type { Cleaned, CleaningOutcome } from './cleaner.ts'
+import { type CleanerOptions, CleanerThrottle } from './cleaning-run.ts'
 
 export const start: Timestamp = 1_000_000
 
@@ -22,12 +22,12 @@ export function compactedWorld(config: Partial<LogConfig> = {}): LogWorld {
   }).withoutTail()
 }
 
-export function cleanerOptions(changes: Partial<CleaningMeans> = {}): CleaningMeans {
+export function cleanerOptions(changes: Partial<CleanerOptions> = {}): CleanerOptions {
   return {
     dedupeBytesMax: 1 << 20,
     loadFactor: 0.9,
     ioBufferBytes: 512,
-    throttle: new CleanerThrottle(new StillClock()),
+    throttle: new CleanerThrottle(new FixedClock()),
     bytesPerSecondMax: Infinity,
     hashSecret: Buffer.alloc(16, 7),
     isStopped: () => false,
@@ -69,7 +69,7 @@ export function endTransaction(log: PartitionLog, type: 'ABORT' | 'COMMIT', prod
 export async function clean(
   world: LogWorld,
   log: PartitionLog,
-  changes: Partial<CleaningMeans> = {},
+  changes: Partial<CleanerOptions> = {},
   highWatermark: Offset = log.logEndOffset,
 ): Promise<Cleaned> {
   const outcome = await tryToClean(world, log, changes, highWatermark)
@@ -80,7 +80,7 @@ export async function clean(
 export function tryToClean(
   world: LogWorld,
   log: PartitionLog,
-  changes: Partial<CleaningMeans> = {},
+  changes: Partial<CleanerOptions> = {},
   highWatermark: Offset = log.logEndOffset,
 ): Promise<CleaningOutcome> {
   return log.clean(cleanerOptions(changes), highWatermark, world.clock.wall())

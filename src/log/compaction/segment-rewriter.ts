@@ -18,7 +18,7 @@ export interface CleanerStats {
   recordsBefore: number
   batchesRewritten: number
   /** Batches recompressed with gzip because their own codec is unavailable. */
-  batchesInSubstituteCodec: number
+  batchesInFallbackCodec: number
 }
 
 /** Output is buffered up to this size before it is written. */
@@ -38,7 +38,7 @@ export interface RewriteRules {
  * batches before a transaction marker decide whether it is retained.
  */
 export class SegmentRewriter {
-  readonly stats: CleanerStats = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInSubstituteCodec: 0 }
+  readonly stats: CleanerStats = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInFallbackCodec: 0 }
   private readonly run: CleaningRun
   private readonly rules: RewriteRules
   private readonly ends: TransactionEnds
@@ -162,7 +162,7 @@ export class SegmentRewriter {
     stats.bytesBefore += header.sizeBytes
     stats.recordsBefore += header.recordCount
     if (result.kind !== 'kept') stats.batchesRewritten += 1
-    if (result.kind === 'rewritten' && result.header === 'records' && result.codec !== header.codec) stats.batchesInSubstituteCodec += 1
+    if (result.kind === 'rewritten' && result.header === 'records' && result.codec !== header.codec) stats.batchesInFallbackCodec += 1
   }
 
   private put(header: BatchHeader, batch: Buffer): void {

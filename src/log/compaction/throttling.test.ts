@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { LogWorld, StillClock } from '../../sim/log-world.ts'
+import { LogWorld, FixedClock } from '../../sim/log-world.ts'
 import { CleanerThrottle } from './cleaning-run.ts'
 import { append, recordsOf, start, tryToClean } from './fixture.test.ts'
 
 /** A clock that advances by 0.1 ms on every read, and by the full delay for every timer. */
-class BusyClock extends StillClock {
+class BusyClock extends FixedClock {
   reads = 0
   waited: Millis = 0
   readonly pauses: Millis[] = []

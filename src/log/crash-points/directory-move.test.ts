@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
-import { silentLog, StillClock } from '../../sim/log-world.ts'
+import { silentLog, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { defaultLogConfig } from '../log-config.ts'
 import { LogDirectory } from '../log-directory.ts'
@@ -17,7 +17,7 @@ const config = { ...defaultLogConfig, segmentBytes: 2500, indexIntervalBytes: 20
 /** A log that moves from directory `a` to `b`. As in a broker, the metadata assigns it to `b` before the future log is promoted. */
 class MoveWorld {
   readonly disk = new MemoryDisk()
-  readonly clock = new StillClock()
+  readonly clock = new FixedClock()
   readonly known = new ExpectedLog()
   private directories: readonly LogDirectory[] = []
 

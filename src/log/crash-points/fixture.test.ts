@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { Prng } from '../../base/prng.ts'
 import type { Offset } from '../../base/units.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
-import { makeBatch, readAll, silentLog, StillClock } from '../../sim/log-world.ts'
+import { buildTestBatch, readAll, silentLog, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { defaultLogConfig, type LogConfig } from '../log-config.ts'
 import { LogDirectory } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import { producerAppendOf } from '../producers/end-marker.ts'
+import { producerAppendOf } from '../producers/producer-append.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import { TailBudget } from '../tail.ts'
 
@@ -62,14 +62,14 @@ export class ExpectedLog {
   ): void {
     const { records = 2, valueBytes = 60, producerId, timestamp = 1_000_000, chunkBytes = Infinity } = spec
     const baseSequence = this.sequences.get(producerId ?? -1) ?? 0
-    const bytes = makeBatch({
+    const bytes = buildTestBatch({
       records,
       valueBytes,
       timestamp,
       ...(producerId === undefined ? {} : { producerId, baseSequence }),
       fill: this.end & 0xff,
     })
-    while (!log.writeAheadAsLeader(bytes, this.epoch, timestamp, chunkBytes));
+    while (!log.writeChunkAsLeader(bytes, this.epoch, timestamp, chunkBytes));
     const base = log.logEndOffset
     const batch = { base, end: base + records, epoch: this.epoch, bytes: stamped(bytes, base, this.epoch) }
     this.versions = [...this.versions.slice(0, -1), [...this.batches, batch]]
@@ -115,7 +115,7 @@ function stamped(bytes: Buffer, base: Offset, epoch: number): Buffer {
 /** A log directory on an in-memory disk that can be crashed and reopened. */
 export class CrashWorld {
   readonly disk = new MemoryDisk()
-  readonly clock = new StillClock()
+  readonly clock = new FixedClock()
   readonly known = new Map<string, ExpectedLog>()
   readonly config: LogConfig
   private readonly configs = new Map<string, LogConfig>()

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { LogConfig } from '../log-config.ts'
-import { makeBatch } from '../../sim/log-world.ts'
+import { buildTestBatch } from '../../sim/log-world.ts'
 import { type CrashWorld, otherTopicId } from './fixture.test.ts'
 
 /** An operation on a log directory, with a deterministic initial state. */
@@ -71,12 +71,12 @@ export const operations: readonly Operation[] = [
     prepare: (world) => filled(world, 3),
     run: async (world) => {
       const log = world.log('t')
-      const given = makeBatch({ valueBytes: 1500, records: 2 })
-      for (let i = 0; i < 4; i++) log.writeAheadAsLeader(given, world.knownOf('t').epoch, 1_000_000, 600)
+      const given = buildTestBatch({ valueBytes: 1500, records: 2 })
+      for (let i = 0; i < 4; i++) log.writeChunkAsLeader(given, world.knownOf('t').epoch, 1_000_000, 600)
       world.append('t')
       await world.flush('t')
-      for (let i = 0; i < 3; i++) log.writeAheadAsLeader(given, world.knownOf('t').epoch, 1_000_000, 600)
-      log.forgetAhead()
+      for (let i = 0; i < 3; i++) log.writeChunkAsLeader(given, world.knownOf('t').epoch, 1_000_000, 600)
+      log.abortChunkedAppend()
       world.append('t', { records: 3, valueBytes: 800 })
     },
   },

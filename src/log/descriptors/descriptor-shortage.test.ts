@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isOutOfFiles, type Log } from '../../base/ports.ts'
-import { LogWorld, makeBatch, StillClock } from '../../sim/log-world.ts'
+import { LogWorld, buildTestBatch, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { append, cleanerOptions, recordsOf, start } from '../compaction/fixture.test.ts'
 import { topicId } from '../directory/fixture.test.ts'
@@ -33,7 +33,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
     disk.kill()
     const shared = { files: new OpenFiles(disk, 4), tail: new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, disk) }
     const options = { path: 'data', shared, producerIdExpirationMs: 2 ** 50, onCorruption: 'refuse', openConcurrency: 2 } as const
-    const opened = LogDirectory.open({ clock: new StillClock(), disk, log: { write } }, options)
+    const opened = LogDirectory.open({ clock: new FixedClock(), disk, log: { write } }, options)
     assert.deepEqual((await opened.openAll(() => config)).failed, [])
     return opened
   }
@@ -54,7 +54,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
     const outcome = await log.clean(cleanerOptions(), log.logEndOffset, start)
     if (outcome.kind === 'failed') throw outcome.error
   })
-  await retried(() => directory.noteCleaned(log))
+  await retried(() => directory.checkpointCleanedOffset(log))
   await retried(() => log.advanceLogStartOffset(18))
   await retried(() => directory.writeCheckpoints(() => 24))
   const emptied = await directory.create('u', 0, topicId, config)
@@ -69,7 +69,7 @@ async function lifeOfPartition(disk: MemoryDisk): Promise<unknown> {
     const records = await retried(() => recordsOf(log))
     const producers = log.describeProducers().map(({ producerId, lastSequence }) => [producerId, lastSequence])
     const ends = [...directory.logs.values()].map((it) => `${it.name} ${it.topicId} ${it.logStartOffset}-${it.logEndOffset}`).sort()
-    seen.push({ records, producers, ends, suspectedCorruption: log.doubt, epoch: log.epochForOffset(20) })
+    seen.push({ records, producers, ends, suspectedCorruption: log.suspectedCorruption, epoch: log.epochForOffset(20) })
     // A shutdown that cannot open its files leaves no clean shutdown file, and the next startup recovers.
     await directory.closeCleanly(() => null, 1).catch((error: unknown) => assert.ok(isOutOfFiles(error)))
   }
@@ -98,7 +98,7 @@ for (const [code, failures] of [
 test('a truncation that cannot get descriptors is refused before it changes anything, and does not block', async () => {
   const world = new LogWorld()
   const log = await world.open()
-  for (let i = 0; i < 5; i++) log.appendAsLeader(makeBatch(), 1, 0)
+  for (let i = 0; i < 5; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
   world.disk.descriptorFault = () => 'EMFILE'
   assert.throws(() => log.truncateTo(2), { code: 'EMFILE' })
   assert.throws(() => log.truncateFullyAndStartAt(9), { code: 'EMFILE' })

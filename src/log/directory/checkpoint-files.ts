@@ -118,7 +118,7 @@ export class DirectoryCheckpoints {
   markCorrupt(refused: readonly CorruptLog[]): void {
     for (const { at, error } of refused) {
       const name = partitionName(at.topic, at.partition)
-      const offset = Math.max(this.offsetOf('recoveryPoints', name) ?? 0, error.soundUntil + 1)
+      const offset = Math.max(this.offsetOf('recoveryPoints', name) ?? 0, error.validUntil + 1)
       this.stored.recoveryPoints.set(name, { ...at, offset })
     }
     try {

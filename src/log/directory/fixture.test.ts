@@ -1,5 +1,5 @@
 import type { DiskError } from '../../base/ports.ts'
-import { silentLog, StillClock } from '../../sim/log-world.ts'
+import { silentLog, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { defaultLogConfig } from '../log-config.ts'
 import { LogDirectory } from '../log-directory.ts'
@@ -22,7 +22,7 @@ export class World {
 
   open(): LogDirectory {
     return LogDirectory.open(
-      { clock: new StillClock(), disk: this.disk, log: silentLog },
+      { clock: new FixedClock(), disk: this.disk, log: silentLog },
       {
         path: 'data',
         shared: { files: this.files, tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, this.disk) },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
-import { makeBatch, readAll, silentLog, StillClock } from '../../sim/log-world.ts'
+import { buildTestBatch, readAll, silentLog, FixedClock } from '../../sim/log-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { defaultLogConfig } from '../log-config.ts'
 import { LogDirectory } from '../log-directory.ts'
@@ -24,7 +24,7 @@ class TwoDirectories {
 
   async open(path: 'a' | 'b'): Promise<LogDirectory> {
     const directory = LogDirectory.open(
-      { clock: new StillClock(), disk: this.disk, log: silentLog },
+      { clock: new FixedClock(), disk: this.disk, log: silentLog },
       {
         path,
         shared: { files: this.files, tail: new TailBudget({ tailBytesMax: 1 << 20, tailBytesPerLogMax: 1 << 18 }, this.disk) },
@@ -50,7 +50,7 @@ async function moving() {
   const world = new TwoDirectories()
   const [a, b] = [await world.open('a'), await world.open('b')]
   const log = await a.create('t', 0, topicId, config)
-  for (let i = 0; i < 40; i++) log.appendAsLeader(makeBatch({ valueBytes: 60, producerId: 7, baseSequence: i }), 3, 0)
+  for (let i = 0; i < 40; i++) log.appendAsLeader(buildTestBatch({ valueBytes: 60, producerId: 7, baseSequence: i }), 3, 0)
   const future = await b.createFuture(log, topicId)
   await copyAll(log, future)
   await future.flush()
@@ -81,9 +81,9 @@ describe('a future log', () => {
     assert.ok((await readAll(next)).equals(before))
     const read = await log.read(3, 100, 40, true)
     assert.ok(read.kind === 'read' && read.startOffset === 3, 'a read of the old log is redirected to the new one')
-    const again = next.appendAsLeader(makeBatch({ valueBytes: 60, producerId: 7, baseSequence: 39 }), 5, 0)
+    const again = next.appendAsLeader(buildTestBatch({ valueBytes: 60, producerId: 7, baseSequence: 39 }), 5, 0)
     assert.deepEqual([again.kind, next.logEndOffset], ['duplicate', 40])
-    assert.equal(next.appendAsLeader(makeBatch({ valueBytes: 60, producerId: 7, baseSequence: 40 }), 5, 0).kind, 'appended')
+    assert.equal(next.appendAsLeader(buildTestBatch({ valueBytes: 60, producerId: 7, baseSequence: 40 }), 5, 0).kind, 'appended')
   })
 
   test('leaves the replaced log on disk until removeReplaced is called', async () => {

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
-import { silentLog, StillClock } from '../../sim/log-world.ts'
+import { silentLog, FixedClock } from '../../sim/log-world.ts'
 import { ShutdownMarkers } from './shutdown-markers.ts'
 
 class World {
@@ -16,7 +16,7 @@ class World {
 
   /** The markers of a newly started process. */
   markers(disk = this.disk): ShutdownMarkers {
-    return new ShutdownMarkers({ clock: new StillClock(), disk, log: silentLog }, 'data')
+    return new ShutdownMarkers({ clock: new FixedClock(), disk, log: silentLog }, 'data')
   }
 
   /** Returns [clean, broker epoch] as a newly started process reads them. */

@@ -97,7 +97,7 @@ export function findPartitions({ disk, log }: LogPorts, directory: string, pendi
 }
 
 /** Whether any of these log directories holds a partition. An unreadable directory counts as holding one. */
-export function holdPartitions(disk: Disk, directories: readonly string[]): boolean {
+export function holdAnyPartition(disk: Disk, directories: readonly string[]): boolean {
   try {
     const list = (path: string): readonly string[] => disk.descriptors.waitingIfShort(() => disk.list(path))
     return directories.some((it) => list(it).some((name) => name !== metadataTopicDirectory && parsePartitionName(name) !== null))

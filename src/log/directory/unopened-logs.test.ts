@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { makeBatch } from '../../sim/log-world.ts'
+import { buildTestBatch } from '../../sim/log-world.ts'
 import { config, topicId, World } from './fixture.test.ts'
 
 const indexed = { ...config, indexIntervalBytes: 0 }
@@ -17,7 +17,7 @@ async function idleLog(): Promise<World> {
   const world = new World()
   const directory = await world.opened()
   const log = await directory.create('t', 0, topicId, indexed)
-  for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
+  for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
   await directory.closeCleanly(() => null, 5)
   await (await world.opened()).writeCheckpoints(() => null)
   kill(world)
@@ -57,11 +57,11 @@ describe('a log that failed to open', () => {
     for (let seed = 0; seed <= 8; seed++) {
       const world = new World()
       const directory = await world.opened()
-      await directory.noteRunning(5)
+      await directory.markRunning(5)
       const log = await directory.create('t', 0, topicId, config)
-      for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
+      for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
       log.roll(0)
-      log.appendAsLeader(makeBatch(), 1, 0)
+      log.appendAsLeader(buildTestBatch(), 1, 0)
       await log.flush()
       kill(world)
       const file = world.disk.open(`${first}.log`, { create: false })
@@ -83,9 +83,9 @@ test('after a clean shutdown, a log without a stored recovery point is recovered
   const world = new World()
   const directory = await world.opened()
   const log = await directory.create('t', 0, topicId, config)
-  for (let i = 0; i < 3; i++) log.appendAsLeader(makeBatch(), 1, 0)
+  for (let i = 0; i < 3; i++) log.appendAsLeader(buildTestBatch(), 1, 0)
   log.roll(0)
-  log.appendAsLeader(makeBatch(), 1, 0)
+  log.appendAsLeader(buildTestBatch(), 1, 0)
   await directory.closeCleanly(() => null, 5)
   world.files.closeAll()
   // Apache Kafka's cleaner leaves such gaps between segments.

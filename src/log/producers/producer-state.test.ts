@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { errorName } from '../../protocol/errors.ts'
-import { LogWorld, makeBatch } from '../../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { decodeProducers, encodeProducers, SnapshotError } from './producer-snapshots.ts'
 import type { ProducerEntry } from './producer-state.ts'
@@ -10,7 +10,7 @@ import { addToSequence } from './producer-state.ts'
 const sequenceMax = 0x7fff_ffff
 
 function send(log: PartitionLog, epoch: number, sequence: number, records = 1): string {
-  const batch = makeBatch({ producerId: 9, producerEpoch: epoch, baseSequence: sequence, records })
+  const batch = buildTestBatch({ producerId: 9, producerEpoch: epoch, baseSequence: sequence, records })
   const outcome = log.appendAsLeader(batch, 1, 0)
   return outcome.kind === 'refused' ? errorName(outcome.error) : `${outcome.kind} ${outcome.baseOffset}-${outcome.lastOffset}`
 }
@@ -69,8 +69,8 @@ test('producer state survives a crash, a clean restart and a truncation', async 
 test('idle producers expire', async () => {
   const world = new LogWorld()
   const log = await world.open({ producerIdExpirationMs: 1000 })
-  log.appendAsLeader(makeBatch({ producerId: 1, timestamp: 1_000_000 }), 1, 0)
-  log.appendAsLeader(makeBatch({ producerId: 2, timestamp: 1_000_900 }), 1, 0)
+  log.appendAsLeader(buildTestBatch({ producerId: 1, timestamp: 1_000_000 }), 1, 0)
+  log.appendAsLeader(buildTestBatch({ producerId: 2, timestamp: 1_000_900 }), 1, 0)
   log.expireProducers(1_001_000)
   assert.deepEqual(
     log.describeProducers().map((producer) => producer.producerId),

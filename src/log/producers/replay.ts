@@ -1,6 +1,6 @@
 import type { Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../outcomes.ts'
-import { producerAppendOf } from './end-marker.ts'
+import { producerAppendOf } from './producer-append.ts'
 import type { ProducerState } from './producer-state.ts'
 import { positionOf } from '../segments/lookup.ts'
 import type { Scan, ScanEnd } from '../segments/scan.ts'

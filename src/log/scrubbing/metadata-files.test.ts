@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { LogWorld, makeBatch } from '../../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../../sim/log-world.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import type { ScrubbingMeans } from './scrubbing.ts'
+import type { ScrubControl } from './scrubber.ts'
 
-const options: ScrubbingMeans = { pause: () => Promise.resolve(), isStopped: () => false }
+const options: ScrubControl = { pause: () => Promise.resolve(), isStopped: () => false }
 const directory = 'logs/t-0'
 
 /**
@@ -16,7 +16,7 @@ async function filled() {
   const world = new LogWorld({ indexIntervalBytes: 100, segmentBytes: 1_000_000 }).withoutTail()
   const log = await world.open()
   for (let i = 0; i < 80; i++) {
-    log.appendAsLeader(makeBatch({ timestamp: 1_000_000 + ((i * 7) % 50), producerId: 7, baseSequence: i }), i < 50 ? 1 : 4, 0)
+    log.appendAsLeader(buildTestBatch({ timestamp: 1_000_000 + ((i * 7) % 50), producerId: 7, baseSequence: i }), i < 50 ? 1 : 4, 0)
     if (i % 20 === 19 && i < 70) log.roll(1_000_000)
   }
   await log.flush()
@@ -48,7 +48,7 @@ test('the scrubber restores any corrupt index or metadata file, and deletes a co
     const active = `${String(log.activeBaseOffset).padStart(20, '0')}.`
     const name = prng.pick([...before.keys()].filter((it) => !it.endsWith('.log') && (!it.startsWith(active) || it.endsWith('.snapshot'))))
     corruptFile(world, name, prng)
-    assert.deepEqual((await log.scrub(options)).rot, null)
+    assert.deepEqual((await log.scrub(options)).corruption, null)
     if (name.endsWith('.snapshot')) before.delete(name)
     assert.deepEqual(contentOf(world), before, `seed ${seed}: ${name}`)
     assert.ok(world.warnings.length > 0, `seed ${seed}: ${name} is logged`)
@@ -78,7 +78,7 @@ test('the scrubber repairs nothing in a valid log, after any sequence of operati
     let log = await world.open()
     for (let step = 0; step < 60; step++) log = await someChange(world, log, prng, leaders)
     world.warnings.length = 0
-    assert.deepEqual([(await log.scrub(options)).rot, world.warnings], [null, []], `seed ${seed}`)
+    assert.deepEqual([(await log.scrub(options)).corruption, world.warnings], [null, []], `seed ${seed}`)
   }
 })
 
@@ -89,7 +89,7 @@ async function someChange(world: LogWorld, log: PartitionLog, prng: Prng, leader
   switch (prng.chance(0.8) ? 'append' : prng.pick(['truncate', 'roll', 'delete', 'lead', 'close', 'die'] as const)) {
     case 'append': {
       const batch = { timestamp: 1_000_000 + prng.below(1000), records: prng.between(1, 5), valueBytes: prng.below(200) }
-      log.appendAsLeader(makeBatch(batch), leaders.epoch, world.clock.now)
+      log.appendAsLeader(buildTestBatch(batch), leaders.epoch, world.clock.now)
       return log
     }
     case 'truncate':

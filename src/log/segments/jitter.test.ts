@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LogWorld, makeBatch } from '../../sim/log-world.ts'
+import { LogWorld, buildTestBatch } from '../../sim/log-world.ts'
 
 const batches = 400
 
 /** Appends one batch per millisecond. */
 async function segmentsAfterAppends(segmentMs: number, segmentJitterMs: number): Promise<number> {
   const log = await new LogWorld({ segmentBytes: 1_000_000, segmentMs, segmentJitterMs }).open()
-  for (let i = 0; i < batches; i++) log.appendAsLeader(makeBatch({ timestamp: 1_000_000 + i }), 1, 0)
+  for (let i = 0; i < batches; i++) log.appendAsLeader(buildTestBatch({ timestamp: 1_000_000 + i }), 1, 0)
   return log.segmentCount
 }
 

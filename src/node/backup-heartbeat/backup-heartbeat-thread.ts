@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
-import { Deputy } from '../../broker/metadata/deputy.ts'
+import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
 import { SystemClock } from '../system/clock.ts'
 import { collectPeriodically } from '../system/periodic-gc.ts'
 import { SystemNetwork } from '../system/network.ts'
@@ -10,6 +10,6 @@ import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat
 assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: BackupHeartbeatStart = workerData
 const ports = { clock: new SystemClock(), network: new SystemNetwork({ write: () => {} }) }
-const backup = new Deputy(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)
-parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.standDown() : backup.onHeartbeat(message)))
+const backup = new BackupHeartbeat(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)
+parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.cancel() : backup.onHeartbeat(message)))
 collectPeriodically(ports.clock)

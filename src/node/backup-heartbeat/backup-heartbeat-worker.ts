@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import type { Ports } from '../../base/ports.ts'
-import type { Brief, DeputyTimes } from '../../broker/metadata/deputy.ts'
-import { signOfLife } from '../../broker/metadata/self.ts'
+import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/metadata/backup-heartbeat.ts'
+import { encodeBackupHeartbeat } from '../../broker/metadata/registration.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
@@ -10,13 +10,13 @@ import { WriteLoad } from './write-load.ts'
 
 const restartBackoffMs: Millis = 10_000
 
-export interface BackupHeartbeatStart extends DeputyTimes {
+export interface BackupHeartbeatStart extends BackupHeartbeatOptions {
   /** `diskActivity.calls` of the broker thread. */
   readonly diskCalls: Int32Array
 }
 
 /** Null deactivates the backup heartbeat. */
-export type ToBackupHeartbeat = Brief | null
+export type ToBackupHeartbeat = HeartbeatTarget | null
 
 /**
  * The broker's handle to the backup heartbeat thread, which keeps the broker's session alive while the broker is blocked on a busy disk
@@ -39,7 +39,7 @@ export class BackupHeartbeatWorker {
     const { nodeId, logDirStallMaxMs } = this.config
     if (logDirStallMaxMs === 0 || this.ports.clock.mono() < this.restartAt) return
     if (this.load.isHeavy(this.ports.clock.mono(), diskActivity.bytesWritten) && controller !== null)
-      this.send({ host: controller.host, port: controller.port, frame: signOfLife(nodeId, brokerEpoch) })
+      this.send({ host: controller.host, port: controller.port, frame: encodeBackupHeartbeat(nodeId, brokerEpoch) })
     else if (this.isActive) this.send(null)
   }
 

@@ -137,5 +137,5 @@ async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, dir
   disk.removeTree(directory)
   createDurably({ disk }, directory)
   const content = { id: position, lastContainedTimestamp: timestamp, writtenAt: timestamp, batches: [records.map(encodeRecord)] }
-  await writeSnapshotFile(disk, directory, content, { yieldTurn: () => yieldToEventLoop(clock), onSyncFailed: () => {} })
+  await writeSnapshotFile(disk, directory, content, { yieldSlice: () => yieldToEventLoop(clock), onSyncFailed: () => {} })
 }

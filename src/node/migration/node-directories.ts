@@ -8,7 +8,7 @@ import {
   formatCleanShutdown,
   formatMetaProperties,
   parseCleanShutdown,
-  parseEarlierMetaProperties,
+  parseMetaPropertiesV0,
 } from '../../log/checkpoints.ts'
 import { MIGRATED_BROKER_EPOCH } from '../../znodes/kafka/cluster.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
@@ -37,7 +37,7 @@ export function readNodeDirectories(disk: Disk, config: ServerConfig): readonly 
 
 function earlierIdentity(disk: Disk, path: string) {
   try {
-    return disk.exists(path) ? parseEarlierMetaProperties(disk.readSmall(path).toString()) : null
+    return disk.exists(path) ? parseMetaPropertiesV0(disk.readSmall(path).toString()) : null
   } catch (error) {
     if (!(error instanceof CheckpointError)) throw error
     throw new StartProblem(exitCodes.directory, `Cannot use ${path}: ${error.message}.`)

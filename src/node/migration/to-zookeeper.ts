@@ -2,9 +2,15 @@ import type { Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
-import { hasGoneOn } from '../../quorum/zookeeper/gone-on.ts'
-import { HandOver } from '../../quorum/zookeeper/hand-over.ts'
-import { type ClusterToWrite, type HandedOver, handedOverTo, HandOverError, writeCluster } from '../../quorum/zookeeper/write-cluster.ts'
+import { hasKRaftAdvanced } from '../../quorum/zookeeper/kraft-progress.ts'
+import { MigrationQuorum } from '../../quorum/zookeeper/migration-quorum.ts'
+import {
+  type ClusterToWrite,
+  type MigrationMarker,
+  readMigrationMarker,
+  MigrationTargetError,
+  writeCluster,
+} from '../../quorum/zookeeper/write-cluster.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
@@ -24,7 +30,7 @@ const pollIntervalMs: Millis = 250
  * Migrates one node of a stopped KRaft cluster to ZooKeeper mode. It runs on all nodes at the same time: the controllers elect a leader,
  * the leader writes the committed metadata to the ensemble in one commit, and then each node rewrites its `meta.properties`. A crash before
  * that leaves the node unmigrated, and the command can be run again.
- * Rejects with StartProblem, HandOverError, ForeignEnsembleError, ZnodeError, NetworkError, DiskError.
+ * Rejects with StartProblem, MigrationTargetError, ForeignEnsembleError, ZnodeError, NetworkError, DiskError.
  */
 export async function toZooKeeper(ports: Ports, options: MigrationOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check } = options
@@ -42,7 +48,7 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, print
     if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles].join('\n  '))
     if (check) return await dryRun(ports, ensemble, owner, print)
     await withEnsemble(ports, ensemble, async (zk) => {
-      const before = await handedOverTo(zk, own.clusterId)
+      const before = await readMigrationMarker(zk, own.clusterId)
       if (before === null) await exportMetadata(ports, config, owner, zk, print)
       else await rejectStaleEnsemble(ports, config, owner, directories, before)
     })
@@ -63,7 +69,7 @@ async function dryRun(
   print: (line: string) => void,
 ): Promise<void> {
   // A missing chroot is fine: the migration creates it.
-  if (await hasChroot(ports, ensemble)) await withEnsemble(ports, ensemble, (zk) => handedOverTo(zk, clusterId))
+  if (await hasChroot(ports, ensemble)) await withEnsemble(ports, ensemble, (zk) => readMigrationMarker(zk, clusterId))
   print('The migration is possible. Nothing was changed.')
 }
 
@@ -73,11 +79,11 @@ async function rejectStaleEnsemble(
   config: ServerConfig,
   owner: DirectoryIdentity,
   directories: readonly NodeDirectory[],
-  handedOver: HandedOver,
+  handedOver: MigrationMarker,
 ): Promise<void> {
-  const asVoter = config.processRoles.includes('controller') && (await hasGoneOn(ports, config, owner, handedOver.epoch))
+  const asVoter = config.processRoles.includes('controller') && (await hasKRaftAdvanced(ports, config, owner, handedOver.epoch))
   if (!asVoter && lastBrokerEpoch(ports.disk, directories) < handedOver.endOffset) return
-  throw new HandOverError(
+  throw new MigrationTargetError(
     'The ensemble holds stale metadata: the cluster has run in KRaft mode since it was migrated there. Remove the znodes, or use another chroot.',
   )
 }
@@ -95,14 +101,14 @@ async function exportMetadata(
     ready = cluster
     print(`Writing the metadata up to offset ${cluster.endOffset} to ZooKeeper.`)
   }
-  const quorum = config.processRoles.includes('controller') ? new HandOver(ports, config, owner, onReady) : null
+  const quorum = config.processRoles.includes('controller') ? new MigrationQuorum(ports, config, owner, onReady) : null
   await quorum?.start()
   print('Waiting for a majority of the controllers. Run this command on all nodes.')
   try {
     for (let done = false; !done;) {
       done = await attempt(async () => {
         if (ready !== null) return writeToEnsemble(ports, config, zk, ready)
-        return (await handedOverTo(zk, owner.clusterId)) !== null
+        return (await readMigrationMarker(zk, owner.clusterId)) !== null
       })
       if (!done) await new Promise<void>((resolve) => void ports.clock.after(pollIntervalMs, resolve))
     }

@@ -204,7 +204,7 @@ test('the ballast is freed synchronously, because its space is needed immediatel
   const bytes = 16 * 1024 * 1024
   writeFileSync(join(path, ballastFileName), Buffer.alloc(bytes))
   await waitForIdlePool()
-  new Ballast({ disk, clock: new SystemClock(), log: { write: () => {} } }, path, bytes).giveUp(new DiskError('ENOSPC', path, 'write'))
+  new Ballast({ disk, clock: new SystemClock(), log: { write: () => {} } }, path, bytes).release(new DiskError('ENOSPC', path, 'write'))
   assert.deepEqual([readdirSync(path), pendingCalls()], [[], 0])
 })
 

@@ -22,7 +22,7 @@ export class SendBuffers {
     if (!this.pool.keeps(bytes)) return block
     this.onSentByMemory.set(block.buffer, () => {
       this.onSentByMemory.delete(block.buffer)
-      this.pool.giveBack(block)
+      this.pool.release(block)
     })
     return block.subarray(0, bytes)
   }

@@ -23,7 +23,7 @@ import {
   stampCrc,
   timestampTypeBit,
 } from './batch-header.ts'
-import { BatchSums } from './batch-sums.ts'
+import { IncrementalCrcCheck } from './incremental-crc.ts'
 import { checkRecords, type RecordError, type RecordRules, type ValidRecords } from './record-checks.ts'
 import { renumberRecords } from './renumber-records.ts'
 
@@ -93,7 +93,7 @@ export function* checkInPieces(
     if ('error' in header) return { ...header, isFramingError: true }
     const refusal = checkSizes(header, rules)
     if (refusal !== null) return refusal
-    const sums = new BatchSums(records)
+    const sums = new IncrementalCrcCheck(records)
     for (let until = pieceBytes; until < records.length && sums.upTo(until); until += pieceBytes) yield
     if (!sums.upTo(records.length)) return refuse('CORRUPT_MESSAGE', 'Record batch is corrupt: its CRC-32C does not match its bytes')
     return checkHeader(header) ?? (yield* checkContent(records, header, rules, pieceBytes, budget))
@@ -216,7 +216,7 @@ function* checkContent(
     if (found.offsetsAreConsecutive && codec === header.codec) return { records, header: correctHeader(records, header, found, rules) }
     return yield* rewrite(records, plain, found, codec, rules, budget)
   } finally {
-    for (const block of taken) decompressionPool.giveBack(block)
+    for (const block of taken) decompressionPool.release(block)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Network, Ports } from '../../base/ports.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../../config/server-config.ts'
-import { holdPartitions } from '../../log/directory/stray-logs.ts'
+import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
 import { sensitivePaths } from '../../znodes/paths.ts'
 import { ZooKeeperClient } from '../../zookeeper/client.ts'
 import type { MetadataObserver, ObservedCluster } from '../metadata-observer.ts'
@@ -33,7 +33,7 @@ export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookee
     clusterId,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
     endpoint: { host: own?.host ?? '', port: own?.port ?? 0 },
-    holdsPartitions: () => holdPartitions(ports.disk, config.logDirs),
+    holdsPartitions: () => holdAnyPartition(ports.disk, config.logDirs),
     open: clientsOf(ports, zookeeper),
     onForeign: (error) =>
       void ports.clock.after(0, () => {

@@ -11,13 +11,15 @@ test('an active controller that is partitioned only from ZooKeeper learns the ne
   const leaders = (): readonly number[] => [0, 1, 2].map((partition) => world.leaderOf('orders', partition))
   await world.until(() => leaders().includes(controller) && leaders().every((id) => id > 0), 10_000)
   for (const server of world.ensemble?.places ?? []) {
-    world.network.change(placeOf(controller), server, { cut: true })
-    world.network.change(server, placeOf(controller), { cut: true })
+    world.network.change(placeOf(controller), server, { blocked: true })
+    world.network.change(server, placeOf(controller), { blocked: true })
   }
   await world.until(() => (world.activeController() ?? controller) !== controller, 10_000)
   await world.until(() => !leaders().includes(controller), 10_000)
   const leadersSeenByNode = (): readonly (number | undefined)[] =>
-    [0, 1, 2].map((partition) => world.node(controller).life?.broker.metadata.image.topics.byName('orders')?.partitions[partition]?.leader)
+    [0, 1, 2].map(
+      (partition) => world.node(controller).incarnation?.broker.metadata.image.topics.byName('orders')?.partitions[partition]?.leader,
+    )
   await world.until(() => !leadersSeenByNode().includes(controller), 10_000)
   assert.deepEqual(leadersSeenByNode(), leaders())
 })

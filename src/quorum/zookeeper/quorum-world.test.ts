@@ -327,7 +327,7 @@ export class World {
     const tree = new ZnodeTree([...all].filter(([path]) => imageRoots.some((root) => path === root || path.startsWith(`${root}/`))))
     for (let at = 0; at < stored.journal; at += 1) {
       const path = `${paths.journal}/${String(at).padStart(10, '0')}`
-      tree.carryOut(journalledIn(path, all.get(path) ?? ''))
+      tree.applyChanges(journalledIn(path, all.get(path) ?? ''))
     }
     const replayed = this.history.replayTo(stored.endOffset)
     if (!replayed.inTransaction) assert.deepEqual(canonical(imageOf(recordsIn(tree)).toRecords()), canonical(replayed.toRecords()))

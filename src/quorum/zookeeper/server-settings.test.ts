@@ -175,7 +175,7 @@ test('a controller crash during a rejected batch leaves the whole topic or none 
 test('a broker that a quota keeps from registering does not depose the controller, and joins when the quota is raised', async () => {
   const { world, ensemble, epoch, logged } = worldWith({})
   world.start(1)
-  await world.until(() => world.node(1).life?.started === true, 10_000)
+  await world.until(() => world.node(1).incarnation?.started === true, 10_000)
   ensemble.settings.quota = { path: '/kafka/odradek/brokers', countMax: 2 }
   world.start(2)
   await world.clock.advance(10_000)

@@ -12,7 +12,7 @@ import { RandomLog } from '../../znodes/random-log.test.ts'
 import { storedLogIn } from '../../znodes/stored-log.ts'
 import { prepareEnsemble, tryElection } from './election.ts'
 import { readStoppedCluster } from './stopped-cluster.ts'
-import { type ClusterToWrite, handedOverTo, writeCluster } from './write-cluster.ts'
+import { type ClusterToWrite, readMigrationMarker, writeCluster } from './write-cluster.ts'
 import { ZooKeeperQuorum } from './zookeeper-quorum.ts'
 
 const self = { id: 1, endpoint: { host: 'h', port: 1 } }
@@ -114,8 +114,8 @@ test('a migrated cluster reads back unchanged, at a higher offset and epoch', as
   const found = await world.settle(readStoppedCluster(world.client()))
   assert.deepEqual(canonical(found.records), canonical(cluster.records))
   assert.ok(found.position.offset > cluster.endOffset && found.position.epoch > cluster.epoch)
-  assert.deepEqual(await world.settle(handedOverTo(world.client(), 'c')), { clusterId: 'c', epoch: 9, endOffset: 5_000 })
-  await assert.rejects(world.settle(handedOverTo(world.client(), 'other')), { name: 'HandOverError' })
+  assert.deepEqual(await world.settle(readMigrationMarker(world.client(), 'c')), { clusterId: 'c', epoch: 9, endOffset: 5_000 })
+  await assert.rejects(world.settle(readMigrationMarker(world.client(), 'other')), { name: 'MigrationTargetError' })
 })
 
 test('a crash during the migration leaves all of the metadata or none, and a second attempt finishes', async () => {
@@ -126,7 +126,7 @@ test('a crash during the migration leaves all of the metadata or none, and a sec
   for (let changes = 1; ; changes += changes < persistentPaths.length ? 10 : 1) {
     const world = new World()
     if (!(await world.writeUntil(changes, cluster))) break
-    const left = await world.settle(handedOverTo(world.client(), 'c'))
+    const left = await world.settle(readMigrationMarker(world.client(), 'c'))
     outcomes[left === null ? 'nothing' : 'all'] += 1
     if (left === null) assert.equal(await world.settle(writeCluster(world.clock, world.client(), self, cluster)), true)
     await world.clock.advance(sessionTimeoutMs)

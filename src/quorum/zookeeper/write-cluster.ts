@@ -15,12 +15,12 @@ import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 import { ZnodeWriter } from './znode-writer.ts'
 
 /** The cluster cannot be migrated to this ensemble. The message names the remedy. */
-export class HandOverError extends Error {
-  override readonly name = 'HandOverError'
+export class MigrationTargetError extends Error {
+  override readonly name = 'MigrationTargetError'
 }
 
 /** The KRaft quorum's position at the time of the migration. */
-export interface HandedOver {
+export interface MigrationMarker {
   readonly clusterId: string
   /** The quorum epoch of the migration. A data record in a later epoch shows that the cluster kept running with KRaft. */
   readonly epoch: Epoch
@@ -32,35 +32,37 @@ export interface HandedOver {
  * Reads the marker of this cluster's migration. Returns null if the ensemble has no metadata. Rejects with MigrationTargetError if it has
  * other metadata, or with ZooKeeperError.
  */
-export async function handedOverTo(zk: ZooKeeper, clusterId: string): Promise<HandedOver | null> {
+export async function readMigrationMarker(zk: ZooKeeper, clusterId: string): Promise<MigrationMarker | null> {
   await zk.sync(paths.log)
   const log = await getOrNull(zk, paths.log)
   if (log === null) {
     if ((await zk.exists(paths.clusterId)) !== null && (await zk.exists('/odradek')) === null)
-      throw new HandOverError('This ensemble holds an Apache Kafka cluster. Give --zookeeper a separate chroot, such as host:2181/odradek.')
+      throw new MigrationTargetError(
+        'This ensemble holds an Apache Kafka cluster. Give --zookeeper a separate chroot, such as host:2181/odradek.',
+      )
     return null
   }
   if (storedLogIn(textOf(log)).endOffset === 0) return null
   const marker = await getOrNull(zk, paths.migrationMarker)
   const found = marker === null ? null : parseMarker(textOf(marker))
   if (found?.clusterId === clusterId) return found
-  throw new HandOverError(
+  throw new MigrationTargetError(
     "There is a cluster in this ensemble. Give --zookeeper another chroot, or delete the old cluster's znodes if they are obsolete.",
   )
 }
 
-function markerText({ clusterId, epoch, endOffset }: HandedOver): string {
+function markerText({ clusterId, epoch, endOffset }: MigrationMarker): string {
   return JSON.stringify({ version: 1, cluster_id: clusterId, epoch, end_offset: endOffset })
 }
 
-function parseMarker(text: string): HandedOver {
+function parseMarker(text: string): MigrationMarker {
   const found = parseObject(paths.migrationMarker, text)
   const number = (key: string): number => numberIn(paths.migrationMarker, found, key)
   return { clusterId: stringIn(paths.migrationMarker, found, 'cluster_id'), epoch: number('epoch'), endOffset: number('end_offset') }
 }
 
 /** Controller epochs continue above `epoch`. */
-export interface ClusterToWrite extends HandedOver {
+export interface ClusterToWrite extends MigrationMarker {
   readonly records: readonly MetadataRecord[]
   readonly timestamp: Timestamp
 }
@@ -82,7 +84,7 @@ export async function writeCluster(
   await stepDown(zk)
   const elected = await tryElection(zk, self.id, self.endpoint, clock.wall())
   if (elected === null) return false
-  if ((await handedOverTo(zk, cluster.clusterId)) === null) await writeAll(clock, zk, elected, cluster)
+  if ((await readMigrationMarker(zk, cluster.clusterId)) === null) await writeAll(clock, zk, elected, cluster)
   await stepDown(zk)
   return true
 }
@@ -104,7 +106,7 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
   const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
   const { endOffset, epoch: lastEpoch, timestamp } = cluster
   await new Promise<void>((resolve, reject) => {
-    const fail = (why: string): void => reject(new HandOverError(`ZooKeeper rejected the migration: ${why}`))
+    const fail = (why: string): void => reject(new MigrationTargetError(`ZooKeeper rejected the migration: ${why}`))
     const writer = new ZnodeWriter(
       zk,
       clock,

@@ -37,7 +37,7 @@ export async function loadZnodes(zk: ZnodeReader): Promise<LoadedZnodes> {
   const redo = journal
     .slice(0, stored.journal)
     .flatMap((path) => journalledIn(path, pieces.get(path) ?? '').map((it) => ({ ...it, previous: tree.get(it.path) ?? null })))
-  tree.carryOut(redo)
+  tree.applyChanges(redo)
   return { tree, stored, logVersion: log.stat.version, redo: redo.filter((it) => it.text !== null || it.previous !== null), journal }
 }
 

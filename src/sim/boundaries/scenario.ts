@@ -157,9 +157,9 @@ class ScenarioRun {
     const { clock } = this.world
     const deadline = clock.mono() + limitMs
     while (!done()) {
-      for (const { life } of this.world.nodes.values()) {
+      for (const { incarnation } of this.world.nodes.values()) {
         // A node may refuse to start with a clear error; a programming error is never acceptable.
-        assert.doesNotMatch(life?.failure ?? '', /^(Assertion|Fatal|Type|Range|Reference)Error/)
+        assert.doesNotMatch(incarnation?.failure ?? '', /^(Assertion|Fatal|Type|Range|Reference)Error/)
       }
       if (clock.mono() >= deadline) throw new ServiceStopped(`timed out waiting for ${what}\n${this.world.describe()}`)
       await clock.advance(5)
@@ -224,8 +224,8 @@ class ScenarioRun {
   }
 
   private *replicas(name: string) {
-    for (const { id, life } of this.world.nodes.values())
-      for (const partition of life?.broker.partitions ?? []) if (partition.topic === name) yield { id, partition }
+    for (const { id, incarnation } of this.world.nodes.values())
+      for (const partition of incarnation?.broker.partitions ?? []) if (partition.topic === name) yield { id, partition }
   }
 
   private async leaderOf(name: string) {

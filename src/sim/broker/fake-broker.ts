@@ -108,8 +108,8 @@ export class FakeBroker implements GroupHandlersContext {
 
   get layers() {
     return {
-      given: this.config.given,
-      dynamicDefault: this.image.configs.ofAllBrokers(),
+      staticConfig: this.config.staticConfig,
+      dynamicDefault: this.image.configs.clusterDefaults(),
       dynamicBroker: this.image.configs.of(4, '1') ?? noLayer,
     }
   }
@@ -217,7 +217,7 @@ export class FakePartition implements ServedPartition {
     return () => this.watchers.delete(listener)
   }
 
-  lowWatermarkIs(offset: number): void {
+  setLowWatermark(offset: number): void {
     this.replica.lowWatermark = offset
     for (const listener of this.watchers) listener()
   }
@@ -234,10 +234,10 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       localPort: 9092,
       softwareName: '',
       softwareVersion: '',
-      answerMemory: { responseBytesLeft: Infinity, addResponse: () => undefined },
+      responseMemory: { responseBytesLeft: Infinity, addResponse: () => undefined },
       isOpen: true,
       onClose: () => () => undefined,
-      softwareIs: () => undefined,
+      setClientSoftware: () => undefined,
       holdRequests: () => () => undefined,
       exemptFromBudget: () => undefined,
     },
@@ -250,6 +250,6 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
 }
 
 /** Encodes and decodes a response as a client of that version would see it. Throws if the version cannot carry the response. */
-export function sent<Res extends Schema>(api: Api<Schema, Res>, version: number, response: unknown): Message<Res> {
+export function roundTrip<Res extends Schema>(api: Api<Schema, Res>, version: number, response: unknown): Message<Res> {
   return decode(api.response, version, encode(api.response, version, response as Draft<Res>))
 }

@@ -4,15 +4,15 @@ import { refusedReply } from '../../groups/replies.ts'
 
 /** Group coordinators for handler tests. Records each command and responds from `stub`, by default with NOT_COORDINATOR. */
 export class FakeGroups implements GroupCoordinatorPort {
-  readonly asked: { readonly groupId: string; readonly command: ApiCommand }[] = []
+  readonly received: { readonly groupId: string; readonly command: ApiCommand }[] = []
   stub: (command: ApiCommand, groupId: string) => GroupReply['response'] = (command) => refusedReply(command, 'NOT_COORDINATOR').response
   /** The ListGroups response of each coordinator partition. */
   listed: readonly GroupResponse<'listGroups'>[] = []
   partitionCount = 4
 
-  async ask<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
+  async submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
     const known = command as unknown as ApiCommand
-    this.asked.push({ groupId, command: known })
+    this.received.push({ groupId, command: known })
     return this.stub(known, groupId) as GroupResponse<K>
   }
 
@@ -21,7 +21,7 @@ export class FakeGroups implements GroupCoordinatorPort {
     return groupId.length % this.partitionCount
   }
 
-  async askAll(): Promise<readonly GroupResponse<'listGroups'>[]> {
+  async submitToAll(): Promise<readonly GroupResponse<'listGroups'>[]> {
     return this.listed
   }
 }

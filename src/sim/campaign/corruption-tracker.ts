@@ -72,9 +72,9 @@ export class CorruptionTracker {
   }
 
   private hostedAt({ node, path }: Corruption): HostedPartition | undefined {
-    const { life } = this.world.node(node)
-    if (life === null || !life.started || life.failure !== null) return undefined
-    return [...life.broker.partitions].find((it) => path.startsWith(`${directoryOf(it)}/`) && it.log.failure === null)
+    const { incarnation } = this.world.node(node)
+    if (incarnation === null || !incarnation.started || incarnation.failure !== null) return undefined
+    return [...incarnation.broker.partitions].find((it) => path.startsWith(`${directoryOf(it)}/`) && it.log.failure === null)
   }
 }
 

@@ -54,9 +54,9 @@ export class EnsembleChecker {
       this.seen += 1
       this.checkTransaction(next)
     }
-    for (const { id, life } of this.world.nodes.values()) {
-      if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
-      this.checkNode(id, life)
+    for (const { id, incarnation } of this.world.nodes.values()) {
+      if (incarnation === null || !incarnation.started || incarnation.process.isDead || incarnation.failure !== null) continue
+      this.checkNode(id, incarnation)
     }
   }
 
@@ -116,14 +116,14 @@ export class EnsembleChecker {
     const textAt = (path: string): string => nodes.get(chroot + path)?.data.toString() ?? ''
     const below = nodes.paths().flatMap((path) => (path.startsWith(`${chroot}/`) ? [path.slice(chroot.length)] : []))
     const tree = new ZnodeTree(below.filter(isBelowRoots).map((path) => [path, textAt(path)]))
-    for (let at = 0; at < this.stored.journal; at += 1) tree.carryOut(journalledIn(journalPath(at), textAt(journalPath(at))))
+    for (let at = 0; at < this.stored.journal; at += 1) tree.applyChanges(journalledIn(journalPath(at), textAt(journalPath(at))))
     return tree
   }
 
   // --- Node state ---
 
   private checkNode(id: NodeId, life: NodeIncarnation): void {
-    const { epoch, logEndOffset } = life.controller.standing
+    const { epoch, logEndOffset } = life.controller.quorumStatus
     const { offset, image } = life.broker.metadata
     const before = this.observed.get(id)
     if (before?.life === life) {

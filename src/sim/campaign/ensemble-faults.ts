@@ -66,7 +66,7 @@ export class EnsembleFaults {
     const { nodes } = this.deps
     // A server that loses only its leader keeps responding to clients for a while.
     const isAlone = amount < 0.5
-    const links = between([this.placeAt(at)], isAlone ? [...others, ...nodes.places] : others, { cut: true })
+    const links = between([this.placeAt(at)], isAlone ? [...others, ...nodes.places] : others, { blocked: true })
     return this.blockLinks(`ZooKeeper server ${at + 1} is isolated from ${isAlone ? 'all servers and nodes' : 'the other servers'}`, links)
   }
 
@@ -109,13 +109,17 @@ export class EnsembleFaults {
     const here = [placeOf(id)]
     switch (kind) {
       case 'isolateFromEnsemble':
-        return this.blockLinks(`node ${id} is isolated from the ensemble`, between(here, places, { cut: true }))
+        return this.blockLinks(`node ${id} is isolated from the ensemble`, between(here, places, { blocked: true }))
       case 'isolateFromEnsembleOneWay':
-        if (amount < 0.5) return this.blockLinks(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { cut: true }))
-        return this.blockLinks(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { cut: true }))
+        if (amount < 0.5)
+          return this.blockLinks(`traffic from the ensemble to node ${id} is blocked`, oneWay(places, here, { blocked: true }))
+        return this.blockLinks(`traffic from node ${id} to the ensemble is blocked`, oneWay(here, places, { blocked: true }))
       case 'isolateFromServer': {
         const at = Math.floor(amount * places.length)
-        return this.blockLinks(`node ${id} is isolated from ZooKeeper server ${at + 1}`, between(here, [this.placeAt(at)], { cut: true }))
+        return this.blockLinks(
+          `node ${id} is isolated from ZooKeeper server ${at + 1}`,
+          between(here, [this.placeAt(at)], { blocked: true }),
+        )
       }
       case 'sessionExpiry':
         return this.endSession(id, amount)

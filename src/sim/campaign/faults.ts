@@ -139,7 +139,7 @@ export class Faults {
     if (target.kind === 'node') return target.id
     if (target.kind === 'controller') return world.activeController()
     if (target.kind === 'server' || target.kind === 'serverLeader') return null
-    if (![...world.nodes.values()].some((it) => it.life !== null)) return null
+    if (![...world.nodes.values()].some((it) => it.incarnation !== null)) return null
     if (target.kind === 'coordinator') return idOrNull(world.leaderOf('__consumer_offsets', 0))
     const partition = world.partition(topic, target.partition)
     if (partition === undefined) return null
@@ -251,23 +251,26 @@ export class Faults {
     const other = this.otherOf(id, amount)
     switch (kind) {
       case 'isolate':
-        if (amount < 0.5) return { text: `node ${id} is isolated from the other nodes`, links: between(here, others, { cut: true }) }
-        return { text: `node ${id} is isolated from all nodes and clients`, links: between(here, allOthers, { cut: true }) }
+        if (amount < 0.5) return { text: `node ${id} is isolated from the other nodes`, links: between(here, others, { blocked: true }) }
+        return { text: `node ${id} is isolated from all nodes and clients`, links: between(here, allOthers, { blocked: true }) }
       case 'isolateOneWay':
-        if (amount < 0.5) return { text: `all traffic to node ${id} is blocked`, links: oneWay(allOthers, here, { cut: true }) }
-        return { text: `all traffic from node ${id} is blocked`, links: oneWay(here, allOthers, { cut: true }) }
+        if (amount < 0.5) return { text: `all traffic to node ${id} is blocked`, links: oneWay(allOthers, here, { blocked: true }) }
+        return { text: `all traffic from node ${id} is blocked`, links: oneWay(here, allOthers, { blocked: true }) }
       case 'halves':
         return this.halves(amount)
       case 'bridge':
         return this.bridge(id)
       case 'partitionPair':
-        return { text: `nodes ${id} and ${other} are partitioned from each other`, links: between(here, [placeOf(other)], { cut: true }) }
+        return {
+          text: `nodes ${id} and ${other} are partitioned from each other`,
+          links: between(here, [placeOf(other)], { blocked: true }),
+        }
       case 'partitionPairOneWay':
-        return { text: `traffic from node ${id} to node ${other} is blocked`, links: oneWay(here, [placeOf(other)], { cut: true }) }
+        return { text: `traffic from node ${id} to node ${other} is blocked`, links: oneWay(here, [placeOf(other)], { blocked: true }) }
       case 'isolateFromController':
         return this.isolateFromController(id)
       case 'isolateFromClients':
-        return { text: `node ${id} is isolated from all clients`, links: between(here, clients, { cut: true }) }
+        return { text: `node ${id} is isolated from all clients`, links: between(here, clients, { blocked: true }) }
       case 'clog':
         if (forMs > clogMsMax) return { text: `traffic from node ${id} is delayed`, links: oneWay(here, allOthers, { delayMs: clogMsMax }) }
         return { text: `traffic to node ${id} is delayed`, links: oneWay(allOthers, here, { delayMs: forMs }) }
@@ -306,7 +309,7 @@ export class Faults {
     const beside = [...clients, ...this.servers]
     const near = beside.filter((_unused, at) => at % 2 === 0)
     const far = beside.filter((_unused, at) => at % 2 === 1)
-    const links = between([...few.map(placeOf), ...near], [...many.map(placeOf), ...far], { cut: true })
+    const links = between([...few.map(placeOf), ...near], [...many.map(placeOf), ...far], { blocked: true })
     return { text: `nodes ${few.join(', ')} are partitioned from nodes ${many.join(', ')}`, links }
   }
 
@@ -315,14 +318,14 @@ export class Faults {
     const others = this.deps.nodes.ids.filter((it) => it !== middle)
     const left = others.filter((_unused, at) => at % 2 === 0)
     const right = others.filter((_unused, at) => at % 2 === 1)
-    const links = between(left.map(placeOf), right.map(placeOf), { cut: true })
+    const links = between(left.map(placeOf), right.map(placeOf), { blocked: true })
     return { text: `nodes ${left.join(', ')} are partitioned from nodes ${right.join(', ')}; node ${middle} reaches both sides`, links }
   }
 
   private isolateFromController(id: NodeId) {
     const controller = this.deps.world.activeController()
     if (controller === null || controller === id) return null
-    const links = between([placeOf(id)], [placeOf(controller)], { cut: true })
+    const links = between([placeOf(id)], [placeOf(controller)], { blocked: true })
     return { text: `node ${id} is isolated from the active controller, node ${controller}`, links }
   }
 

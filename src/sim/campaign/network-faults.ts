@@ -21,7 +21,7 @@ export class NetworkFaults {
 
   /** At least one link is blocked. */
   get isAnyLinkBlocked(): boolean {
-    return [...this.faults].some((links) => links.some((link) => link.cut === true))
+    return [...this.faults].some((links) => links.some((link) => link.blocked === true))
   }
 
   /** Returns an idempotent function that ends the fault. */
@@ -38,16 +38,16 @@ export class NetworkFaults {
   }
 
   private stateOf(from: Place, to: Place): LinkState {
-    let { cut, refusesNew, delayMs, jitterMs, bytesPerMs } = this.plain
+    let { blocked, refusesNew, delayMs, jitterMs, bytesPerMs } = this.plain
     for (const link of [...this.faults].flat()) {
       if (link.from !== from || link.to !== to) continue
-      cut ||= link.cut === true
+      blocked ||= link.blocked === true
       refusesNew ||= link.refusesNew === true
       delayMs += link.delayMs ?? 0
       jitterMs += link.jitterMs ?? 0
       bytesPerMs = Math.min(bytesPerMs, link.bytesPerMs ?? Infinity)
     }
-    return { cut, refusesNew, delayMs, jitterMs, bytesPerMs }
+    return { blocked, refusesNew, delayMs, jitterMs, bytesPerMs }
   }
 }
 

@@ -52,7 +52,7 @@ export class Nodes {
   }
 
   incarnationOf(id: NodeId): NodeIncarnation | null {
-    return this.world.node(id).life
+    return this.world.node(id).incarnation
   }
 
   isFrozen(id: NodeId): boolean {
@@ -88,7 +88,7 @@ export class Nodes {
   /** Peers get no signal: connection attempts are not refused, and open connections are not reset until the machine is back. */
   cutPower(id: NodeId): void {
     const others = [...this.places.filter((it) => it !== placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
-    this.powerless.set(id, this.networkFaults.begin(between([placeOf(id)], others, { cut: true })))
+    this.powerless.set(id, this.networkFaults.begin(between([placeOf(id)], others, { blocked: true })))
     this.restartAt.delete(id)
     this.frozen.delete(id)
     this.world.kill(id, true)

@@ -7,9 +7,9 @@ import type { ClusterWorld } from '../cluster-world.ts'
 export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readonly string[] {
   const found: string[] = []
   for (const id of alive) {
-    const { life } = world.node(id)
-    if (life === null) found.push(`node ${id} is down`)
-    else if (!life.started) found.push(`node ${id} has not finished starting`)
+    const { incarnation } = world.node(id)
+    if (incarnation === null) found.push(`node ${id} is down`)
+    else if (!incarnation.started) found.push(`node ${id} has not finished starting`)
   }
   const controller = world.activeController()
   if (controller === null) return [...found, 'there is no active controller']
@@ -30,7 +30,7 @@ export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readon
 
 /** Lists the nodes whose metadata lags. */
 export function laggingNodes(world: ClusterWorld): readonly string[] {
-  const offsets = new Map([...world.nodes].map(([id, { life }]) => [id, life?.broker.metadata.offset ?? -1]))
+  const offsets = new Map([...world.nodes].map(([id, { incarnation }]) => [id, incarnation?.broker.metadata.offset ?? -1]))
   const newest = Math.max(...offsets.values())
   return [...offsets]
     .filter(([, offset]) => offset < newest)
@@ -48,7 +48,7 @@ export function dispensable(world: ClusterWorld, suspect: NodeId | null): readon
   const partitions = partitionsOf(world.image())
   return [...world.nodes.keys()].filter((id) => {
     // A node that has not finished starting leaves the ISRs when it registers.
-    const serves = (it: NodeId): boolean => it !== id && world.node(it).life?.started === true
+    const serves = (it: NodeId): boolean => it !== id && world.node(it).incarnation?.started === true
     const hasLeaderCandidate = ({ isr, eligibleLeaderReplicas: elr }: PartitionImage): boolean =>
       isr.some(serves) || elr.some((it) => it !== id)
     return isCovered(world, id, suspect) && partitions.every(hasLeaderCandidate)
@@ -68,8 +68,8 @@ export function isCovered(world: ClusterWorld, id: NodeId, suspect: NodeId | nul
 /** The newest image on any broker. The active controller's image may include records that never commit. */
 export function committedImage(world: ClusterWorld): ClusterImage {
   let newest = { image: world.image(), offset: -1 }
-  for (const { life } of world.nodes.values()) {
-    const found = life?.broker.metadata
+  for (const { incarnation } of world.nodes.values()) {
+    const found = incarnation?.broker.metadata
     if (found !== undefined && found.offset > newest.offset) newest = found
   }
   return newest.image

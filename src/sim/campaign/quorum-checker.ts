@@ -28,14 +28,14 @@ export class QuorumChecker {
 
   /** The latest epoch of a stopping voter need not be durable, because the voter has sent no message in it. @throws Violation */
   check(isStopping: (id: NodeId) => boolean): void {
-    for (const { id, life } of this.world.nodes.values()) {
-      if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
-      this.checkNode(id, life, !isStopping(id))
+    for (const { id, incarnation } of this.world.nodes.values()) {
+      if (incarnation === null || !incarnation.started || incarnation.process.isDead || incarnation.failure !== null) continue
+      this.checkNode(id, incarnation, !isStopping(id))
     }
   }
 
   private checkNode(id: NodeId, life: NodeIncarnation, isDurable: boolean): void {
-    const { epoch: current, highWatermark, logEndOffset } = life.controller.standing
+    const { epoch: current, highWatermark, logEndOffset } = life.controller.quorumStatus
     const before = this.epochs.get(id) ?? -1
     checkInvariant(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
     if (isDurable) this.epochs.set(id, current)

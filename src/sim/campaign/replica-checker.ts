@@ -84,9 +84,9 @@ export class ReplicaChecker {
   /** By topic id and partition. */
   private replicas(): ReadonlyMap<string, readonly ReplicaState[]> {
     const found = new Map<string, ReplicaState[]>()
-    for (const { id, life } of this.world.nodes.values()) {
-      if (life === null || !life.started || life.process.isDead || life.failure !== null) continue
-      for (const hosted of life.broker.partitions) {
+    for (const { id, incarnation } of this.world.nodes.values()) {
+      if (incarnation === null || !incarnation.started || incarnation.process.isDead || incarnation.failure !== null) continue
+      for (const hosted of incarnation.broker.partitions) {
         if (hosted.replica.role === 'none' || hosted.log.failure !== null) continue
         const key = `${hosted.name} (${hosted.topicId})`
         const seen = { node: id, hosted, bytes: this.bytesOf(id, hosted), isCorrupt: this.corruption.has(id, directoryOf(hosted)) }
@@ -138,10 +138,10 @@ export class ReplicaChecker {
       const { isr, partitionEpoch } = hosted.replica
       if (partitionEpoch > newest.partitionEpoch) newest = { members: isr, partitionEpoch }
     }
-    for (const { life } of this.world.nodes.values()) {
+    for (const { incarnation } of this.world.nodes.values()) {
       const [first] = replicas
-      if (life === null || first === undefined) continue
-      const found = life.broker.metadata.image.topics.byId(first.hosted.topicId)?.partitions[first.hosted.partition]
+      if (incarnation === null || first === undefined) continue
+      const found = incarnation.broker.metadata.image.topics.byId(first.hosted.topicId)?.partitions[first.hosted.partition]
       if (found === undefined || found.partitionEpoch < newest.partitionEpoch) continue
       this.checkElection(first.hosted.name, found)
       newest = { members: [...found.isr, ...found.eligibleLeaderReplicas], partitionEpoch: found.partitionEpoch }

@@ -4,7 +4,7 @@ import { type Epoch, type Millis, type NodeId, type Timestamp, type Uuid } from 
 import type { ApiCommand } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
-import type { GroupsWorld } from '../../groups/state.ts'
+import type { GroupsDeps } from '../../groups/state.ts'
 import { type CoordinatorBroker, type CoordinatorDeps, type ServedReply, SimulatedCoordinator } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'
 import type { LogCopy } from './replicated-log.ts'
@@ -24,7 +24,7 @@ export class SimulatedBroker implements CoordinatorBroker {
   readonly actor: Actor
   readonly topics = new TopicsView()
   readonly coordinators: readonly SimulatedCoordinator[]
-  readonly groupsDeps: GroupsWorld
+  readonly groupsDeps: GroupsDeps
   /** Requests that arrived while the broker was paused. */
   readonly unread = new Set<ApiCommand>()
   private readonly leaders = new Map<number, KnownLeader>()

@@ -1,10 +1,10 @@
 import type { Decision, Ticket } from '../../base/machine.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
-import type { GroupFact } from '../../groups/records/fact.ts'
-import type { HostedLedger } from '../../state-machine/state-machine-host.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
+import type { HostedStateMachine } from '../../state-machine/state-machine-host.ts'
 
-export type HostedGroups = HostedLedger<GroupCommand, GroupFact, GroupReply>
+export type HostedGroups = HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply>
 
 /** Switches that inject bugs into the simulated coordinator. Production code has none of these. */
 export interface BugSwitches {
@@ -14,8 +14,8 @@ export interface BugSwitches {
   /** A deposed leader treats its own writes as committed. */
   readonly deposedLeadersCommit: boolean
   /** `isTail` is true for records above the high watermark. */
-  replaysAtLoad(record: GroupFact, isTail: boolean): boolean
-  loadedRecord(record: GroupFact): GroupFact
+  replaysAtLoad(record: GroupLogRecord, isTail: boolean): boolean
+  loadedRecord(record: GroupLogRecord): GroupLogRecord
   wrap(stateMachine: HostedGroups): HostedGroups
 }
 
@@ -30,14 +30,14 @@ export const noBugs: BugSwitches = {
   wrap: (stateMachine) => stateMachine,
 }
 
-export type GroupDecision = Decision<GroupFact, GroupReply>
+export type GroupDecision = Decision<GroupLogRecord, GroupReply>
 
 /** Wraps a state machine and tampers with its commands, records or clock. */
 export class TamperedStateMachine implements HostedGroups {
   private readonly stateMachine: HostedGroups
   private readonly command: (command: GroupCommand) => GroupCommand
-  private readonly record: (record: GroupFact) => GroupFact | null
-  private readonly seen: (record: GroupFact) => void
+  private readonly record: (record: GroupLogRecord) => GroupLogRecord | null
+  private readonly seen: (record: GroupLogRecord) => void
   /** The factor by which its clock runs fast. */
   private readonly clockRate: number
   private readonly isNeverLate: boolean
@@ -59,7 +59,7 @@ export class TamperedStateMachine implements HostedGroups {
     return this.tampered(this.stateMachine.decide(now * this.clockRate, ticket, this.command(command)))
   }
 
-  replay(record: GroupFact): void {
+  replay(record: GroupLogRecord): void {
     this.seen(record)
     this.stateMachine.replay(record)
   }
@@ -73,8 +73,8 @@ export class TamperedStateMachine implements HostedGroups {
     return this.tampered(this.stateMachine.wake(this.isNeverLate ? Math.min(time, this.stateMachine.wakeAt()) : time))
   }
 
-  private tampered({ records, answers }: GroupDecision): GroupDecision {
-    return { records: records.map((record) => this.record(record)).filter((record) => record !== null), answers }
+  private tampered({ records, replies }: GroupDecision): GroupDecision {
+    return { records: records.map((record) => this.record(record)).filter((record) => record !== null), replies }
   }
 }
 
@@ -83,9 +83,9 @@ export interface Tampering {
   readonly isNeverLate?: boolean
   command?(command: GroupCommand): GroupCommand
   /** Called for every replayed record. */
-  seen?(record: GroupFact): void
+  seen?(record: GroupLogRecord): void
   /** Returning null drops the record. */
-  record?(record: GroupFact): GroupFact | null
+  record?(record: GroupLogRecord): GroupLogRecord | null
 }
 
 export function tampering(tamper: () => Tampering): BugSwitches {

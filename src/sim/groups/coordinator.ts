@@ -1,9 +1,9 @@
 import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
-import type { GroupFact } from '../../groups/records/fact.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
-import type { GroupsWorld } from '../../groups/state.ts'
-import { type HostedLedger, type LedgerLog, StateMachineHost } from '../../state-machine/state-machine-host.ts'
+import type { GroupsDeps } from '../../groups/state.ts'
+import { type HostedStateMachine, type StateMachineLog, StateMachineHost } from '../../state-machine/state-machine-host.ts'
 import type { BugSwitches } from './bug-switches.ts'
 import { decodeBatch, type LogCopy, type StoredBatch } from './replicated-log.ts'
 import type { Actor, Scheduler } from './scheduler.ts'
@@ -14,10 +14,10 @@ export interface CoordinatorDeps {
   readonly bugs: BugSwitches
   readonly commitTimeoutMs: Millis
   loadTime(): Millis
-  createStateMachine(broker: CoordinatorBroker): HostedLedger<GroupCommand, GroupFact, GroupReply>
+  createStateMachine(broker: CoordinatorBroker): HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply>
   /** Schedules replication, which advances the high watermark if the copy still belongs to the current leader. */
   replicate(coordinator: SimulatedCoordinator, copy: LogCopy): void
-  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupFact[], cause: GroupCommand | null): StoredBatch
+  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupLogRecord[], cause: GroupCommand | null): StoredBatch
   onActive(coordinator: SimulatedCoordinator, copy: LogCopy): void
   onDecided(coordinator: SimulatedCoordinator, command: GroupCommand): void
   onResponded(copy: LogCopy, command: GroupCommand, reply: GroupReply, decidedAt: Millis): void
@@ -26,11 +26,11 @@ export interface CoordinatorDeps {
 export interface CoordinatorBroker {
   readonly id: NodeId
   readonly actor: Actor
-  readonly groupsDeps: GroupsWorld
+  readonly groupsDeps: GroupsDeps
   mono(): Millis
 }
 
-export type Host = StateMachineHost<GroupCommand, GroupFact, GroupReply>
+export type Host = StateMachineHost<GroupCommand, GroupLogRecord, GroupReply>
 
 type CoordinatorState =
   { readonly kind: 'idle' } | { readonly kind: 'loading'; readonly copy: LogCopy } | { readonly kind: 'active'; readonly copy: LogCopy }
@@ -79,10 +79,10 @@ export class SimulatedCoordinator {
   }
 
   private newHost(): Host {
-    return new StateMachineHost<GroupCommand, GroupFact, GroupReply>({
-      make: () => this.deps.createStateMachine(this.broker),
+    return new StateMachineHost<GroupCommand, GroupLogRecord, GroupReply>({
+      create: () => this.deps.createStateMachine(this.broker),
       refuse: (command) => refusedReply(command, 'NOT_COORDINATOR'),
-      commitTimeout: { afterMs: this.deps.commitTimeoutMs, answer: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },
+      commitTimeout: { afterMs: this.deps.commitTimeoutMs, respond: (command) => refusedReply(command, 'COORDINATOR_NOT_AVAILABLE') },
     })
   }
 
@@ -136,14 +136,14 @@ export class SimulatedCoordinator {
     this.host = this.newHost()
   }
 
-  private end(copy: LogCopy): LedgerLog<GroupFact> {
+  private end(copy: LogCopy): StateMachineLog<GroupLogRecord> {
     return {
       nextOffset: () => copy.endOffset,
       append: (records) => (copy.isSealed ? null : this.append(copy, records)),
     }
   }
 
-  private append(copy: LogCopy, records: readonly GroupFact[]): Offset {
+  private append(copy: LogCopy, records: readonly GroupLogRecord[]): Offset {
     const batch = this.deps.append(this, copy, records, this.cause)
     this.deps.replicate(this, copy)
     return batch.lastOffset

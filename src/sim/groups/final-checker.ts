@@ -134,8 +134,8 @@ export class FinalChecker {
     for (const batch of batches) for (const record of decodeBatch(batch)) stateMachine.replay(record)
     return {
       ask: (api, request) => {
-        const { answers, records } = stateMachine.decide(broker.mono(), 1, commandOf(api, request))
-        const [first] = answers
+        const { replies, records } = stateMachine.decide(broker.mono(), 1, commandOf(api, request))
+        const [first] = replies
         checkRule(
           first !== undefined && records.length === 0,
           'replay',

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
 import type { GroupCommand } from '../../groups/commands.ts'
-import type { GroupFact } from '../../groups/records/fact.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { type BugSwitches, noBugs, TamperedStateMachine, tampering, type Tampering } from './bug-switches.ts'
 import { drawOptions, type GroupKind, type GroupsOptions } from './options.ts'
 
@@ -117,12 +117,12 @@ export const injectedBugs: Readonly<Record<string, InjectedBug>> = {
   },
 }
 
-function olderGeneration(record: GroupFact): GroupFact {
+function olderGeneration(record: GroupLogRecord): GroupLogRecord {
   if (record.type !== 'groupMetadata' || record.value === null) return record
   return { ...record, value: { ...record.value, generation: Math.max(0, record.value.generation - 1) } }
 }
 
-function olderEpoch(record: GroupFact): GroupFact {
+function olderEpoch(record: GroupLogRecord): GroupLogRecord {
   if (record.type !== 'consumerGroupMetadata' || record.value === null) return record
   return { ...record, value: { ...record.value, epoch: Math.max(1, record.value.epoch - 1) } }
 }
@@ -167,11 +167,11 @@ function reportsNoOwnedPartitions(command: GroupCommand): GroupCommand {
   return { ...command, request: { ...command.request, topicPartitions: [] } }
 }
 
-function isMemberTombstone(record: GroupFact): boolean {
+function isMemberTombstone(record: GroupLogRecord): boolean {
   return record.type === 'consumerGroupMemberMetadata' && record.value === null
 }
 
-function withoutAssignments(record: GroupFact): GroupFact {
+function withoutAssignments(record: GroupLogRecord): GroupLogRecord {
   if (record.type !== 'groupMetadata' || record.value === null) return record
   const members = record.value.members.map((member) => ({ ...member, assignment: Buffer.alloc(0) }))
   return { ...record, value: { ...record.value, members } }

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
 import type { ApiCommand, GroupCommand } from '../../groups/commands.ts'
-import type { GroupFact, GroupRecordOf } from '../../groups/records/fact.ts'
+import type { GroupLogRecord, GroupRecordOf } from '../../groups/records/group-record.ts'
 import type { MemberIdentity } from './clients/member.ts'
 import type { GroupsOptions } from './options.ts'
 import type { Ownership } from './ownership.ts'
@@ -134,7 +134,7 @@ export class LogChecker {
     this.ended.set(groupId, this.incarnationOf(groupId) + 1)
   }
 
-  private checkRecord(append: Append, record: GroupFact): void {
+  private checkRecord(append: Append, record: GroupLogRecord): void {
     switch (record.type) {
       case 'offsetCommit':
         return record.value === null ? checkDeletion(append, this.options.offsetsRetentionMs, record) : this.checkCommit(append, record)
@@ -298,7 +298,7 @@ function* heldBy(member: ShadowMember): Generator<PartitionKey> {
   yield* member.revoking.keys()
 }
 
-function consumerGroupOf(record: GroupFact): string | null {
+function consumerGroupOf(record: GroupLogRecord): string | null {
   switch (record.type) {
     case 'offsetCommit':
     case 'groupMetadata':
@@ -311,7 +311,7 @@ function consumerGroupOf(record: GroupFact): string | null {
 }
 
 /** The epoch and partitions of each member of the affected consumer groups, before the records are applied. */
-function ownedBefore(shadow: Shadow, records: readonly GroupFact[]): Map<string, Map<string, Before>> {
+function ownedBefore(shadow: Shadow, records: readonly GroupLogRecord[]): Map<string, Map<string, Before>> {
   const before = new Map<string, Map<string, Before>>()
   for (const record of records) {
     const groupId = consumerGroupOf(record)

@@ -1,6 +1,6 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { GroupCommand } from '../../groups/commands.ts'
-import type { GroupFact, GroupRecordOf } from '../../groups/records/fact.ts'
+import type { GroupLogRecord, GroupRecordOf } from '../../groups/records/group-record.ts'
 import type { SimulatedBroker } from './broker.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { type PartitionKey, partitionKey, type Shadow, type ShadowConsumer } from './shadow.ts'
@@ -10,7 +10,7 @@ import { checkRule } from './violation.ts'
 export interface Append {
   readonly copy: LogCopy
   readonly broker: SimulatedBroker
-  readonly records: readonly GroupFact[]
+  readonly records: readonly GroupLogRecord[]
   /** Null if a deadline caused the append. */
   readonly cause: GroupCommand | null
   readonly now: Millis

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
-import type { GroupFact, GroupRecord } from '../../groups/records/fact.ts'
+import type { GroupLogRecord, GroupRecord } from '../../groups/records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../groups/records/record-bytes.ts'
 import { Shadow } from './shadow.ts'
 
@@ -48,7 +48,7 @@ export class LogCopy {
   }
 }
 
-export function decodeBatch(batch: StoredBatch): GroupFact[] {
+export function decodeBatch(batch: StoredBatch): GroupLogRecord[] {
   return batch.records.map(({ key, value }) => {
     const record = decodeGroupRecord(key, value)
     assert(record.type !== 'unknown', 'the simulated log contains a record of unknown type')
@@ -96,7 +96,7 @@ export class ReplicatedLog {
     this.committedEnd = Math.max(this.committedEnd, end)
   }
 
-  append(copy: LogCopy, groupRecords: readonly GroupFact[]): StoredBatch {
+  append(copy: LogCopy, groupRecords: readonly GroupLogRecord[]): StoredBatch {
     const baseOffset = copy.endOffset
     const records = groupRecords.map((record) => encodeGroupRecord(asRecord(record)))
     const batch = { baseOffset, lastOffset: baseOffset + records.length - 1, records }
@@ -105,7 +105,7 @@ export class ReplicatedLog {
   }
 }
 
-function asRecord(record: GroupFact): GroupRecord {
+function asRecord(record: GroupLogRecord): GroupRecord {
   assert(record.type !== 'pendingOffset' && record.type !== 'endTransaction', 'the group coordinator writes no transactions')
   return record
 }

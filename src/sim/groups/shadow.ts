@@ -1,5 +1,5 @@
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
-import type { GroupFact, GroupRecordOf, GroupValue } from '../../groups/records/fact.ts'
+import type { GroupLogRecord, GroupRecordOf, GroupValue } from '../../groups/records/group-record.ts'
 import { readAssignment, subscribedTopics } from '../../groups/subscriptions/consumer-protocol.ts'
 
 /** A map key for a partition. It uses the topic name in classic groups and the topic id in consumer groups. */
@@ -68,7 +68,7 @@ export class Shadow {
   /** By group, then by topic name and partition. */
   readonly offsets = new Map<string, Map<PartitionKey, ShadowOffset>>()
 
-  apply(record: GroupFact): void {
+  apply(record: GroupLogRecord): void {
     switch (record.type) {
       case 'offsetCommit':
         return this.applyOffset(record)

@@ -104,7 +104,7 @@ function errorWithTrace(seed: number, world: World, error: unknown): Error {
 }
 
 /** The violated rule, or the name of any other error. */
-export function finderOf(traced: unknown): string {
+export function violatedRule(traced: unknown): string {
   const cause = traced instanceof Error ? traced.cause : undefined
   if (cause instanceof Violation) return cause.rule
   return cause instanceof Error ? cause.name : 'nothing'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type InjectedBug, injectedBugs, optionsFor } from './injected-bugs.ts'
-import { finderOf, simulateGroups } from './simulate-groups.ts'
+import { violatedRule, simulateGroups } from './simulate-groups.ts'
 
 const seeds = Number(process.env['GROUPS_SEEDS'] ?? 40)
 const firstSeed = Number(process.env['GROUPS_FIRST_SEED'] ?? 1)
@@ -52,7 +52,7 @@ function firstThatFinds(bug: InjectedBug): { readonly seed: number; readonly by:
     try {
       simulateGroups(seed, bug.bugs, options)
     } catch (error) {
-      return { seed, by: finderOf(error) }
+      return { seed, by: violatedRule(error) }
     }
   }
   return null

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
-import type { GroupFact } from '../../groups/records/fact.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SimulatedBroker } from './broker.ts'
 import type { BugSwitches, HostedGroups } from './bug-switches.ts'
@@ -177,7 +177,7 @@ export class World implements CoordinatorDeps, MemberDeps {
     return this.bugs.wrap(new GroupStateMachine(broker.groupsDeps))
   }
 
-  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupFact[], cause: GroupCommand | null): StoredBatch {
+  append(coordinator: SimulatedCoordinator, copy: LogCopy, records: readonly GroupLogRecord[], cause: GroupCommand | null): StoredBatch {
     const { scheduler } = this
     const log = this.logAt(coordinator.partition)
     const broker = this.brokerOf(coordinator)
@@ -190,7 +190,7 @@ export class World implements CoordinatorDeps, MemberDeps {
     return batch
   }
 
-  private noteDeletions(log: number, copy: LogCopy, records: readonly GroupFact[]): void {
+  private noteDeletions(log: number, copy: LogCopy, records: readonly GroupLogRecord[]): void {
     records.forEach((record, at) => {
       if (record.type !== 'offsetCommit' || record.value !== null) return
       const { group, topic, partition } = record.key

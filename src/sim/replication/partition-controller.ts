@@ -13,7 +13,7 @@ import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import type { IsrAnswer, PartitionEffect } from '../../replication/partition-replica.ts'
+import type { IsrResponse, PartitionEffect } from '../../replication/partition-replica.ts'
 
 export interface Registration {
   readonly brokerEpoch: number
@@ -114,7 +114,7 @@ export class PartitionController {
     this.call('electLeaders', { electionType: 0, topicPartitions: [{ topic, partitions: [0] }] })
   }
 
-  alterPartition(from: NodeId, brokerEpoch: number, proposal: Proposal): IsrAnswer {
+  alterPartition(from: NodeId, brokerEpoch: number, proposal: Proposal): IsrResponse {
     const { leaderEpoch, partitionEpoch, leaderRecoveryState } = proposal
     const newIsrWithEpochs = proposal.isr.map((member) => ({ ...member }))
     const requested = { partitionIndex: 0, leaderEpoch, partitionEpoch, leaderRecoveryState, newIsr: [], newIsrWithEpochs }
@@ -148,11 +148,11 @@ export class PartitionController {
     this.now += stepMs
     this.tickets += 1
     this.stateMachine.expectOffset(this.nextOffset)
-    const { records, answers } = this.stateMachine.decide(this.now, this.tickets, command)
+    const { records, replies } = this.stateMachine.decide(this.now, this.tickets, command)
     for (const record of records) this.stateMachine.replay(record)
     this.nextOffset += records.length
     if (records.length > 0 && this.history.length > 0) this.recordImage()
-    const [result] = answers
+    const [result] = replies
     assert(result !== undefined, 'every command gets a response')
     return result.reply
   }

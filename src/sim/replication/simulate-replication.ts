@@ -4,7 +4,7 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/fetch.ts'
-import type { IsrAnswer, PartitionEffect } from '../../replication/partition-replica.ts'
+import type { IsrResponse, PartitionEffect } from '../../replication/partition-replica.ts'
 import { type BrokerOptions, type BrokerWorld, SimulatedBroker } from './simulated-broker.ts'
 import { PartitionController, type Proposal } from './partition-controller.ts'
 import { ReplicationChecker } from './replication-checker.ts'
@@ -130,8 +130,8 @@ class Simulation implements BrokerWorld {
   sendProposal(from: SimulatedBroker, proposal: Proposal): void {
     const { machine, brokerEpoch } = from
     let hasResponded = false
-    const onResult = (outcome: IsrAnswer): void => {
-      if (!hasResponded && machine === from.machine) from.input({ type: 'isrAnswered', proposal: proposal.proposal, answer: outcome })
+    const onResult = (outcome: IsrResponse): void => {
+      if (!hasResponded && machine === from.machine) from.input({ type: 'isrResponse', proposal: proposal.proposal, response: outcome })
       hasResponded = true
     }
     this.after(from, proposalTimeout, () => onResult({ error: ErrorCode.REQUEST_TIMED_OUT }))

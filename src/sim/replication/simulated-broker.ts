@@ -14,7 +14,7 @@ import {
 } from '../../replication/fetch-sessions.ts'
 import { type BrokerView, type PartitionEffect, type PartitionInput, PartitionReplica } from '../../replication/partition-replica.ts'
 import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetcher.ts'
-import { dataOf, toRequest, toResponse } from './fetch-forms.ts'
+import { dataOf, toRequest, toResponse } from './fetch-messages.ts'
 import { entriesOf, SimulatedLog } from './simulated-log.ts'
 import type { Image, Proposal } from './partition-controller.ts'
 import { divergence, truncationOffset } from '../../replication/truncation.ts'
@@ -189,7 +189,7 @@ export class SimulatedBroker {
       ({ data }) => data.errorCode !== 0 || (data.divergingEpoch?.epoch ?? -1) >= 0 || data.records?.length !== 0,
     )
     if (hasData || atOnce) this.respond(delayed, results)
-    else delayed.context.settle(results)
+    else delayed.context.markRead(results)
     return hasData || atOnce
   }
 
@@ -272,7 +272,7 @@ export class SimulatedBroker {
     if (leader !== this.fetchesFrom || leader === -1) {
       this.awaiting = []
       const { fetchWaitMs: maxWaitMs } = this.world.options
-      const waits = { maxWaitMs, restWaitMs: 2 * maxWaitMs }
+      const waits = { maxWaitMs, idleWaitMs: 2 * maxWaitMs }
       const options = { replicaId: this.id, ...waits, minBytes: 1, maxBytes: 1 << 20, partitionMaxBytes: 1 << 16, retryBackoffMs: 20 }
       this.fetcher = leader === -1 ? null : new ReplicaFetcher(options)
       this.fetchesFrom = leader
@@ -333,10 +333,10 @@ export class SimulatedBroker {
           this.world.onAppend(this, false)
         }
         this.input({ type: 'appended', logEndOffset: this.log.end })
-        this.input({ type: 'leaderSaid', leaderEpoch: action.leaderEpoch, highWatermark: action.highWatermark })
+        this.input({ type: 'leaderResponded', leaderEpoch: action.leaderEpoch, highWatermark: action.highWatermark })
         break
       case 'advance':
-        this.input({ type: 'leaderSaid', leaderEpoch: action.leaderEpoch, highWatermark: action.highWatermark })
+        this.input({ type: 'leaderResponded', leaderEpoch: action.leaderEpoch, highWatermark: action.highWatermark })
         return
       case 'truncate':
         this.log.truncate(truncationOffset(action, this.log.endOffsetFor(action.epoch), before))

@@ -66,7 +66,7 @@ export class TestClient {
       onData: (bytes) => {
         this.assembler.push(bytes)
         for (let frame = this.assembler.next(); frame !== null; frame = this.assembler.next()) this.frames.push(copyBytes(frame))
-        this.assembler.settle()
+        this.assembler.copyUnread()
       },
       onDrain: () => {},
       onClose: (code) => (this.closed = code),

@@ -99,7 +99,7 @@ export class ModelConnection implements Origin {
       else if (this.state === 'new') this.onHandshake(readConnectRequest(copyBytes(frame)))
       else this.onRequest(readRequest(copyBytes(frame)))
     }
-    this.assembler.settle()
+    this.assembler.copyUnread()
   }
 
   private isOpen(): boolean {

@@ -91,18 +91,18 @@ async function disturb({ ensemble, model, network }: Simulated, prng: Prng): Pro
       await ensemble.wait(lasts)
       return model.resume(at)
     case 2:
-      for (const other of [0, 1, 2]) if (other !== at) network.change(place(at), place(other), { cut: true })
+      for (const other of [0, 1, 2]) if (other !== at) network.change(place(at), place(other), { blocked: true })
       await ensemble.wait(lasts)
-      return network.mendAll()
+      return network.restoreAll()
     default:
-      network.change(place(at), place((at + 1) % 3), { cut: true })
+      network.change(place(at), place((at + 1) % 3), { blocked: true })
       await ensemble.wait(lasts)
-      network.mendAll()
+      network.restoreAll()
   }
 }
 
 async function heal({ ensemble, model, network }: Simulated): Promise<void> {
-  network.mendAll()
+  network.restoreAll()
   for (const { where } of model.members) {
     model.resume(where.at)
     model.launch(where.at)

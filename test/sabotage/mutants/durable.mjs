@@ -24,7 +24,7 @@ export const durableMutants = [
     edits: [
       {
         file: 'broker/replicas/fetch-loop.ts',
-        find: 'if (!this.fetcher.settling(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return',
+        find: 'if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return',
         replace: 'this.fetcher.updatePosition(topicId, index, leaderEpoch, positionOf(partition))\n    return',
       },
     ],
@@ -36,7 +36,7 @@ export const durableMutants = [
     rule: 'S-4',
     edits: [
       {
-        file: 'log/reader.ts',
+        file: 'log/log-reader.ts',
         find: "sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'",
         replace: 'epochMismatch(header, start)',
       },

@@ -20,7 +20,7 @@ export const silentMutants = [
     rule: 'S-4',
     edits: [
       {
-        file: 'log/reader.ts',
+        file: 'log/log-reader.ts',
         find: "sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'",
         replace: 'epochMismatch(header, start)',
       },
@@ -31,7 +31,7 @@ export const silentMutants = [
     name: 'the scrubber ignores corruption',
     history: 'Latent sector errors: unread data goes bad on one disk, and then on the next',
     rule: 'S-4',
-    edits: [{ file: 'log/scrubbing/scrubbing.ts', find: 'checkCrc: true', replace: 'checkCrc: false' }],
+    edits: [{ file: 'log/scrubbing/scrubber.ts', find: 'checkCrc: true', replace: 'checkCrc: false' }],
     detectors: [cluster(40)],
   },
   {
@@ -61,12 +61,12 @@ export const silentMutants = [
     rule: 'S-4',
     edits: [
       {
-        file: 'log/scrubbing/scrubbing.ts',
+        file: 'log/scrubbing/scrubber.ts',
         find: 'if (epoch >= 0 && epoch !== header.leaderEpoch)',
         replace: 'if (epoch >= 0 && header.leaderEpoch >= 0 && epoch !== header.leaderEpoch)',
       },
       {
-        file: 'log/reader.ts',
+        file: 'log/log-reader.ts',
         find: 'if (epoch < 0 || header.leaderEpoch === epoch) return null',
         replace: 'if (epoch < 0 || header.leaderEpoch < 0 || header.leaderEpoch === epoch) return null',
       },

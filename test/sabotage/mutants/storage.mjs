@@ -1,7 +1,7 @@
 // Bugs in storage: crash recovery, truncation, retention and compaction.
 const log = (seeds) => ({ simulation: 'log', seeds })
 const compaction = [{ test: 'log/compaction/model.test.ts' }, { test: 'log/compaction/crash.test.ts' }]
-const disturbed = [...compaction, { test: 'log/compaction/concurrent-changes.test.ts' }, { test: 'log/compaction/cleaning.test.ts' }]
+const disturbed = [...compaction, { test: 'log/compaction/concurrent-changes.test.ts' }, { test: 'log/compaction/cleaner.test.ts' }]
 
 const localLog = 'log/local-log.ts'
 const recovery = 'log/log-loader.ts'
@@ -120,7 +120,7 @@ export const storageMutants = [
     name: 'a truncation does not lower the recovery point',
     history: 'After the next crash, recovery skips a range that was rewritten but not flushed',
     rule: 'S-1',
-    edits: [{ file: localLog, find: '  this.options.beforeLowering?.(offset)\n', replace: '' }],
+    edits: [{ file: localLog, find: '  this.options.beforeLoweringRecoveryPoint?.(offset)\n', replace: '' }],
     detectors: [log(500)],
   },
   {

@@ -5,13 +5,13 @@ import { append, clean, compactedWorld, recordsOf, start } from '../../../log/co
 import type { PartitionLog } from '../../../log/partition-log.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { LogWorld, readAll, StillClock } from '../../../sim/log-world.ts'
+import { LogWorld, readAll, FixedClock } from '../../../sim/log-world.ts'
 import { type ConsumerFetch, readForConsumer } from './consumer-read.ts'
 
 /** The last offset of each batch in the response, and the offsets of its records. */
 async function fetch(log: PartitionLog, offset: number, changes: Partial<ConsumerFetch> = {}) {
   const request = { offset, maxBytes: 1 << 20, untilOffset: log.logEndOffset, minOneMessage: true, apiVersion: 11, ...changes }
-  const read = await readForConsumer(log, { ...request, clock: new StillClock() })
+  const read = await readForConsumer(log, { ...request, clock: new FixedClock() })
   assert.ok(read.kind === 'read')
   const bytes = Buffer.concat(read.records)
   const batches = [...batchHeaders(bytes)]

@@ -111,7 +111,7 @@ for (const [title, maxBytes] of [
 }
 
 test('when response memory is low, each fetch still returns its first batch', async () => {
-  const world = new ClusterWorld(1, 9, {}, { answerBytesMax: 1 })
+  const world = new ClusterWorld(1, 9, {}, { responseBytesMax: 1 })
   await world.startAll()
   const topicId = await createTopic(world, 't', 1)
   for (const text of ['a', 'b', 'c']) await produceRaw(world, 1, at, batchOf(text.repeat(40_000)))

@@ -69,7 +69,7 @@ export function admitFetch(
   if (requested.fetchOffset < log.logStartOffset || requested.fetchOffset > log.logEndOffset)
     return withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
   if (acknowledges && isFollower(fetcher)) {
-    hosted.tell({
+    hosted.step({
       type: 'followerFetched',
       replica: fetcher.replicaId,
       brokerEpoch: fetcher.replicaEpoch,

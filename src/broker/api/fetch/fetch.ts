@@ -149,7 +149,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const isInFollowersSession = isFollower(this.fetcher) && this.session.kind === 'incremental'
     for (const { partition, data, bytes } of results) {
       if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return true
-      if (isInFollowersSession && partition.wasToldNothing) return true
+      if (isInFollowersSession && partition.hasNoSentOffsets) return true
       sum += bytes
     }
     return sum > 0 && sum >= this.minBytes
@@ -163,10 +163,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
     // This fetch was not yet watching the session during the first disk read, so check for missed changes.
     this.touched = this.session.isTouched
     this.session.watch(this)
-    this.deps.wakeQueue.look(this)
+    this.deps.wakeQueue.schedule(this)
     while (!this.isEnough(results)) {
       // Drop the results; they are read again with the new data.
-      this.session.settle(results)
+      this.session.markRead(results)
       this.hold(-this.heldBytes)
       results = []
       if (!this.touched) await this.waitForWake()
@@ -175,11 +175,11 @@ class FetchOperation implements FetchWaiter, Sleeper {
       try {
         if (!this.superseded) results = await this.collect()
       } catch (error) {
-        this.deps.wakeQueue.forget(this)
+        this.deps.wakeQueue.cancel(this)
         this.fail(error)
       }
     }
-    this.deps.wakeQueue.forget(this)
+    this.deps.wakeQueue.cancel(this)
     forget()
     if (!this.abandoned) return this.respond(results)
     this.hold(-this.heldBytes)
@@ -227,7 +227,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** Reserves response memory until the connection takes the response. A negative count releases it. */
   private hold(bytes: number): void {
     this.heldBytes += bytes
-    this.connection.answerMemory.addResponse(bytes)
+    this.connection.responseMemory.addResponse(bytes)
   }
 
   /** Reads the candidate partitions in order, up to the size limit. Synchronous if all data is in memory. */
@@ -294,7 +294,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     if (end <= requested.fetchOffset) return found(requested, fetched(hosted, requested, this.fetcher, null))
     // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is
     // left.
-    if (!isFollower(this.fetcher)) budget.narrow(Math.max(this.connection.answerMemory.responseBytesLeft / 4, responseBytesMin))
+    if (!isFollower(this.fetcher)) budget.narrow(Math.max(this.connection.responseMemory.responseBytesLeft / 4, responseBytesMin))
     if (budget.isFull || isTooLittle)
       return found(requested, fetched(hosted, requested, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
     return this.readRecords(hosted, requested, end, budget)

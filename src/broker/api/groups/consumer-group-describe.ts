@@ -16,7 +16,7 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
     }
     const named = request.groupIds.filter(isGroupId)
     const found = await byPartition(broker.groups, named, async (first, groupIds) => {
-      const response = await broker.groups.ask(first, groupCommand('consumerGroupDescribe', { ...request, groupIds }, context))
+      const response = await broker.groups.submit(first, groupCommand('consumerGroupDescribe', { ...request, groupIds }, context))
       return response.groups
     })
     const byName = new Map(found.map((it) => [it.groupId, it]))

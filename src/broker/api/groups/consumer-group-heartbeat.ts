@@ -10,6 +10,6 @@ export function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Han
     if (!hasConsumerProtocol(broker)) {
       return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
     }
-    return await broker.groups.ask(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
+    return await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
   }
 }

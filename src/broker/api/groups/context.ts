@@ -6,14 +6,14 @@ export interface GroupCoordinatorPort {
   /**
    * Submits a command to the state machine of the group's partition. Errors such as NOT_COORDINATOR are ordinary responses, not rejections.
    */
-  ask<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>>
+  submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>>
   /**
    * The group's partition of `__consumer_offsets`: the absolute Java hash code of its id, modulo the partition count. Before the topic
    * exists, the count is `offsets.topic.num.partitions`.
    */
   partitionFor(groupId: string): number
   /** Submits ListGroups to every partition that this broker coordinates. Each partition can fail separately. */
-  askAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]>
+  submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]>
 }
 
 /** The group handlers' view of the broker. */

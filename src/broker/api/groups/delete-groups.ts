@@ -7,7 +7,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'deleteGroups'> {
   return async (request, context) => {
     const results = await byPartition(broker.groups, [...new Set(request.groupsNames)], async (first, groupsNames) => {
-      const response = await broker.groups.ask(first, groupCommand('deleteGroups', { groupsNames }, context))
+      const response = await broker.groups.submit(first, groupCommand('deleteGroups', { groupsNames }, context))
       return response.results
     })
     return { throttleTimeMs: 0, results }

@@ -9,7 +9,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function describeGroupsHandler(broker: GroupHandlersContext): Handler<'describeGroups'> {
   return async (request, context) => {
     const described = await byPartition(broker.groups, request.groups, async (first, groups) => {
-      const response = await broker.groups.ask(first, groupCommand('describeGroups', { ...request, groups }, context))
+      const response = await broker.groups.submit(first, groupCommand('describeGroups', { ...request, groups }, context))
       return response.groups ?? []
     })
     const includesOperations = context.apiVersion >= 3 && request.includeAuthorizedOperations

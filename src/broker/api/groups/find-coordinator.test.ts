@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { RequestOf } from '../../../server/handlers.ts'
-import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, sent } from '../../../sim/broker/fake-broker.ts'
+import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { AutoTopicCreator } from '../auto-topics.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
@@ -16,9 +16,9 @@ function setUp() {
   const broker = new FakeBroker(clock)
   const handler = findCoordinatorHandler(broker, new AutoTopicCreator(broker))
   const send = (version: number, key: string, keyType = 0, listener?: string) =>
-    sent(apis.findCoordinator, version, handler({ key, keyType, coordinatorKeys: [] }, contextOf(version, listener)))
+    roundTrip(apis.findCoordinator, version, handler({ key, keyType, coordinatorKeys: [] }, contextOf(version, listener)))
   const sendAll = (version: number, coordinatorKeys: readonly string[], keyType = 0) =>
-    sent(apis.findCoordinator, version, handler({ key: '', keyType, coordinatorKeys }, contextOf(version))).coordinators
+    roundTrip(apis.findCoordinator, version, handler({ key: '', keyType, coordinatorKeys }, contextOf(version))).coordinators
   return { clock, broker, send, sendAll }
 }
 

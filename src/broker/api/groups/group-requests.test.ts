@@ -4,7 +4,7 @@ import type { ApiCommand } from '../../../groups/commands.ts'
 import { newRecord } from '../../../metadata/new-record.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { contextOf, FakeBroker, fakeConfig, sent } from '../../../sim/broker/fake-broker.ts'
+import { contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { AutoTopicCreator } from '../auto-topics.ts'
 import { groupOperations, operationsOmitted } from '../topic-entries.ts'
@@ -55,14 +55,14 @@ const consumerBeat = {
 }
 
 async function joined(handlers: Handlers, version: number, changes: Partial<typeof join> = {}) {
-  return sent(apis.joinGroup, version, await handlers.joinGroup?.({ ...join, ...changes }, contextOf(version)))
+  return roundTrip(apis.joinGroup, version, await handlers.joinGroup?.({ ...join, ...changes }, contextOf(version)))
 }
 async function left(handlers: Handlers, version: number, changes: Partial<typeof leave> = {}) {
-  return sent(apis.leaveGroup, version, await handlers.leaveGroup?.({ ...leave, ...changes }, contextOf(version)))
+  return roundTrip(apis.leaveGroup, version, await handlers.leaveGroup?.({ ...leave, ...changes }, contextOf(version)))
 }
 
 function lastCommand(broker: FakeBroker): ApiCommand {
-  const last = broker.groups.asked.at(-1)
+  const last = broker.groups.received.at(-1)
   assert.ok(last !== undefined)
   return last.command
 }
@@ -89,7 +89,7 @@ describe('checks common to group requests', () => {
       await handlers.offsetDelete?.({ groupId: '', topics: [] }, context),
     ]
     for (const response of responses) assert.equal(Object(response).errorCode, ErrorCode.INVALID_GROUP_ID)
-    assert.equal(groups.asked.length, 0)
+    assert.equal(groups.received.length, 0)
   })
 })
 
@@ -115,16 +115,16 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
   test('SyncGroup requires the protocol type and name from version 5', async () => {
     const { groups, handlers } = setUp()
     const code = async (version: number, changes: object) =>
-      sent(apis.syncGroup, version, await handlers.syncGroup?.({ ...sync, ...changes }, contextOf(version))).errorCode
+      roundTrip(apis.syncGroup, version, await handlers.syncGroup?.({ ...sync, ...changes }, contextOf(version))).errorCode
     assert.equal(await code(5, { protocolType: 'consumer' }), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-    assert.equal(groups.asked.length, 0)
+    assert.equal(groups.received.length, 0)
     assert.equal(await code(5, { protocolType: 'consumer', protocolName: 'range' }), ErrorCode.NOT_COORDINATOR)
     assert.equal(await code(4, {}), ErrorCode.NOT_COORDINATOR)
   })
 
   test('a heartbeat succeeds while the coordinator is loading', async () => {
     const { groups, handlers } = setUp()
-    const code = async () => sent(apis.heartbeat, 4, await handlers.heartbeat?.(beat, contextOf(4))).errorCode
+    const code = async () => roundTrip(apis.heartbeat, 4, await handlers.heartbeat?.(beat, contextOf(4))).errorCode
     groups.stub = () => ({ errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
     assert.equal(await code(), ErrorCode.NONE)
     groups.stub = () => ({ errorCode: ErrorCode.UNKNOWN_MEMBER_ID })
@@ -147,10 +147,13 @@ describe('JoinGroup, SyncGroup, Heartbeat, LeaveGroup', () => {
 
 describe('the consumer protocol', () => {
   const beaten = async (handlers: Handlers) =>
-    sent(apis.consumerGroupHeartbeat, 1, await handlers.consumerGroupHeartbeat?.(consumerBeat, contextOf(1))).errorCode
+    roundTrip(apis.consumerGroupHeartbeat, 1, await handlers.consumerGroupHeartbeat?.(consumerBeat, contextOf(1))).errorCode
   const described = async (handlers: Handlers, groupIds: readonly string[], includeAuthorizedOperations = false) =>
-    sent(apis.consumerGroupDescribe, 1, await handlers.consumerGroupDescribe?.({ groupIds, includeAuthorizedOperations }, contextOf(1)))
-      .groups
+    roundTrip(
+      apis.consumerGroupDescribe,
+      1,
+      await handlers.consumerGroupDescribe?.({ groupIds, includeAuthorizedOperations }, contextOf(1)),
+    ).groups
 
   test('is rejected unless both group.version and the configuration enable it', async () => {
     const old = setUp(0)
@@ -166,7 +169,7 @@ describe('the consumer protocol', () => {
     assert.equal(await beaten(handlers), ErrorCode.NOT_COORDINATOR)
     broker.config = fakeConfig({ 'group.coordinator.rebalance.protocols': 'classic' })
     assert.equal(await beaten(handlers), ErrorCode.UNSUPPORTED_VERSION)
-    assert.equal(groups.asked.length, 1)
+    assert.equal(groups.received.length, 1)
   })
 
   test('groups are described in request order, including an invalid id', async () => {
@@ -189,7 +192,7 @@ describe('the consumer protocol', () => {
     )
     // The ids of length 1 and 5 map to the same partition.
     assert.deepEqual(
-      groups.asked.map((it) => it.command.api === 'consumerGroupDescribe' && it.command.request.groupIds),
+      groups.received.map((it) => it.command.api === 'consumerGroupDescribe' && it.command.request.groupIds),
       [['aaaaa', 'a'], ['bb']],
     )
   })
@@ -205,7 +208,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     }
     for (let version = 0; version <= 6; version += 1) {
       const request = { groups: ['one', 'bad', 'four', 'one'], includeAuthorizedOperations: true }
-      const response = sent(apis.describeGroups, version, await handlers.describeGroups?.(request, contextOf(version)))
+      const response = roundTrip(apis.describeGroups, version, await handlers.describeGroups?.(request, contextOf(version)))
       assert.deepEqual(
         response.groups.map((it) => it.groupId),
         ['one', 'bad', 'four', 'one'],
@@ -223,7 +226,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
       return { throttleTimeMs: 0, results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode: 0 })) }
     }
     const request = { groupsNames: ['b', 'aa', 'b'] }
-    const response = sent(apis.deleteGroups, 2, await handlers.deleteGroups?.(request, contextOf(2)))
+    const response = roundTrip(apis.deleteGroups, 2, await handlers.deleteGroups?.(request, contextOf(2)))
     assert.deepEqual(
       response.results.map((it) => it.groupId),
       ['b', 'aa'],
@@ -234,7 +237,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     const { groups, handlers } = setUp()
     const entry = (groupId: string) => ({ groupId, protocolType: 'consumer', groupState: 'Stable', groupType: 'classic' })
     const list = async (version: number) =>
-      sent(apis.listGroups, version, await handlers.listGroups?.({ statesFilter: [], typesFilter: [] }, contextOf(version)))
+      roundTrip(apis.listGroups, version, await handlers.listGroups?.({ statesFilter: [], typesFilter: [] }, contextOf(version)))
     groups.listed = [
       { errorCode: 0, groups: [entry('a')] },
       { errorCode: 0, groups: [entry('b')] },

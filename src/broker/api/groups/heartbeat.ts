@@ -10,7 +10,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function heartbeatHandler(broker: GroupHandlersContext): Handler<'heartbeat'> {
   return async (request, context) => {
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID }
-    const response = await broker.groups.ask(request.groupId, groupCommand('heartbeat', request, context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('heartbeat', request, context))
     return response.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? { ...response, errorCode: ErrorCode.NONE } : response
   }
 }

@@ -15,7 +15,7 @@ export function joinGroupHandler(broker: GroupHandlersContext): Handler<'joinGro
       return inVersion({ errorCode, protocolName: null, leader: '', memberId: request.memberId, members: [] }, version)
     }
     const rebalanceTimeoutMs = version >= 1 ? request.rebalanceTimeoutMs : request.sessionTimeoutMs
-    const response = await broker.groups.ask(request.groupId, groupCommand('joinGroup', { ...request, rebalanceTimeoutMs }, context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('joinGroup', { ...request, rebalanceTimeoutMs }, context))
     return inVersion(response, version)
   }
 }

@@ -8,7 +8,7 @@ export function leaveGroupHandler(broker: GroupHandlersContext): Handler<'leaveG
   return async (request, context) => {
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, members: [] }
     const version = context.apiVersion
-    const response = await broker.groups.ask(request.groupId, groupCommand('leaveGroup', normalized(request, version), context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('leaveGroup', normalized(request, version), context))
     return version >= 3 ? response : single(response)
   }
 }

@@ -12,7 +12,7 @@ import type { GroupHandlersContext } from './context.ts'
  */
 export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGroups'> {
   return async (request, context) => {
-    const responses = await broker.groups.askAll(groupCommand('listGroups', request, context))
+    const responses = await broker.groups.submitToAll(groupCommand('listGroups', request, context))
     const failure = responses.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
     if (failure !== undefined) return { throttleTimeMs: 0, errorCode: retriable(failure), groups: [] }
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, groups: responses.flatMap((it) => it.groups ?? []) }

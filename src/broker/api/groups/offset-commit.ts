@@ -32,7 +32,7 @@ export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offs
       image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
     )
     if (topics.length === 0) return { throttleTimeMs: 0, topics: refused }
-    const response = await broker.groups.ask(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
+    const response = await broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
     return { throttleTimeMs: 0, topics: merged([...refused, ...withIds(response.topics, topics)], byId) }
   }
 }

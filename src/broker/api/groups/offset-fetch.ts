@@ -59,7 +59,7 @@ async function fetchGroup(
   const wanted = group.topics === null ? null : byId ? named(broker.image, group.topics) : group.topics
   const topics = wanted?.filter((it) => it.name !== '' || !byId) ?? null
   const whole = { ...request, groups: [{ ...group, topics }] }
-  const response = await broker.groups.ask(group.groupId, groupCommand('offsetFetch', whole, context))
+  const response = await broker.groups.submit(group.groupId, groupCommand('offsetFetch', whole, context))
   const result = response.groups?.[0] ?? { groupId: group.groupId, topics: [], errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
   if ((result.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE || !byId) return result
   const absent = (wanted ?? []).filter((it) => it.name === '').map((it) => failedTopic(it, ErrorCode.UNKNOWN_TOPIC_ID))

@@ -4,7 +4,7 @@ import { NO_UUID } from '../../../base/units.ts'
 import type { ApiCommand } from '../../../groups/commands.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { addTopic, contextOf, FakeBroker, sent, topicId } from '../../../sim/broker/fake-broker.ts'
+import { addTopic, contextOf, FakeBroker, roundTrip, topicId } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { AutoTopicCreator } from '../auto-topics.ts'
 import { groupHandlers } from './group-handlers.ts'
@@ -42,7 +42,7 @@ describe('OffsetCommit', () => {
     groupId = 'g',
   ) => {
     const request = { groupId, generationIdOrMemberEpoch: 1, memberId: 'm', groupInstanceId: null, retentionTimeMs: -1, topics }
-    const response = sent(apis.offsetCommit, version, await handlers.offsetCommit?.(request, contextOf(version)))
+    const response = roundTrip(apis.offsetCommit, version, await handlers.offsetCommit?.(request, contextOf(version)))
     return response.topics.map((it) => [version >= 10 ? it.topicId : it.name, it.partitions.map((p) => [p.partitionIndex, p.errorCode])])
   }
 
@@ -61,7 +61,7 @@ describe('OffsetCommit', () => {
         ['absent', [[0, UNKNOWN]]],
       ])
     }
-    const command = fixture.groups.asked[0]?.command
+    const command = fixture.groups.received[0]?.command
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0, 1)])
   })
 
@@ -80,7 +80,7 @@ describe('OffsetCommit', () => {
       [otherId, [[3, UNKNOWN_TOPIC_ID]]],
       [NO_UUID, [[0, UNKNOWN_TOPIC_ID]]],
     ])
-    const command = fixture.groups.asked[0]?.command
+    const command = fixture.groups.received[0]?.command
     assert.deepEqual(command?.api === 'offsetCommit' && command.request.topics, [topic('t', topicId, 0)])
   })
 
@@ -88,9 +88,9 @@ describe('OffsetCommit', () => {
     const fixture = setUp()
     assert.deepEqual(await commit(fixture, 8, [topic('absent', NO_UUID, 0)]), [['absent', [[0, UNKNOWN]]]])
     assert.deepEqual(await commit(fixture, 8, []), [])
-    assert.equal(fixture.groups.asked.length, 0)
+    assert.equal(fixture.groups.received.length, 0)
     assert.deepEqual(await commit(fixture, 8, [topic('t', NO_UUID, 0)], ''), [['t', [[0, NOT_COORDINATOR]]]])
-    assert.equal(fixture.groups.asked[0]?.groupId, '')
+    assert.equal(fixture.groups.received[0]?.groupId, '')
   })
 })
 
@@ -133,7 +133,7 @@ describe('OffsetFetch', () => {
     assert.ok(first !== undefined)
     const single = { groupId: first.groupId, topics: first.topics }
     const request = version >= 8 ? { groupId: '', topics: [], groups } : { ...single, groups: [] }
-    return sent(apis.offsetFetch, version, await handlers.offsetFetch?.({ ...request, requireStable: false }, contextOf(version)))
+    return roundTrip(apis.offsetFetch, version, await handlers.offsetFetch?.({ ...request, requireStable: false }, contextOf(version)))
   }
 
   test("before version 8, the single group's offsets are at the top level of the response", async () => {
@@ -214,7 +214,7 @@ describe('OffsetFetch', () => {
         [[topicId, [[0, 5, 0]]]],
       ],
     )
-    const command = fixture.groups.asked[0]?.command
+    const command = fixture.groups.received[0]?.command
     assert.deepEqual(command?.api === 'offsetFetch' && command.request.groups[0]?.topics, [{ name: 't', topicId, partitionIndexes: [0] }])
   })
 })
@@ -228,7 +228,7 @@ describe('OffsetDelete', () => {
     ],
   })
   const remove = async ({ handlers }: ReturnType<typeof setUp>, groupId: string) =>
-    sent(apis.offsetDelete, 0, await handlers.offsetDelete?.(request(groupId), contextOf(0)))
+    roundTrip(apis.offsetDelete, 0, await handlers.offsetDelete?.(request(groupId), contextOf(0)))
 
   test('unknown partitions are rejected individually', async () => {
     const fixture = setUp()

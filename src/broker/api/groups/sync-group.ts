@@ -8,7 +8,7 @@ export function syncGroupHandler(broker: GroupHandlersContext): Handler<'syncGro
   return async (request, context) => {
     if (!hasProtocolFields(request, context.apiVersion)) return failed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     if (!isGroupId(request.groupId)) return failed(ErrorCode.INVALID_GROUP_ID)
-    return await broker.groups.ask(request.groupId, groupCommand('syncGroup', request, context))
+    return await broker.groups.submit(request.groupId, groupCommand('syncGroup', request, context))
   }
 }
 

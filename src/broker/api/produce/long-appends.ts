@@ -41,9 +41,9 @@ export async function writeAhead(clock: Clock, bytes: number, pieceBytes: number
  * Discards unused write-ahead data after, or instead of, the append. An error here does not fail the append, but is reported as a disk
  * error.
  */
-export function endAhead(partition: HostedPartition, onDiskError: (partition: HostedPartition, error: DiskError) => void): void {
+export function discardWriteAhead(partition: HostedPartition, onDiskError: (partition: HostedPartition, error: DiskError) => void): void {
   try {
-    partition.log.forgetAhead()
+    partition.log.abortChunkedAppend()
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     onDiskError(partition, error)
@@ -62,7 +62,7 @@ export class AppendQueues {
     return this.ends.has(partition)
   }
 
-  async inTurn(partition: HostedPartition, work: () => Promise<void>): Promise<void> {
+  async enqueue(partition: HostedPartition, work: () => Promise<void>): Promise<void> {
     const before = this.ends.get(partition)
     const end = before === undefined ? work() : before.then(work)
     const finished = end.catch(() => undefined)

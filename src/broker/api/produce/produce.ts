@@ -15,10 +15,10 @@ import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
-import type { SettingsOfTopics } from '../../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import { internalTopics } from '../../internal-topics.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
-import { AppendQueues, endAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+import { AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
 
 export interface ProduceDeps {
   readonly clock: Clock
@@ -26,7 +26,7 @@ export interface ProduceDeps {
   readonly image: ClusterImage
   readonly deletedTopics: DeletedTopics
   readonly hosted: HostedPartitions
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly longAppends: LongAppendOptions
   /** Reports a failed write. The directory may be full or faulty. */
   onDiskError(partition: HostedPartition, error: DiskError): void
@@ -196,7 +196,7 @@ class ProduceOperation {
         const admitted = await this.admitInSlices(topic, name, data, pieceBytes)
         const recordResult = (append: Append): void => this.recordResult(results, topic, data, append)
         if ('partition' in admitted)
-          await queues.inTurn(admitted.partition, () => this.appendLong(name, admitted, recordResult, pieceBytes))
+          await queues.enqueue(admitted.partition, () => this.appendLong(name, admitted, recordResult, pieceBytes))
         else recordResult(() => admitted)
         await yieldToEventLoop(clock)
       }
@@ -213,7 +213,7 @@ class ProduceOperation {
     const { partition, records, now } = admitted
     await writeAhead(this.deps.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
     recordResult((setResult) => this.recheckPartition(name, partition) ?? this.write(admitted, setResult, true))
-    endAhead(partition, this.deps.onDiskError)
+    discardWriteAhead(partition, this.deps.onDiskError)
   }
 
   private begin(topic: TopicRequest): PartitionResult[] {
@@ -348,7 +348,7 @@ class ProduceOperation {
   ): void {
     this.unfinished += 1
     partition.awaitCommit(lastOffset, this.deadline, (error) => {
-      if (isLent) partition.log.letGoBelow(lastOffset + 1)
+      if (isLent) partition.log.releaseLentBelow(lastOffset + 1)
       setResult(error === ErrorCode.NONE ? result : this.refusedWithHint(partition, error))
       this.oneFinished()
     })
@@ -359,7 +359,7 @@ class ProduceOperation {
    */
   private awaitFlush(partition: HostedPartition, lastOffset: number, result: PartitionResult, setResult: SetResult): void {
     this.unfinished += 1
-    partition.awaitSettled(lastOffset + 1, (counts) => {
+    partition.awaitDurable(lastOffset + 1, (counts) => {
       setResult(counts ? result : this.refusedWithHint(partition, ErrorCode.NOT_LEADER_OR_FOLLOWER))
       this.oneFinished()
     })

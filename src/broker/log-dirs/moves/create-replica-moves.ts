@@ -8,7 +8,7 @@ import { lowWatermark } from '../free-space-state.ts'
 import type { DirectoryAssignments } from '../directory-assignments.ts'
 import type { Quarantine } from '../../replicas/quarantine.ts'
 import { type TaskFailureDeps, TaskFailures } from '../task-failures.ts'
-import type { SettingsOfTopics } from '../../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import { MoveThrottle, type MoveThrottleSettings } from './move-throttle.ts'
 import { ReplicaMoves } from './replica-moves.ts'
 
@@ -17,7 +17,7 @@ const spareFactor = 2
 
 export interface ReplicaMovesDeps {
   readonly directories: readonly LogDirectory[]
-  readonly settings: SettingsOfTopics
+  readonly settings: TopicSettingsCache
   readonly assignments: Pick<DirectoryAssignments, 'report'>
   readonly quarantine: Quarantine
   hosted(): HostedPartitions
@@ -60,7 +60,7 @@ function hasFreeSpace({ disk }: Ports, config: ServerConfig, { path }: LogDirect
 }
 
 /** The defaults are Kafka's: one thread per directory and no rate limit. */
-function throttleSettings(settings: SettingsOfTopics, directories: number): MoveThrottleSettings {
+function throttleSettings(settings: TopicSettingsCache, directories: number): MoveThrottleSettings {
   const given = settings.ofBroker()
   const threads = Number(given.get('num.replica.alter.log.dirs.threads') ?? directories)
   const rate = Number(given.get('replica.alter.log.dirs.io.max.bytes.per.second') ?? Infinity)

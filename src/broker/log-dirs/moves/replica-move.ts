@@ -169,9 +169,9 @@ export class ReplicaMove {
   /** A compacted log has offset gaps between batches. The copy is marked as compacted too, so that the gaps do not count as lost data. */
   private async prepare(): Promise<void> {
     const { cleanedOffset, config } = this.partition.log
-    if (cleanedOffset !== null || config.cleanupCompact) this.copy.log.noteCleanedSource(0)
+    if (cleanedOffset !== null || config.cleanupCompact) this.copy.log.markCopyOfCompactedLog(0)
     this.copy.align()
-    await this.target.noteCleaned(this.copy.log)
+    await this.target.checkpointCleanedOffset(this.copy.log)
     this.isPrepared = true
   }
 

@@ -5,10 +5,10 @@ import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import type { ApiCommand, GroupApi, GroupReply, GroupRequest, GroupResponse } from '../../commands.ts'
 import { GroupStateMachine } from '../../group-state-machine.ts'
 import type { AnyGroup } from '../../group.ts'
-import type { GroupRecord } from '../../records/fact.ts'
+import type { GroupRecord } from '../../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../records/record-bytes.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../settings.ts'
-import type { GroupsWorld, GroupTopic } from '../../state.ts'
+import type { GroupsDeps, GroupTopic } from '../../state.ts'
 
 export const settings: GroupSettings = {
   consumerProtocolEnabled: true,
@@ -57,7 +57,7 @@ export class Coordinator {
     this.applyDecision(this.stateMachine.decide(this.now, this.ticket(), { api: 'activate' }))
   }
 
-  private deps(): GroupsWorld {
+  private deps(): GroupsDeps {
     const random = new Prng(11 + (this.options.log?.length ?? 0))
     const uuid = (): Uuid => random.uuid()
     const find = (wanted: (it: GroupTopic) => boolean): GroupTopic | undefined => this.topics.find(wanted)
@@ -84,9 +84,9 @@ export class Coordinator {
     this.stateMachine.replay(record)
   }
 
-  private applyDecision({ records, answers }: ReturnType<GroupStateMachine['wake']>): void {
+  private applyDecision({ records, replies }: ReturnType<GroupStateMachine['wake']>): void {
     for (const record of records) this.replay(readBack(record as GroupRecord))
-    for (const { to, reply } of answers) {
+    for (const { to, reply } of replies) {
       assert.ok(!this.replies.has(to), `ticket ${to} got two responses`)
       this.replies.set(to, reply)
     }

@@ -3,7 +3,7 @@ import { parseAssignment, writeAssignment, writeSubscription } from '../../../gr
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { JoinGroupResponse } from '../../../protocol/messages/join-group.ts'
-import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
+import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'
 import type { Membership, MembershipHost, MemberIdentity } from './group-member.ts'
 
 const sessionTimeoutMs: Millis = 2_000
@@ -43,7 +43,7 @@ export class ClassicMembership implements Membership {
     )
     const errorCode = response?.errorCode ?? ErrorCode.NONE
     if (errorCode === ErrorCode.NONE) return
-    if (isOfCoordinator(errorCode)) return host.link.forget()
+    if (isCoordinatorError(errorCode)) return host.link.forget()
     // Offsets can still be committed while the group prepares to rebalance.
     await this.revokeAll(errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
     this.forgetAfter(errorCode)
@@ -57,7 +57,7 @@ export class ClassicMembership implements Membership {
   private forgetAfter(errorCode: number): void {
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) this.memberId = ''
     if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.ILLEGAL_GENERATION) this.generation = -1
-    if (isOfCoordinator(errorCode)) this.host.link.forget()
+    if (isCoordinatorError(errorCode)) this.host.link.forget()
   }
 
   private async join(): Promise<void> {

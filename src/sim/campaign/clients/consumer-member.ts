@@ -2,7 +2,7 @@ import type { Millis } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ConsumerGroupHeartbeatResponse } from '../../../protocol/messages/consumer-group-heartbeat.ts'
-import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
+import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'
 import type { Membership, MembershipHost, MemberIdentity } from './group-member.ts'
 
 const heartbeatTimeoutMs: Millis = 1_500
@@ -80,7 +80,7 @@ export class ConsumerMembership implements Membership {
   private async onError(errorCode: number): Promise<void> {
     const { host } = this
     this.isStable = false
-    if (isOfCoordinator(errorCode)) {
+    if (isCoordinatorError(errorCode)) {
       host.link.forget()
       this.mustReportOwned = true
     } else if (errorCode === ErrorCode.FENCED_MEMBER_EPOCH || errorCode === ErrorCode.UNKNOWN_MEMBER_ID) {

@@ -3,7 +3,7 @@ import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import type { ClusterClient } from '../../../client/cluster-client.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isOfCoordinator } from '../../groups/clients/coordinator-errors.ts'
+import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'
 import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 import { GroupLink } from './group-link.ts'
 
@@ -205,7 +205,7 @@ class MemberProcess implements MembershipHost {
         if (this.owned.has(partitionIndex)) this.committed.set(partitionIndex, committedOffset)
     } else if (codes?.every((it) => certainFailures.has(it)) === true) recorder.fail(id, now, codes.join(' '))
     else recorder.info(id, now, codes?.join(' ') ?? 'no response')
-    if (codes?.some((it) => isOfCoordinator(it)) === true) this.link.forget()
+    if (codes?.some((it) => isCoordinatorError(it)) === true) this.link.forget()
   }
 
   close(): void {

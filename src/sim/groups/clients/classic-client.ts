@@ -2,7 +2,7 @@ import type { Millis } from '../../../base/units.ts'
 import { parseSubscription, writeAssignment, writeSubscription } from '../../../groups/subscriptions/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { assignedIn, type PartitionKey, partitionKey } from '../shadow.ts'
-import { isOfCoordinator } from './coordinator-errors.ts'
+import { isCoordinatorError } from './coordinator-errors.ts'
 import type { Link, Response } from './link.ts'
 import { type Member, type MemberDeps, type MemberIdentity, restartMinMs } from './member.ts'
 import { OffsetsClient } from './offsets-client.ts'
@@ -189,7 +189,7 @@ export class ClassicClient implements Member {
       this.generation = -1
     } else if (errorCode === ErrorCode.FENCED_INSTANCE_ID) {
       return this.restart()
-    } else if (isOfCoordinator(errorCode)) {
+    } else if (isCoordinatorError(errorCode)) {
       this.link.forget()
     }
     this.rejoin()
@@ -316,7 +316,7 @@ export class ClassicClient implements Member {
       if (round !== this.round) return
       const errorCode = received?.response.errorCode ?? ErrorCode.NONE
       if (errorCode === ErrorCode.NONE) return this.heartbeatLater()
-      if (isOfCoordinator(errorCode)) {
+      if (isCoordinatorError(errorCode)) {
         this.link.forget()
         return this.link.backoff(() => {
           if (round === this.round) this.heartbeat()

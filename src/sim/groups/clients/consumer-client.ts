@@ -1,7 +1,7 @@
 import { NO_UUID } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type PartitionKey, partitionKey } from '../shadow.ts'
-import { isOfCoordinator } from './coordinator-errors.ts'
+import { isCoordinatorError } from './coordinator-errors.ts'
 import type { Link, Response } from './link.ts'
 import { type Member, type MemberDeps, type MemberIdentity, restartMinMs } from './member.ts'
 import { OffsetsClient } from './offsets-client.ts'
@@ -193,7 +193,7 @@ export class ConsumerClient implements Member {
   }
 
   private onError(errorCode: number): void {
-    if (isOfCoordinator(errorCode)) {
+    if (isCoordinatorError(errorCode)) {
       this.link.forget()
       this.sendsFullRequest = true
       return this.later(this.deps.scheduler.between(30, 120))

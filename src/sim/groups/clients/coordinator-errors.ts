@@ -7,6 +7,6 @@ const coordinatorErrors: ReadonlySet<number> = new Set([
 ])
 
 /** Whether the client should rediscover the coordinator or retry. */
-export function isOfCoordinator(errorCode: number): boolean {
+export function isCoordinatorError(errorCode: number): boolean {
   return coordinatorErrors.has(errorCode)
 }

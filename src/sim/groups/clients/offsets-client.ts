@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { PendingOp } from '../offset-history.ts'
 import { type PartitionKey, partitionKey, splitKey } from '../shadow.ts'
 import { checkRule } from '../violation.ts'
-import { isOfCoordinator } from './coordinator-errors.ts'
+import { isCoordinatorError } from './coordinator-errors.ts'
 import type { Link, Response } from './link.ts'
 import type { MemberDeps, MemberIdentity, PendingOps } from './member.ts'
 
@@ -93,7 +93,7 @@ export class OffsetsClient {
         if (errorCode !== ErrorCode.NONE) error = errorCode
       }
     }
-    if (isOfCoordinator(error)) this.link.forget()
+    if (isCoordinatorError(error)) this.link.forget()
     return error
   }
 
@@ -108,7 +108,7 @@ export class OffsetsClient {
     const request = { groups: [group], requireStable: true }
     this.link.call({ api: 'offsetFetch', version: fetchVersion, request }, (received) => {
       const found = received?.response.groups[0]
-      if (received === null || found === undefined || isOfCoordinator(found.errorCode)) {
+      if (received === null || found === undefined || isCoordinatorError(found.errorCode)) {
         this.link.forget()
         if (wanted()) this.link.backoff(() => this.fetch(keys, identity, wanted, then))
         return

@@ -9,10 +9,10 @@ import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'
 
-export const standHost = '127.0.0.1'
+export const fakeControllerHost = '127.0.0.1'
 
 /** Scripted controller listeners, and the quorum leader that the code under test sees. */
-export class ControllerStand {
+export class FakeControllers {
   readonly clock = new ManualClock()
   readonly network = new MemoryNetwork(this.clock, { latencyMs: 1 })
   readonly ports: Ports
@@ -27,14 +27,18 @@ export class ControllerStand {
   }
 
   listen(port: number, handlers: Handlers): Promise<Server> {
-    return serve(this.ports, { host: standHost, port, listenerName: 'CONTROLLER', listenerKind: 'controller' }, handlerTable(handlers))
+    return serve(
+      this.ports,
+      { host: fakeControllerHost, port, listenerName: 'CONTROLLER', listenerKind: 'controller' },
+      handlerTable(handlers),
+    )
   }
 
-  leads(port: number): void {
-    this.leader = { id: port, epoch: this.leader.epoch + 1, endpoint: { host: standHost, port } }
+  setLeader(port: number): void {
+    this.leader = { id: port, epoch: this.leader.epoch + 1, endpoint: { host: fakeControllerHost, port } }
   }
 
-  nobodyLeads(): void {
+  clearLeader(): void {
     this.leader = { id: -1, epoch: this.leader.epoch + 1, endpoint: null }
   }
 

@@ -64,4 +64,4 @@ export interface EndTransactionRecord {
 }
 
 /** Any entry of a coordinator's log. The transactional ones are only read, because Odradek writes no transactions. */
-export type GroupFact = GroupRecord | PendingOffsetRecord | EndTransactionRecord
+export type GroupLogRecord = GroupRecord | PendingOffsetRecord | EndTransactionRecord

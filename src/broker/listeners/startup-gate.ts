@@ -1,8 +1,8 @@
-import type { ApiName } from '../protocol/apis.ts'
-import type { Handler, Handlers } from '../server/handlers.ts'
+import type { ApiName } from '../../protocol/apis.ts'
+import type { Handler, Handlers } from '../../server/handlers.ts'
 
 /** Holds requests that arrive during startup, so that an early client is served as soon as the broker is ready. */
-export class Gate {
+export class StartupGate {
   private opened = false
   private release: () => void = () => {}
   private readonly opening = new Promise<void>((resolve) => {

@@ -11,7 +11,12 @@ import { voterOptions } from '../raft-node-options.ts'
  * and the metadata in ZooKeeper is stale. A later election alone proves nothing, because the migration holds elections too. Rejects with
  * the same errors as a node's startup.
  */
-export async function hasGoneOn(ports: Ports, config: ServerConfig, identity: DirectoryIdentity, migrationEpoch: Epoch): Promise<boolean> {
+export async function hasKRaftAdvanced(
+  ports: Ports,
+  config: ServerConfig,
+  identity: DirectoryIdentity,
+  migrationEpoch: Epoch,
+): Promise<boolean> {
   const storage = new QuorumStorage(ports, voterOptions(config, identity), { onPersisted: () => {}, onError: () => {} })
   const { endOffset, latestSnapshot } = await storage.open()
   try {

@@ -26,7 +26,7 @@ const suffix = '/to-zookeeper'
  * Normally running nodes reject this quorum's cluster id. If this quorum has a majority, the cluster therefore has none and cannot commit
  * any more records.
  */
-export class HandOver implements QuorumListener {
+export class MigrationQuorum implements QuorumListener {
   private readonly ports: Ports
   private readonly config: ServerConfig
   private readonly clusterId: string

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { contextOf } from '../sim/broker/fake-broker.ts'
-import { Gate } from './gate.ts'
+import { contextOf } from '../../sim/broker/fake-broker.ts'
+import { StartupGate } from './startup-gate.ts'
 
 test('early requests are handled in order when the gate opens; later requests are handled synchronously', async () => {
-  const gate = new Gate()
+  const gate = new StartupGate()
   const seen: number[] = []
   const { describeCluster } = gate.guard({
     describeCluster: (_request, context) => {
@@ -25,7 +25,7 @@ test('early requests are handled in order when the gate opens; later requests ar
 })
 
 test('a waiting produce holds back later requests on its connection until its handler has started', async () => {
-  const gate = new Gate()
+  const gate = new StartupGate()
   const events: string[] = []
   const { produce } = gate.guard({
     produce: () => {

@@ -4,7 +4,7 @@ import type { Clock } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { Epoch, Offset } from '../base/units.ts'
 import { batchHeaderBytes, type BatchHeader } from '../protocol/records/batch-header.ts'
-import { BatchSums } from '../protocol/records/batch-sums.ts'
+import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { headerOrProblem } from './segments/batch.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { LocalLog } from './local-log.ts'
@@ -12,7 +12,7 @@ import { CorruptLogError, type Read, type ReadOutcome } from './outcomes.ts'
 import type { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
 import { lookupOffset } from './segments/lookup.ts'
 import type { Segment } from './segments/segment.ts'
-import { type Place, retainForSend } from './tail-memory.ts'
+import { type TailLocation, retainForSend } from './tail-memory.ts'
 import type { TailRange } from './tail.ts'
 
 /** Extra bytes to read, because the sparse index points to a position before the requested batch. */
@@ -203,7 +203,7 @@ function selectBatches(bytes: Buffer, bounds: ReadBounds, bytesMax: number, atLe
  */
 function readFromTail(files: OpenFiles, { appends, isLent }: TailRange, bounds: ReadBounds): Read {
   const pieces: BorrowedBytes[] = []
-  const locations: Place[] = []
+  const locations: TailLocation[] = []
   let sizeBytes = 0
   let startOffset = bounds.offset
   let endOffset = bounds.offset
@@ -345,7 +345,7 @@ async function checkBatches(
   to: number,
   start: ReadStart,
 ): Promise<void> {
-  const sums = new BatchSums(bytes, from, to)
+  const sums = new IncrementalCrcCheck(bytes, from, to)
   let sliceEnd = from + sliceBytes
   for (let at = from; at < to;) {
     const header = headerOrProblem(bytes, at)

@@ -15,8 +15,8 @@ test('the scrubber continues with the new segments when the cleaner replaces the
   const pause = async (bytes: number): Promise<void> => {
     if (bytes > 0) await (cleaned ??= clean(world, log))
   }
-  const { rot, bytes } = await log.scrub({ pause, isStopped: () => false })
-  assert.equal(rot, null)
+  const { corruption, bytes } = await log.scrub({ pause, isStopped: () => false })
+  assert.equal(corruption, null)
   assert.ok(cleaned !== null && log.segmentCount === segments, 'the segments were replaced one for one')
   assert.ok(bytes > 1200, `${bytes} bytes: the replacements of the second and third segments were read`)
 })

@@ -143,7 +143,7 @@ test('a rewritten batch keeps its codec', async () => {
     seen.map((it) => it.codec),
     [...codecs, 'none'],
   )
-  assert.equal(done.batchesInSubstituteCodec, 0)
+  assert.equal(done.batchesInFallbackCodec, 0)
   assert.equal((await recordsOf(log)).length, 5)
 })
 

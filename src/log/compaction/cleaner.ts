@@ -5,7 +5,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { LocalLog } from '../local-log.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import { type CleaningPlan, planCleaning, segmentsBetween, segmentStart } from './cleaning-plan.ts'
-import { CleaningAborted, type CleaningMeans, CleaningRun } from './cleaning-run.ts'
+import { CleaningAborted, type CleanerOptions, CleaningRun } from './cleaning-run.ts'
 import { buildOffsetMap } from './build-offset-map.ts'
 import { OffsetMap } from './offset-map.ts'
 import { type CleanerStats, SegmentRewriter } from './segment-rewriter.ts'
@@ -36,7 +36,7 @@ export type CleaningOutcome =
  * then rewrites all segments from the log start to that point. Reads, appends, truncations and deletions may run concurrently, but a second
  * pass on the same log must not.
  */
-export async function cleanLog(log: LocalLog, options: CleaningMeans, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
+export async function cleanLog(log: LocalLog, options: CleanerOptions, highWatermark: Offset, now: Timestamp): Promise<CleaningOutcome> {
   const run = new CleaningRun(log, options)
   try {
     run.checkAborted()

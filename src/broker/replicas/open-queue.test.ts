@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Clock } from '../../base/ports.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { manyPartitions, OpenQueue } from './openings.ts'
+import { burstPartitionsMin, OpenQueue } from './open-queue.ts'
 
 /** Opens topics with these partition counts, one after another, and returns the events in order. */
 async function eventsOf(...topics: readonly number[]): Promise<(number | string)[]> {
@@ -30,7 +30,7 @@ test('partitions open in order, and other work runs in between', async () => {
 })
 
 test('a burst is reported once when many partitions are queued, and ends when the last one is open', async () => {
-  const last = 2 * manyPartitions - 1
+  const last = 2 * burstPartitionsMin - 1
   const events = await eventsOf(last + 1, 10, last + 1)
   assert.deepEqual(
     events.filter((it) => it === 'burst' || it === 'done' || it === last),

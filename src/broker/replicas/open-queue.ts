@@ -4,7 +4,7 @@ import type { Millis } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 
 /** A queue of this length counts as a burst: opening partitions then dominates the node's work for a while. */
-export const manyPartitions = 200
+export const burstPartitionsMin = 200
 
 /** Maximum partitions opened per time slice, however fast they open. */
 const perSliceMax = 32
@@ -38,7 +38,7 @@ export class OpenQueue {
 
   add(open: () => Promise<void>): void {
     this.waiting.push(open)
-    if (this.waiting.length >= manyPartitions) this.endBurst ??= this.onBurst?.()
+    if (this.waiting.length >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
     this.running ??= this.openAll()
   }
 

@@ -2,14 +2,14 @@ import { type Connection, NetworkError, type Ports, type Timer } from '../../bas
 import type { Millis } from '../../base/units.ts'
 
 /** The request to send, and the controller to send it to, if the broker misses its next heartbeat. */
-export interface Brief {
+export interface HeartbeatTarget {
   readonly host: string
   readonly port: number
   /** A complete, size-prefixed BrokerHeartbeat request. */
   readonly frame: Uint8Array
 }
 
-export interface DeputyTimes {
+export interface BackupHeartbeatOptions {
   /** `broker.heartbeat.interval.ms` */
   readonly intervalMs: Millis
   /** `odradek.log.dir.stall.max.ms` */
@@ -18,7 +18,7 @@ export interface DeputyTimes {
 
 /** The state between two heartbeats of the broker. */
 interface Watch {
-  readonly target: Brief
+  readonly target: HeartbeatTarget
   readonly until: Millis
   timer: Timer | null
   connection: Connection | 'dialling' | null
@@ -34,27 +34,27 @@ interface Watch {
  *
  * Responses are ignored. They do not extend the broker's lease, so the lease still expires before the session does.
  */
-export class Deputy {
+export class BackupHeartbeat {
   private readonly ports: Pick<Ports, 'clock' | 'network'>
-  private readonly options: DeputyTimes
+  private readonly options: BackupHeartbeatOptions
   private readonly waitsForDisk: () => boolean
   private watch: Watch | null = null
 
-  constructor(ports: Pick<Ports, 'clock' | 'network'>, options: DeputyTimes, waitsForDisk: () => boolean) {
+  constructor(ports: Pick<Ports, 'clock' | 'network'>, options: BackupHeartbeatOptions, waitsForDisk: () => boolean) {
     this.ports = ports
     this.options = options
     this.waitsForDisk = waitsForDisk
   }
 
   /** The broker has just sent a heartbeat itself. */
-  onHeartbeat(target: Brief): void {
-    this.standDown()
+  onHeartbeat(target: HeartbeatTarget): void {
+    this.cancel()
     this.watch = { target, until: this.ports.clock.mono() + this.options.stallMsMax, timer: null, connection: null }
     this.scheduleCheck(2 * this.options.intervalMs, this.watch)
   }
 
   /** Stops sending until the next `onHeartbeat`. */
-  standDown(): void {
+  cancel(): void {
     if (this.watch === null) return
     const { timer, connection } = this.watch
     this.watch = null
@@ -64,7 +64,7 @@ export class Deputy {
 
   private scheduleCheck(delay: Millis, watch: Watch): void {
     watch.timer = this.ports.clock.after(delay, () => {
-      if (this.ports.clock.mono() > watch.until) return this.standDown()
+      if (this.ports.clock.mono() > watch.until) return this.cancel()
       if (this.waitsForDisk()) this.send(watch)
       this.scheduleCheck(this.options.intervalMs, watch)
     })

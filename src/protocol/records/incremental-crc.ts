@@ -5,7 +5,7 @@ import { crc32c } from './crc32c.ts'
  * Verifies batch checksums incrementally, because 100 MB take 50 ms or more, too long for one event-loop iteration. The batches must be
  * consecutive and complete, with validated headers.
  */
-export class BatchSums {
+export class IncrementalCrcCheck {
   private readonly bytes: Buffer
   private readonly end: number
   /** The start of the current batch. */

@@ -1,7 +1,7 @@
 import type { Offset } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
-import type { FetchAnswer, PartitionData } from '../../replication/fetch-sessions.ts'
+import type { FetchResponseBody, PartitionData } from '../../replication/fetch-sessions.ts'
 
 /** The fetch response data for the single partition. */
 export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buffer): PartitionData {
@@ -19,7 +19,7 @@ export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buf
 const noEndOffset = { epoch: -1, endOffset: -1 }
 
 /** Fills in the defaults that a response would get from encoding and decoding. */
-export function toResponse(response: FetchAnswer): FetchResponse {
+export function toResponse(response: FetchResponseBody): FetchResponse {
   const responses = (response.responses ?? []).map(({ topicId: id, partitions }) => ({
     topic: '',
     topicId: id ?? '',

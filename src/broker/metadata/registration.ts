@@ -31,7 +31,7 @@ export function aliveBroker(config: ServerConfig, timestamp: Timestamp): AliveBr
  * Encodes a backup heartbeat, which only extends the session. It reports no metadata offset, so it cannot unfence a broker. The bytes are
  * copied out of the buffer pool, because they are sent to another thread.
  */
-export function signOfLife(brokerId: NodeId, brokerEpoch: number): Uint8Array {
+export function encodeBackupHeartbeat(brokerId: NodeId, brokerEpoch: number): Uint8Array {
   const body = { brokerId, brokerEpoch, currentMetadataOffset: NO_OFFSET, wantFence: false, wantShutDown: false }
   return new Uint8Array(Buffer.concat(writeRequest(apis.brokerHeartbeat, 0, 0, `broker-${brokerId}-deputy`, body)))
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { Connection } from '../../base/ports.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
-import { Deputy } from './deputy.ts'
+import { BackupHeartbeat } from './backup-heartbeat.ts'
 
 const target = { host: 'controller', port: 1, frame: Uint8Array.of(7) }
 
@@ -20,7 +20,7 @@ async function setUp(latencyMs = 0) {
     })
   await listen(target.port)
   const broker = { waitsForDisk: true }
-  const backup = new Deputy({ clock, network }, { intervalMs: 200, stallMsMax: 1_100 }, () => broker.waitsForDisk)
+  const backup = new BackupHeartbeat({ clock, network }, { intervalMs: 200, stallMsMax: 1_100 }, () => broker.waitsForDisk)
   backup.onHeartbeat(target)
   return { clock, network, listen, receivedAt, open, broker, backup }
 }
@@ -61,7 +61,7 @@ test('the sender reconnects after a broken connection and a refused connect', as
 test('cancelling during a connect sends nothing and leaves no connection open', async () => {
   const { clock, receivedAt, open, backup } = await setUp(50)
   await clock.advance(420)
-  backup.standDown()
+  backup.cancel()
   await clock.advance(10_000)
   assert.deepEqual([receivedAt, open.size], [[], 0])
 })

@@ -9,7 +9,7 @@ import { type ScanEnd, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /** Throttles and stops one scrub. */
-export interface ScrubbingMeans {
+export interface ScrubControl {
   /** Accounts for bytes read, and resolves when the scrubber may continue. */
   pause(bytes: number): Promise<void>
   readonly isStopped: () => boolean
@@ -18,7 +18,7 @@ export interface ScrubbingMeans {
 export interface ScrubResult {
   readonly bytes: number
   /** Null if all scanned data is valid. */
-  readonly rot: CorruptLogError | null
+  readonly corruption: CorruptLogError | null
 }
 
 /** Bytes verified between two pauses: about a millisecond of work. */
@@ -29,9 +29,9 @@ const windowBytes = 256 * 1024
  * corruption while other replicas still have the data. The log stays in use, so each step looks up its segment again. Corruption is
  * reported to `onCorruptionDetected` and ends the scrub. Invalid indexes of rolled segments are rebuilt. Rejects with DiskError.
  */
-export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options: ScrubbingMeans): Promise<ScrubResult> {
+export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options: ScrubControl): Promise<ScrubResult> {
   let bytes = 0
-  if (log.suspectedCorruption !== null) return { bytes, rot: corruptionOf(log, log.suspectedCorruption) }
+  if (log.suspectedCorruption !== null) return { bytes, corruption: corruptionOf(log, log.suspectedCorruption) }
   const end = log.logEndOffset
   for (let next = 0; next < Math.min(end, log.logEndOffset);) {
     if (options.isStopped() || log.closed) break
@@ -48,11 +48,11 @@ export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options
       if (!isUnchanged()) continue
       const finding = error instanceof DiskError && error.code === 'EIO' ? unreadable(segment, error) : error
       if (!(finding instanceof CorruptLogError)) throw error
-      const rot = corruptionOf(log, finding)
-      if (rot !== null) return { bytes, rot }
+      const corruption = corruptionOf(log, finding)
+      if (corruption !== null) return { bytes, corruption }
     }
   }
-  return { bytes, rot: null }
+  return { bytes, corruption: null }
 }
 
 /** Null for an old message format, which is no corruption: the scrubber continues with the next segment. Throws DiskError. */
@@ -73,7 +73,7 @@ async function checkSegment(
   rebuilder: IndexRebuilder,
   segment: Segment,
   limit: Offset,
-  options: ScrubbingMeans,
+  options: ScrubControl,
   isUnchanged: () => boolean,
 ): Promise<ScanEnd> {
   const until = segment.size
