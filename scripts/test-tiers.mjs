@@ -8,8 +8,8 @@ const integration = [
   /^test\/compat\/(?!javascript-clients|groups-javascript)/,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|log|quorum|storage|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
-  /^test\/cli\/(dev-terminal|signals)\./,
-  /^dist\/(broker\/.*replica-moves|log\/compaction\/crash|log\/crash-points\/change-of-directory|sim\/campaign\/campaign)\.test/,
+  /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
+  /^dist\/(broker\/.*replica-moves|log\/compaction\/crash|log\/crash-points\/change-of-directory|quorum\/zookeeper\/server-settings|sim\/campaign\/campaign)\.test/,
 ]
 
 /** Too slow for CI, or tests the project's tools instead of the product. */

@@ -121,13 +121,17 @@ const allFiles = testFiles()
 const files = allFiles.filter((file) => (isWholeTier ? tiersOf(file).includes(tier) : words.some((word) => file.includes(word))))
 const unitFiles = files.filter((file) => file.startsWith('dist/'))
 const processFiles = files.filter((file) => file.startsWith('test/') && file !== campaign)
+// Tests of stock clients mostly wait for session timeouts and rebalances, so two of them share the CPU.
+const pairedFiles = isWholeTier && !isQuickTier ? processFiles.filter((file) => retriable.test(file)) : []
+const serialFiles = processFiles.filter((file) => !pairedFiles.includes(file))
 const zooKeeperFiles = (isWholeTier ? (tier === 'integration' ? allFiles : []) : files).filter((file) => alsoOverZooKeeper.test(file))
 
 await runFiles('unit tests and simulations', unitFiles, { concurrency: 2 })
+await runFiles('stock clients', pairedFiles, { concurrency: 2 })
 // The campaign starts first, so it has copied the environment before runOverZooKeeper changes it.
 await Promise.all([
   runFiles('simulated clusters', files.includes(campaign) ? [campaign] : [], { minutesMax: 60 }),
-  runFiles('real processes and clients', processFiles).then(() => runOverZooKeeper(zooKeeperFiles)),
+  runFiles('real processes', serialFiles).then(() => runOverZooKeeper(zooKeeperFiles)),
 ])
 if (isWholeTier && tier === 'full') runScript('all mutants are killed', 'sabotage.mjs')
 const flaky = isQuickTier ? [] : await retryFailed()
