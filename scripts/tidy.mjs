@@ -79,7 +79,7 @@ function walk(directory, filter) {
 const src = join(root, 'src')
 const sources = walk(src, (name) => name.endsWith('.ts'))
 const importPattern =
-  /(?:^|\n)\s*(?:import|export)\s[^'"`;]*?from\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
+  /(?:^|\n)\s*(?:(?:import|export)\s[^'"`;]*?from|import)\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
 const imported = new Set()
 
 function withoutComments(text) {
