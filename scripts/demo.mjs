@@ -36,7 +36,7 @@ const { prepareStorage } = await load('cli/dev/prepare-storage.js')
 const { EventPrinter } = await load('cli/dev/event-printer.js')
 
 const directory = mkdtempSync(join(tmpdir(), 'odradek-demo-'))
-const story = new EventPrinter((text) => process.stdout.write(text), process.stdout.isTTY === true)
+const printer = new EventPrinter((text) => process.stdout.write(text), process.stdout.isTTY === true)
 const since = (start) => `${Math.round(performance.now() - start)} ms`
 
 // --- Cleanup: no node or file outlives this process ---
@@ -56,9 +56,9 @@ setTimeout(() => fail(new Error(`timed out after ${demoMaxMs / 1000} s`)), demoM
 
 /** @param {unknown} error @returns {never} */
 function fail(error) {
-  story.line(`\nThe demo failed: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`)
+  printer.line(`\nThe demo failed: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`)
   for (const { place } of nodes)
-    story.line(`\n── Last lines of the log of node ${place.id}\n${readFileSync(place.logFile, 'utf8').slice(-1500)}`)
+    printer.line(`\n── Last lines of the log of node ${place.id}\n${readFileSync(place.logFile, 'utf8').slice(-1500)}`)
   return process.exit(1)
 }
 
@@ -99,7 +99,7 @@ async function startCluster() {
   nodes = layout.nodes.map(
     (place) =>
       new NodeProcess(place, program, {
-        onEvent: (node, event) => isEnding || story.event(node.place.id, event),
+        onEvent: (node, event) => isEnding || printer.event(node.place.id, event),
         onExit: (node, { wanted, how }) => wanted || isEnding || fail(new Error(`node ${node.place.id} exited unexpectedly: ${how}`)),
       }),
   )
@@ -138,7 +138,7 @@ class Writer {
         this.acks[partition]?.push({ at: performance.now(), values: n })
       } catch (error) {
         this.errors += 1
-        story.note(
+        printer.note(
           `Failed to produce record ${n} to partition ${partition}: ${error instanceof Error ? error.message : String(error)}`,
           'red',
         )
@@ -262,10 +262,10 @@ function compare(writer, reader) {
 // --- The demo ---
 
 const begin = performance.now()
-story.note('Starting three nodes')
+printer.note('Starting three nodes')
 const layout = await startCluster()
 const brokers = layout.bootstrap.split(',')
-story.note(`Cluster ready in ${since(begin)}: ${layout.bootstrap}`)
+printer.note(`Cluster ready in ${since(begin)}: ${layout.bootstrap}`)
 
 const admin = new Admin({
   clientId: 'demo-admin',
@@ -284,39 +284,39 @@ const isInSync = async () =>
     (it) => it !== undefined && it.leader > 0 && it.isr.length === 3 && it.replicas.length === 3,
   )
 await until('all replicas are in the ISR', isInSync)
-story.note(`Created topic ${topic}: ${partitions.length} partitions, replication factor 3, min.insync.replicas=2`)
+printer.note(`Created topic ${topic}: ${partitions.length} partitions, replication factor 3, min.insync.replicas=2`)
 
 const writer = new Writer(brokers)
 await writer.start()
 const reader = new Reader(admin, brokers, (await describe(admin)).id, leaders)
-story.note('Producing with kafkajs (idempotent, acks=all) and consuming with @platformatic/kafka')
+printer.note('Producing with kafkajs (idempotent, acks=all) and consuming with @platformatic/kafka')
 await sleep(beforeKillMs)
-story.note(`${writer.count()} records acknowledged, ${reader.count()} consumed`)
+printer.note(`${writer.count()} records acknowledged, ${reader.count()} consumed`)
 
 await refreshLeaders(admin, leaders)
 const victim = nodes[(leaders.get(0) ?? 1) - 1]
 const leaderPartitions = partitions.filter((partition) => leaders.get(partition) === victim.place.id)
 const killed = performance.now()
-story.note(`Killing node ${victim.place.id} (kill -9), the leader of ${leaderPartitions.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
+printer.note(`Killing node ${victim.place.id} (kill -9), the leader of ${leaderPartitions.map((it) => `${topic}-${it}`).join(', ')}`, 'red')
 victim.kill()
 await until('the new leaders acknowledge records', () => leaderPartitions.every((it) => (writer.acks[it]?.at(-1)?.at ?? 0) > killed + 50))
-story.note(`Failover complete: acknowledgements resumed ${since(killed)} after the kill`, 'green')
+printer.note(`Failover complete: acknowledgements resumed ${since(killed)} after the kill`, 'green')
 await sleep(afterFailoverMs)
 
 await until('the killed process has exited', () => victim.state === 'down')
 const returned = performance.now()
-story.note(`Restarting node ${victim.place.id}; ${writer.count(killed)} records were acknowledged while it was down`)
+printer.note(`Restarting node ${victim.place.id}; ${writer.count(killed)} records were acknowledged while it was down`)
 victim.start()
 await until('the restarted node rejoins the ISR', isInSync)
 const inSyncMs = Math.round(performance.now() - returned)
-story.note(`Node ${victim.place.id} rejoined the ISR ${inSyncMs} ms after its restart`, 'green')
+printer.note(`Node ${victim.place.id} rejoined the ISR ${inSyncMs} ms after its restart`, 'green')
 await sleep(afterReturnMs)
 
 const stopped = performance.now()
 await writer.stop()
 await until('all acknowledged records are consumed', () => reader.count() >= writer.count())
 await reader.stop()
-story.note('Consuming the topic again from the beginning')
+printer.note('Consuming the topic again from the beginning')
 const again = new Reader(admin, brokers, reader.topicId, leaders)
 await until('the second consumer has read all records', () => again.count() >= reader.count())
 await again.stop()
@@ -330,7 +330,7 @@ isEnding = true
 await Promise.all(nodes.map((node) => node.stop()))
 layout.release()
 
-story.line(`
+printer.line(`
   Acknowledged      ${writer.count()} records in ${((stopped - begin) / 1000).toFixed(1)} s
   Consumed live     ${reader.count()} records: ${live.lost} lost, ${live.duplicated} duplicated, ${live.reordered} out of order
   Consumed again    ${again.count()} records: ${sums.lost} lost, ${sums.duplicated} duplicated, ${sums.reordered} out of order
@@ -338,5 +338,5 @@ story.line(`
   Failover time     ${gap.toFixed(0)} ms (the longest pause in acknowledgements, including client retries)
   ISR restored      ${inSyncMs} ms after the restart
 
-  ${story.paint(passed ? 'green' : 'red', passed ? 'PASSED: every acknowledged record was read exactly once and in order.' : 'FAILED: records were lost, duplicated, reordered or not accepted.')}  (${since(begin)})`)
+  ${printer.paint(passed ? 'green' : 'red', passed ? 'PASSED: every acknowledged record was read exactly once and in order.' : 'FAILED: records were lost, duplicated, reordered or not accepted.')}  (${since(begin)})`)
 process.exit(passed ? 0 : 1)

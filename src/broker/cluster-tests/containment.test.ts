@@ -37,11 +37,11 @@ async function setUp(deps: ClusterWorldOptions = { allowsContainedErrors: true }
   const world = new ClusterWorld(1, 1, properties, { quorum: 'kraft', onLine: (line) => void lines.push(line), ...deps })
   await world.startAll()
   const ids = { bad: await createTopic(world, 'bad', 1), good: await createTopic(world, 'good', 1) }
-  const life = world.node(1).incarnation ?? assert.fail('the node is down')
-  const partition = (topic: string) => [...life.broker.partitions].find((it) => it.topic === topic) ?? assert.fail(`no ${topic}`)
+  const instance = world.node(1).incarnation ?? assert.fail('the node is down')
+  const partition = (topic: string) => [...instance.broker.partitions].find((it) => it.topic === topic) ?? assert.fail(`no ${topic}`)
   const produce = (topic: string) => produceRaw(world, 1, { topic, partition: 0 }, batchAt(BigInt(world.clock.wall()), 'key', 'value'))
   const linesOf = (event: string) => lines.filter((line) => line.event === event)
-  return { world, life, ids, partition, produce, linesOf }
+  return { world, instance, ids, partition, produce, linesOf }
 }
 
 const tasks = [
@@ -54,7 +54,7 @@ const tasks = [
 
 for (const [task, method] of tasks) {
   test(`${task} that fails in ${method} backs off for that partition, continues for others and recovers`, async (t) => {
-    const { world, life, partition, produce, linesOf } = await setUp()
+    const { world, instance, partition, produce, linesOf } = await setUp()
     const broken = t.mock.method(partition('bad').log, method, bug)
     const healthy = t.mock.method(partition('good').log, method)
     const run = async (ms: Millis): Promise<void> => {
@@ -68,13 +68,13 @@ for (const [task, method] of tasks) {
       [1_000, 2_000, 4_000].map((ms) => `${task} failed for bad-0; retrying in ${ms} ms`),
     )
     assert.match(failures[0]?.message ?? '', /injected bug/)
-    assert.equal(life.broker.containedErrors.count('task'), 3)
+    assert.equal(instance.broker.containedErrors.count('task'), 3)
     assert.ok(healthy.mock.callCount() > 10)
     broken.mock.restore()
     const repaired = t.mock.method(partition('bad').log, method)
     await run(3_000)
     assert.ok(repaired.mock.callCount() > 1)
-    assert.equal(life.broker.containedErrors.count('task'), 3)
+    assert.equal(instance.broker.containedErrors.count('task'), 3)
   })
 }
 
@@ -114,13 +114,13 @@ test('a later request cancels the retry of a move', async (t) => {
 })
 
 test('an assertion in a request closes its connection only', async (t) => {
-  const { world, life, ids, partition, produce } = await setUp()
+  const { world, instance, ids, partition, produce } = await setUp()
   await produce('bad')
   t.mock.method(partition('bad').log, 'readToSend', bug, { times: 1 })
   t.mock.method(partition('bad').log, 'appendAsLeader', bug, { times: 1 })
   await assert.rejects(fetchRaw(world, 1, ids.bad, 0, 0), PeerError)
   await assert.rejects(produce('bad'), PeerError)
-  assert.equal(life.broker.containedErrors.count('request'), 2)
+  assert.equal(instance.broker.containedErrors.count('request'), 2)
   assert.equal((await produce('bad')).baseOffset, 1)
   assert.equal((await fetchRaw(world, 1, ids.bad, 0, 1)).records.length, 1)
 })
@@ -131,17 +131,17 @@ const newTopic = (name: string) => ({
 })
 
 test('the controller fails one request that it cannot decide', async (t) => {
-  const { world, life } = await setUp()
+  const { world, instance } = await setUp()
   const decide = t.mock.method(ControllerStateMachine.prototype, 'decide', bug)
   const failed = await ask(world, 1, apis.createTopics, newTopic('new'))
   decide.mock.restore()
   assert.equal(failed.topics[0]?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
-  assert.ok(life.controller.containedErrors.count('request') >= 1)
+  assert.ok(instance.controller.containedErrors.count('request') >= 1)
   assert.equal((await ask(world, 1, apis.createTopics, newTopic('new'))).topics[0]?.errorCode, ErrorCode.NONE)
 })
 
 test('a coordinator partition that fails is loaded again, and the others keep serving', async (t) => {
-  const { world, life } = await setUp()
+  const { world, instance } = await setUp()
   const [first = '', second = ''] = [0, 1].map((index) => ['a', 'b', 'c'].find((id) => partitionOfKey(id, 2) === index))
   const commit = async (groupId: string, committedOffset: number) => {
     const topics = [{ name: 'good', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: '' }] }]
@@ -160,7 +160,7 @@ test('a coordinator partition that fails is loaded again, and the others keep se
   await world.clock.advance(1_000)
   const fetched = await ask(world, 1, apis.offsetFetch, { groupId: first, topics: null }, 7)
   assert.equal(fetched.topics[0]?.partitions[0]?.committedOffset, 7)
-  assert.equal(life.broker.containedErrors.count('coordinator'), 2)
+  assert.equal(instance.broker.containedErrors.count('coordinator'), 2)
 })
 
 test('a contained error fails a simulation that does not expect one', async (t) => {
@@ -171,7 +171,7 @@ test('a contained error fails a simulation that does not expect one', async (t) 
 
 for (const broken of ['the replication state machine', 'a half-done append'] as const) {
   test(`an error in ${broken} ends the process, even within a request`, async (t) => {
-    const { world, life, partition } = await setUp({ survivesCrashes: true })
+    const { world, instance, partition } = await setUp({ survivesCrashes: true })
     const typeError = (): never => {
       throw new TypeError('injected bug')
     }
@@ -181,6 +181,6 @@ for (const broken of ['the replication state machine', 'a half-done append'] as 
       produceRaw(world, 1, { topic: 'bad', partition: 0 }, batchAt(BigInt(world.clock.wall()), 'key', 'value')),
       PeerError,
     )
-    assert.match(life.failure ?? '', /^FatalError in .*bad-0: TypeError: injected bug/)
+    assert.match(instance.failure ?? '', /^FatalError in .*bad-0: TypeError: injected bug/)
   })
 }

@@ -19,9 +19,9 @@ test('brokers refuse to start and keep their logs when all controllers have lost
   }
   for (const id of ids) world.kill(id)
   for (const id of ids) world.node(id).disk.removeTree(`/metadata/${id}/__cluster_metadata-0`)
-  const lives = ids.map((id) => world.start(id))
-  await world.until(() => lives.every((life) => life.failure !== null), 20_000)
-  for (const life of lives) assert.match(life.failure ?? '', /INCONSISTENT_CLUSTER_ID/)
+  const instances = ids.map((id) => world.start(id))
+  await world.until(() => instances.every((instance) => instance.failure !== null), 20_000)
+  for (const instance of instances) assert.match(instance.failure ?? '', /INCONSISTENT_CLUSTER_ID/)
   for (const id of ids) assert.deepEqual(textsOf(world.recordsOf(id, 't', 0)), ['a'])
 })
 

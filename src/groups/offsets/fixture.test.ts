@@ -122,9 +122,9 @@ export class OffsetsHarness {
       ticket: 1,
     }
     const entry = entries[api] as unknown as Entry
-    const answers = this.result((result) => entry(this.state, result, command as unknown as TicketedCommand<OffsetsApi>))
-    assert.equal(answers.length, 1)
-    const reply = answers[0]?.reply as ApiReply
+    const replies = this.result((result) => entry(this.state, result, command as unknown as TicketedCommand<OffsetsApi>))
+    assert.equal(replies.length, 1)
+    const reply = replies[0]?.reply as ApiReply
     assert.equal(reply.api, api)
     // The response is not encoded, because versions with topic ids omit the names. The handler's tests cover that
     return reply.response as unknown as Response<K>

@@ -60,9 +60,9 @@ async function topicsAfterFailover(world: ClusterWorld): Promise<Record<string, 
 
 /** Starts the only node and returns why its start failed. */
 async function startFailure(world: ClusterWorld): Promise<string> {
-  const life = world.start(1)
-  await world.until(() => life.failure !== null, 20_000)
-  return life.failure ?? ''
+  const instance = world.start(1)
+  await world.until(() => instance.failure !== null, 20_000)
+  return instance.failure ?? ''
 }
 
 for (const [requestBytesMax, partitions, chrootLength] of [

@@ -53,8 +53,8 @@ async function fill(world: ClusterWorld, count: number, bytes = 2_000): Promise<
 }
 
 function directoryOf(world: ClusterWorld, id: NodeId): string | undefined {
-  const life = world.node(id).incarnation
-  for (const partition of life?.broker.partitions ?? []) if (partition.topic === 't') return partition.directory.path
+  const instance = world.node(id).incarnation
+  for (const partition of instance?.broker.partitions ?? []) if (partition.topic === 't') return partition.directory.path
   return undefined
 }
 
