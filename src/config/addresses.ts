@@ -1,7 +1,9 @@
 import type { NodeId } from '../base/units.ts'
 import {
+  type HostPort,
   isNonRoutable,
   type ListenerAddress,
+  parseBootstrapServers,
   parseListeners,
   parseProtocolMap,
   parseVoters,
@@ -14,6 +16,7 @@ import type { ServerValues } from './server-values.ts'
 
 export interface Addresses {
   readonly voters: readonly VoterAddress[]
+  readonly bootstrapServers: readonly HostPort[]
   readonly listeners: readonly ListenerAddress[]
   readonly advertised: readonly ListenerAddress[]
   readonly controllerAdvertised: readonly ListenerAddress[]
@@ -37,6 +40,7 @@ export function readAddresses(values: ServerValues, roles: readonly Role[], node
   const isController = (listener: ListenerAddress): boolean => controllerListenerNames.includes(listener.name)
   const out: Addresses = {
     voters,
+    bootstrapServers: readBootstrapServers(values, report),
     listeners,
     advertised: given.filter((listener) => !isController(listener)),
     controllerAdvertised: roles.includes('controller') ? advertisedByController(listeners, given, isController, voters, nodeId) : [],
@@ -98,16 +102,19 @@ function readVoters(values: ServerValues, report: ReportProblem): readonly Voter
     if (other !== undefined) report(other, 'cannot be combined with zookeeper.connect; remove one of them')
     return []
   }
-  if (values.list(bootstrap).length > 0) {
-    report(bootstrap, `dynamic quorums are not supported; list all controllers in ${name} as id@host:port instead`)
-    return []
-  }
   const items = values.list(name)
-  if (items.length === 0) {
-    report(name, 'is required: a comma-separated list of all controllers as id@host:port, identical on every node')
-    return []
+  if (items.length === 0 && values.list(bootstrap).length === 0) {
+    report(name, `is required unless ${bootstrap} is set: list all controllers here as id@host:port, or some of them there as host:port`)
   }
   const parsed = parseVoters(items)
+  if ('value' in parsed) return parsed.value
+  report(name, parsed.problem)
+  return []
+}
+
+function readBootstrapServers(values: ServerValues, report: ReportProblem): readonly HostPort[] {
+  const name = 'controller.quorum.bootstrap.servers'
+  const parsed = parseBootstrapServers(values.list(name))
   if ('value' in parsed) return parsed.value
   report(name, parsed.problem)
   return []

@@ -24,6 +24,8 @@ export function buildServerConfig(
     brokerRack: values.text('broker.rack'),
     zookeeper: zookeeperOf(values),
     controllerQuorumVoters: addresses.voters,
+    controllerQuorumBootstrapServers: addresses.bootstrapServers,
+    controllerQuorumAutoJoinEnable: values.boolean('controller.quorum.auto.join.enable'),
     listeners: addresses.listeners,
     advertisedListeners: addresses.advertised,
     controllerAdvertisedListeners: addresses.controllerAdvertised,

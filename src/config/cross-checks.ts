@@ -72,7 +72,4 @@ function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
     if (values.number(name) !== -2) report(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
   if (values.text('replica.selector.class') !== null)
     report('replica.selector.class', 'fetching from followers is not supported; remove this setting')
-  if (values.boolean('controller.quorum.auto.join.enable')) {
-    report('controller.quorum.auto.join.enable', 'dynamic quorums are not supported; set it to false')
-  }
 }

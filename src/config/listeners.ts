@@ -14,10 +14,13 @@ export interface ListenerAddress {
   readonly port: number
 }
 
-export interface VoterAddress {
-  readonly id: NodeId
+export interface HostPort {
   readonly host: string
   readonly port: number
+}
+
+export interface VoterAddress extends HostPort {
+  readonly id: NodeId
 }
 
 /** A parsed value, or a message that explains why it is invalid. */
@@ -27,7 +30,7 @@ const portMax = 65535
 const hostPattern = /^[0-9a-zA-Z\-%._:]*$/
 
 /** Splits `host:port` and `[v6]:port` at the last colon. */
-export function parseHostPort(text: string): { readonly host: string; readonly port: number } | undefined {
+export function parseHostPort(text: string): HostPort | undefined {
   const match = /^(?:\[([^\]]*)\]|(.*)):(\d{1,5})$/.exec(text)
   if (match === null) return undefined
   const host = match[1] ?? match[2] ?? ''
@@ -98,6 +101,20 @@ export function parseVoters(items: readonly string[]): Outcome<readonly VoterAdd
       return { problem: `'${item}' has the nonroutable address ${address.host}; use a host name or address that other nodes can reach` }
     if (out.some((other) => other.id === id)) return { problem: `node ${id} is listed twice; remove one entry` }
     out.push({ id, ...address })
+  }
+  return { value: out }
+}
+
+/** `host:port,…` (QuorumConfig.parseBootstrapServer). Like Kafka, it ignores a `NAME://` prefix. */
+export function parseBootstrapServers(items: readonly string[]): Outcome<readonly HostPort[]> {
+  const out: HostPort[] = []
+  for (const item of items) {
+    const address = parseHostPort(item.replace(/^[0-9a-zA-Z\-%._]*:\/\//, ''))
+    if (address === undefined) {
+      const hint = item.includes('@') ? '; node ids belong in controller.quorum.voters only' : ''
+      return { problem: `'${item}' is not host:port, such as 127.0.0.1:9093${hint}` }
+    }
+    out.push(address.host === '' ? { ...address, host: 'localhost' } : address)
   }
   return { value: out }
 }

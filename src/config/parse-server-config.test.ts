@@ -39,6 +39,21 @@ function onlyProblem(parsed: ParsedServerConfig): ConfigProblem {
 }
 
 describe('server.properties', () => {
+  test('bootstrap servers replace or accompany the static voters', () => {
+    const dynamic = {
+      'controller.quorum.bootstrap.servers': 'localhost:9093, CONTROLLER://[::1]:9094',
+      'controller.quorum.auto.join.enable': 'true',
+    }
+    const config = configOf(parse(dynamic, ['controller.quorum.voters']))
+    assert.deepEqual(config.controllerQuorumBootstrapServers, [
+      { host: 'localhost', port: 9093 },
+      { host: '::1', port: 9094 },
+    ])
+    assert.deepEqual([config.controllerQuorumVoters, config.controllerQuorumAutoJoinEnable], [[], true])
+    assert.equal(configOf(parse(dynamic)).controllerQuorumVoters.length, 3)
+    assert.match(onlyProblem(parse({}, ['controller.quorum.voters'])).message, /unless controller.quorum.bootstrap.servers is set/)
+  })
+
   test('a combined node needs six lines', () => {
     const config = configOf(parse({}))
     assert.deepEqual(config.processRoles, ['broker', 'controller'])
@@ -202,7 +217,7 @@ describe('server.properties', () => {
       [{ 'log.retention.hours': '0' }, 'log.retention.hours'],
       [{ 'log.roll.ms': '0' }, 'log.roll.ms'],
       [{ 'broker.heartbeat.interval.ms': '1500' }, 'broker.heartbeat.interval.ms'],
-      [{ 'controller.quorum.bootstrap.servers': '127.0.0.1:19092' }, 'controller.quorum.bootstrap.servers'],
+      [{ 'controller.quorum.bootstrap.servers': '1@127.0.0.1:19092' }, 'controller.quorum.bootstrap.servers'],
       [{ listeners: 'PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9092' }, 'listeners'],
     ]
     for (const [changes, name] of cases) assert.equal(problemsOf(parse(changes))[0]?.name, name)

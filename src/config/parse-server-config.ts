@@ -43,6 +43,7 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
   }
   const addresses: Addresses = {
     voters: config.controllerQuorumVoters,
+    bootstrapServers: config.controllerQuorumBootstrapServers,
     listeners: config.listeners,
     advertised: config.advertisedListeners,
     controllerAdvertised: config.controllerAdvertisedListeners,

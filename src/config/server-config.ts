@@ -1,6 +1,6 @@
 import type { Millis, NodeId } from '../base/units.ts'
 import type { GroupConfigs } from './group-configs.ts'
-import type { ListenerAddress, VoterAddress } from './listeners.ts'
+import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 
 export type Role = 'broker' | 'controller'
 
@@ -66,7 +66,10 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
 
   /** Null in KRaft mode. */
   readonly zookeeper: ZooKeeperConfig | null
+  /** The static voters. They apply until the metadata log has a voter set (kraft.version 1). */
   readonly controllerQuorumVoters: readonly VoterAddress[]
+  readonly controllerQuorumBootstrapServers: readonly HostPort[]
+  readonly controllerQuorumAutoJoinEnable: boolean
   readonly controllerQuorumElectionTimeoutMs: Millis
   readonly controllerQuorumFetchTimeoutMs: Millis
   readonly controllerQuorumElectionBackoffMaxMs: Millis

@@ -4,7 +4,7 @@ import type { RaftReply } from '../raft/messages.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import { defaultTiming, type RaftTiming } from '../raft/roles.ts'
-import type { QuorumLeader } from './metadata-quorum.ts'
+import type { QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 
 /** One entry of `controller.quorum.voters`. */
 export interface RaftVoter {
@@ -18,8 +18,13 @@ export interface RaftNodeOptions {
   readonly clusterId: string
   /** `directory.id` from meta.properties in the metadata log directory; NO_UUID for an observer. */
   readonly directoryId: Uuid
+  /** `controller.quorum.voters`. A voter set in the log overrides it. */
   readonly voters: readonly RaftVoter[]
-  /** A voter keeps its log in `<directory>/__cluster_metadata-0`. Null for an observer, whose log is in memory only. */
+  /** `controller.quorum.bootstrap.servers` */
+  readonly bootstrapServers?: readonly QuorumEndpoint[]
+  /** `controller.quorum.auto.join.enable` */
+  readonly autoJoin?: boolean
+  /** A controller keeps its log in `<directory>/__cluster_metadata-0`. Null for an observer, whose log is in memory only. */
   readonly directory: string | null
   /** The controller listener's name, from `controller.listener.names`. */
   readonly listenerName: string
@@ -46,6 +51,8 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
     clusterId: identity.clusterId,
     directoryId: identity.directoryId,
     voters: config.controllerQuorumVoters,
+    bootstrapServers: config.controllerQuorumBootstrapServers,
+    autoJoin: config.controllerQuorumAutoJoinEnable,
     directory: config.metadataLogDir,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
     fetchTimeoutMs: config.controllerQuorumFetchTimeoutMs,

@@ -8,8 +8,12 @@ export const quorumRows: readonly ConfigKey[] = [
   int('controller.quorum.append.linger.ms', 25, 'medium', {
     valid: atLeast(0),
   }),
-  boolean('controller.quorum.auto.join.enable', false, 'low'),
-  list('controller.quorum.bootstrap.servers', '', 'high'),
+  boolean('controller.quorum.auto.join.enable', false, 'low', {
+    does: 'Whether a controller adds itself to a dynamic quorum after it starts. It first removes a voter with its node id and another directory id.',
+  }),
+  list('controller.quorum.bootstrap.servers', '', 'high', {
+    does: 'Controllers to ask for the quorum leader, as a comma-separated list of `host:port`.',
+  }),
   int('controller.quorum.election.backoff.max.ms', 1000, 'high', {
     valid: atLeast(0),
     does: 'Maximum random backoff after a failed election.',
@@ -42,7 +46,7 @@ export const quorumRows: readonly ConfigKey[] = [
     valid: atLeast(0),
   }),
   list('controller.quorum.voters', '', 'high', {
-    does: 'The voters of the metadata quorum, as a comma-separated list of `id@host:port`.',
+    does: 'The voters of a static quorum, as a comma-separated list of `id@host:port`. A dynamic quorum keeps its voters in the metadata log.',
   }),
   long('internal.metadata.delete.delay.millis', 60000, 'low', { internal: true }),
   int('internal.metadata.log.segment.bytes', null, 'low', { internal: true }),
