@@ -133,6 +133,7 @@ export const logEvents = {
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',
     'controller-registration': 'The registration of this controller failed and is retried.',
+    'features-skipped': 'An update to the feature levels of a Kafka release left unsupported features disabled.',
     'broker-fenced': 'The controller fenced a broker.',
     'broker-unfenced': 'The controller unfenced a broker.',
     'broker-leaving': 'A broker began its controlled shutdown.',

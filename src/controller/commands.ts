@@ -5,8 +5,8 @@ import type { apis } from '../protocol/apis.ts'
 import type { Draft, Message } from '../protocol/schema.ts'
 
 /**
- * The APIs that the state machine handles, by their name in `apis`. The controller node handles the Raft APIs, ApiVersions, DescribeConfigs
- * and Envelope.
+ * The APIs that the state machine handles, by their name in `apis`. The controller node handles the Raft APIs, ApiVersions, DescribeCluster,
+ * DescribeConfigs and Envelope.
  */
 export type ControllerApi =
   | 'createTopics'
@@ -19,7 +19,6 @@ export type ControllerApi =
   | 'listPartitionReassignments'
   | 'alterPartition'
   | 'updateFeatures'
-  | 'describeCluster'
   | 'brokerRegistration'
   | 'brokerHeartbeat'
   | 'unregisterBroker'
@@ -30,8 +29,6 @@ export type ControllerApi =
 export interface RequestContext {
   /** The request's API version. Some rules differ between versions. */
   readonly version: number
-  /** The listener that received the request. DescribeCluster returns the controller endpoints with this name. */
-  readonly listener: string
 }
 
 export type ControllerRequest<K extends ControllerApi> = Message<(typeof apis)[K]['request']>

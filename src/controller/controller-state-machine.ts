@@ -12,7 +12,7 @@ import { fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
-import { describeCluster, registerController } from './cluster/controllers.ts'
+import { registerController } from './cluster/controllers.ts'
 import { updateFeatures } from './cluster/features.ts'
 import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
@@ -246,8 +246,6 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: listPartitionReassignments(state, command.request) }
     case 'updateFeatures':
       return { api, response: updateFeatures(state, command.request, command.context, out) }
-    case 'describeCluster':
-      return { api, response: describeCluster(state, command.request, command.context) }
     default:
       return unreachable(command)
   }

@@ -104,7 +104,7 @@ export class TestController {
   call<K extends ControllerApi>(api: K, request: Request<K>, version: number = apis[api].versionMax): Response<K> {
     const schema: Schema = apis[api].request
     const message = decode(schema, version, encode(schema, version, request as Draft<Schema>))
-    const reply = this.submit({ api, request: message, context: { version, listener: 'CONTROLLER' } } as unknown as ControllerCommand)
+    const reply = this.submit({ api, request: message, context: { version } } as unknown as ControllerCommand)
     assert.equal(reply.api, api)
     const responseSchema: Schema = apis[api].response
     return decode(responseSchema, version, encode(responseSchema, version, reply.response as Draft<Schema>)) as unknown as Response<K>

@@ -47,8 +47,6 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
       return { api: command.api, response: { ...code, topics: [] } }
     case 'updateFeatures':
       return { api: command.api, response: { throttleTimeMs: 0, ...outcome, results: [] } }
-    case 'describeCluster':
-      return { api: command.api, response: { throttleTimeMs: 0, ...outcome, clusterId: '', brokers: [] } }
     case 'brokerRegistration':
       return { api: command.api, response: code }
     case 'brokerHeartbeat':

@@ -1,3 +1,4 @@
+import type { Log } from '../base/ports.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, ControllerResponse } from '../controller/commands.ts'
@@ -9,14 +10,19 @@ import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
 import { within } from '../protocol/schema.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../server/api-versions.ts'
+import { describeConfigsHandler } from '../server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../server/handlers.ts'
+import { describedController } from './controller-config.ts'
+import { describeControllersHandler } from './describe-controllers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import { metadataLogHandlers, raftHandlers } from './raft-handlers.ts'
+import { withReleaseUpdates } from './release-updates.ts'
 
 export interface ControllerHandlerDeps {
   readonly quorum: ControllerQuorum
   readonly clusterId: string
   readonly config: ServerConfig
+  readonly log: Log
   image(): ClusterImage
   /** Null while this node is not the active controller. */
   activeEpoch(): Epoch | null
@@ -35,8 +41,6 @@ const stateMachineApis: readonly ControllerApi[] = [
   'alterPartitionReassignments',
   'listPartitionReassignments',
   'alterPartition',
-  'updateFeatures',
-  'describeCluster',
   'brokerRegistration',
   'unregisterBroker',
   'allocateProducerIds',
@@ -67,6 +71,9 @@ export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
   const handlers: Handlers = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
     ...stateMachineHandlers,
+    updateFeatures: withReleaseUpdates(deps, stateMachineHandler(deps, 'updateFeatures')),
+    describeCluster: describeControllersHandler(deps),
+    describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
     brokerHeartbeat: heartbeatHandler(deps),
     envelope: envelopeHandler(deps, () => table),
     apiVersions: apiVersionsHandler(
@@ -90,7 +97,7 @@ function submitCommand<K extends ControllerApi>(
 
 function stateMachineHandler<K extends ControllerApi>(deps: ControllerHandlerDeps, api: K): Handler<K> {
   return (request, context) => {
-    const command = { api, request, context: { version: context.apiVersion, listener: context.connection.listenerName } }
+    const command = { api, request, context: { version: context.apiVersion } }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
   }
 }
@@ -103,7 +110,7 @@ function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat
     const command = {
       api: 'brokerHeartbeat',
       request: lost ? { ...request, wantFence: true } : request,
-      context: { version: context.apiVersion, listener: context.connection.listenerName },
+      context: { version: context.apiVersion },
     } as const
     return submitCommand<'brokerHeartbeat'>(deps, command)
   }

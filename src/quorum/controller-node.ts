@@ -19,6 +19,7 @@ import type { MetadataRecord } from '../metadata/record-types.ts'
 import { type Server, serve } from '../server/serve.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from './broker-watch.ts'
+import { controllerConnectionLimits } from './controller-config.ts'
 import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
@@ -157,6 +158,7 @@ export class ControllerNode {
       quorum: this.quorum,
       clusterId: this.options.identity.clusterId,
       config: this.options.config,
+      log: this.ports.log,
       image: () => this.image,
       activeEpoch: () => (this.host.isActive ? this.epoch : null),
       submit: (command, respond) => this.submit(command, respond),
@@ -167,7 +169,8 @@ export class ControllerNode {
     })
     const { listeners, controllerListenerNames } = this.options.config
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
-    const shared = { listenerKind: 'controller', containedErrors: this.containedErrors } as const
+    const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
+    const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
     this.servers = await Promise.all(
       own.map((it) => serve(this.ports, { host: it.host, port: it.port, listenerName: it.name, ...shared }, handlers)),
     )

@@ -1,10 +1,10 @@
 import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { brokerNameProblem } from '../../server/describe-configs.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext } from './context.ts'
 import { failureMessage } from './controller-requests.ts'
-import { brokerNameProblem } from './describe-configs.ts'
 import { forward } from './forwarding.ts'
 
 type Refusal = { readonly error: ErrorCode; readonly message: string }

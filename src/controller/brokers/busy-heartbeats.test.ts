@@ -21,7 +21,7 @@ function setUp() {
     }
     const command = {
       api: 'brokerHeartbeat',
-      context: { version: 2, listener: 'CONTROLLER' },
+      context: { version: 2 },
       request: { offlineLogDirs: [], cordonedLogDirs: null, ...request, ...overrides },
     }
     return command as unknown as ControllerCommand

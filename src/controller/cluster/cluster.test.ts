@@ -19,7 +19,7 @@ test('producer id blocks never overlap, and require a current broker epoch', () 
   assert.equal(errorName(take(1, 0).errorCode), 'STALE_BROKER_EPOCH')
 })
 
-test('controllers register their endpoints, and DescribeCluster returns them', () => {
+test('a controller registers its endpoints once per incarnation', () => {
   const controller = new TestController()
   const register = (max: number, incarnationId = controller.prng.uuid()) =>
     controller.call('controllerRegistration', {
@@ -35,21 +35,10 @@ test('controllers register their endpoints, and DescribeCluster returns them', (
   const before = controller.log.length
   assert.equal(register(30, incarnation).errorCode, 0)
   assert.equal(controller.log.length, before)
-  const reported = controller.call('describeCluster', {
-    includeClusterAuthorizedOperations: false,
-    endpointType: 2,
-    includeFencedBrokers: false,
-  })
   assert.deepEqual(
-    [reported.controllerId, reported.brokers.map(({ brokerId, host, port }) => [brokerId, host, port])],
-    [100, [[3, 'c3', 9093]]],
+    controller.image.controllers.byId(3)?.endpoints.map(({ host, port }) => [host, port]),
+    [['c3', 9093]],
   )
-  const wrong = controller.call('describeCluster', {
-    includeClusterAuthorizedOperations: false,
-    endpointType: 1,
-    includeFencedBrokers: false,
-  })
-  assert.equal(errorName(wrong.errorCode), 'MISMATCHED_ENDPOINT_TYPE')
 })
 
 function update(controller: TestController, feature: string, level: number, upgradeType = 1, validateOnly = false): string {
@@ -142,7 +131,6 @@ test('every command has a NOT_CONTROLLER response in every version of its API', 
     'listPartitionReassignments',
     'alterPartition',
     'updateFeatures',
-    'describeCluster',
     'brokerRegistration',
     'brokerHeartbeat',
     'unregisterBroker',
@@ -154,7 +142,7 @@ test('every command has a NOT_CONTROLLER response in every version of its API', 
       apis[api]
     for (let version = versionMin; version <= versionMax; version += 1) {
       const empty = decode(request, version, encode(request, version, emptyRequest as Draft<Schema>))
-      const command = { api, request: empty, context: { version, listener: 'CONTROLLER' } } as unknown as ControllerCommand
+      const command = { api, request: empty, context: { version } } as unknown as ControllerCommand
       const reply = notController(command)
       assert.equal(reply.notController, true)
       assert.ok(encode(response, version, reply.response as Draft<Schema>).length > 0)

@@ -1,10 +1,8 @@
 import { hasControllerRegistration } from '../../metadata/metadata-version.ts'
 import { METADATA_VERSION } from '../../metadata/supported-features.ts'
-import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
-
-const CONTROLLERS = 2
 
 /**
  * ControllerRegistration (70) v0 (KIP-919) records a controller's endpoints and features. A retry by the same incarnation writes nothing.
@@ -40,25 +38,4 @@ export function registerController(
     })
   }
   return { throttleTimeMs: 0, ...done }
-}
-
-/** DescribeCluster (60) v0–2 on a controller listener (`bootstrap.controllers`). The `brokers` field lists the controllers. */
-export function describeCluster(
-  state: ControllerState,
-  request: ControllerRequest<'describeCluster'>,
-  context: RequestContext,
-): ControllerResponse<'describeCluster'> {
-  const { clusterId, nodeId } = state.settings
-  if (context.version < 1 || request.endpointType !== CONTROLLERS) {
-    const wrong = refused(
-      'MISMATCHED_ENDPOINT_TYPE',
-      'The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER',
-    )
-    return { throttleTimeMs: 0, ...wrong, endpointType: request.endpointType, clusterId, brokers: [] }
-  }
-  const brokers = [...state.image.controllers.all()].flatMap(({ id, endpoints }) => {
-    const endpoint = endpoints.find((one) => one.name === context.listener)
-    return endpoint === undefined ? [] : [{ brokerId: id, host: endpoint.host, port: endpoint.port, rack: null, isFenced: false }]
-  })
-  return { throttleTimeMs: 0, ...done, endpointType: CONTROLLERS, clusterId, controllerId: nodeId, brokers }
 }

@@ -95,7 +95,7 @@ function checkExists(state: ControllerState, { type, name }: ConfigResource): Ou
         ? refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
         : done
     case ResourceType.BROKER:
-      return brokerExists(state, name)
+      return nodeExists(state, name)
     case ResourceType.CLIENT_METRICS:
       return name === '' ? refused('INVALID_REQUEST', 'Default client metrics resources are not allowed.') : done
     case ResourceType.GROUP:
@@ -107,12 +107,14 @@ function checkExists(state: ControllerState, { type, name }: ConfigResource): Ou
   }
 }
 
-function brokerExists(state: ControllerState, name: string): Outcome {
+/** Brokers and controllers share the BROKER resource type (KIP-919). */
+function nodeExists(state: ControllerState, name: string): Outcome {
   if (name === '') return done
   if (!/^\d{1,10}$/.test(name)) return refused('INVALID_REQUEST', `Invalid broker name ${name}`)
-  return state.image.brokers.byId(Number(name)) === undefined
-    ? refused('BROKER_ID_NOT_REGISTERED', `No broker with id ${name} found.`)
-    : done
+  const id = Number(name)
+  const { brokers, controllers } = state.image
+  const exists = id === state.settings.nodeId || brokers.byId(id) !== undefined || controllers.byId(id) !== undefined
+  return exists ? done : refused('BROKER_ID_NOT_REGISTERED', `No node with id ${name} found.`)
 }
 
 function applyOperations(

@@ -79,7 +79,7 @@ test('an invalid change is rejected and leaves its resource unchanged', () => {
     ],
     [TOPIC, 't', [['retention.ms', 9, '1']], /^INVALID_REQUEST: Unknown operation type 9/],
     [TOPIC, 'x', [['retention.ms', SET, '1']], /^UNKNOWN_TOPIC_OR_PARTITION/],
-    [BROKER, '9', [], /^BROKER_ID_NOT_REGISTERED: No broker with id 9 found/],
+    [BROKER, '9', [], /^BROKER_ID_NOT_REGISTERED: No node with id 9 found/],
     [BROKER, 'one', [], /^INVALID_REQUEST/],
     [8, '1', [], /^INVALID_REQUEST: Unexpected resource type BROKER_LOGGER/],
     [77, '1', [], /^INVALID_REQUEST: Unexpected resource type 77/],

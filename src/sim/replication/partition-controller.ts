@@ -140,7 +140,7 @@ export class PartitionController {
     const schema: Schema = apis[api].request
     const version: number = apis[api].versionMax
     const message = decode(schema, version, encode(schema, version, request as Draft<Schema>))
-    const reply = this.submit({ api, request: message, context: { version, listener: 'CONTROLLER' } } as unknown as ControllerCommand)
+    const reply = this.submit({ api, request: message, context: { version } } as unknown as ControllerCommand)
     return reply.response as unknown as Message<(typeof apis)[K]['response']>
   }
 

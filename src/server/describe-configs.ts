@@ -1,4 +1,5 @@
-import { isResourceType, ResourceType } from '../../config/alter.ts'
+import type { NodeId } from '../base/units.ts'
+import { isResourceType, ResourceType } from '../config/alter.ts'
 import {
   describeBroker,
   describeClientMetrics,
@@ -6,25 +7,34 @@ import {
   describeDefaultBroker,
   describeGroup,
   describeTopic,
-} from '../../config/effective.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
-import type { BrokerContext } from './context.ts'
-import { isValidTopicName } from './topic-entries.ts'
+} from '../config/effective.ts'
+import type { BrokerLayers } from '../config/layers.ts'
+import { isValidTopicName } from '../log/directory-names.ts'
+import type { ClusterImage } from '../metadata/image.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from './handlers.ts'
+
+/** The broker or controller that serves the request. The handler reads the fields again for each request. */
+export interface DescribedNode {
+  /** `node.id`. Controllers use the BROKER resource too (KIP-919). */
+  readonly brokerId: NodeId
+  readonly image: ClusterImage
+  readonly layers: BrokerLayers
+}
 
 type Resource = RequestOf<'describeConfigs'>['resources'][number]
 type Result = NonNullable<ResponseDraftOf<'describeConfigs'>['results']>[number]
 type Found = { readonly configs: readonly DescribedConfig[] } | { readonly error: ErrorCode; readonly message: string | null }
 
 /**
- * DescribeConfigs (32), versions 1–4, for topics, groups, client metrics, this broker and the cluster-wide default (ConfigHelper).
+ * DescribeConfigs (32), versions 1–4, for topics, groups, client metrics, this node and the cluster-wide default (ConfigHelper).
  * Sensitive values are never returned. Broker loggers are not supported.
  */
-export function describeConfigsHandler(broker: BrokerContext): Handler<'describeConfigs'> {
+export function describeConfigsHandler(node: DescribedNode): Handler<'describeConfigs'> {
   return (request, context) => ({
     throttleTimeMs: 0,
     results: request.resources.map((resource) => {
-      const found = describeResource(broker, resource)
+      const found = describeResource(node, resource)
       const { resourceType, resourceName } = resource
       if ('error' in found) return { errorCode: found.error, errorMessage: found.message, resourceType, resourceName, configs: [] }
       const configs = wanted(found.configs, resource).map((it) => entry(it, request, context.apiVersion))
@@ -54,18 +64,18 @@ function entry(config: DescribedConfig, request: RequestOf<'describeConfigs'>, v
   }
 }
 
-function describeResource(broker: BrokerContext, resource: Resource): Found {
+function describeResource(node: DescribedNode, resource: Resource): Found {
   const { resourceType: type, resourceName: name } = resource
   if (!isResourceType(type)) return refused(`Unexpected resource type ${type} for resource ${name}`)
-  const { configs } = broker.image
+  const { configs } = node.image
   switch (type) {
     case ResourceType.TOPIC:
-      return describeTopicResource(broker, name)
+      return describeTopicResource(node, name)
     case ResourceType.BROKER:
-      return describeBrokerResource(broker, name)
+      return describeBrokerResource(node, name)
     case ResourceType.GROUP:
       if (name === '') return refused('Group name must not be empty')
-      return { configs: describeGroup(configs.of(type, name), broker.layers) }
+      return { configs: describeGroup(configs.of(type, name), node.layers) }
     case ResourceType.CLIENT_METRICS:
       if (name === '') return refused('Client metrics subscription name must not be empty')
       return { configs: describeClientMetrics(configs.of(type, name)) }
@@ -78,19 +88,19 @@ function refused(message: string): Found {
   return { error: ErrorCode.INVALID_REQUEST, message }
 }
 
-function describeTopicResource(broker: BrokerContext, name: string): Found {
+function describeTopicResource(node: DescribedNode, name: string): Found {
   if (!isValidTopicName(name)) return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `Topic name is invalid: '${name}'` }
-  if (broker.image.topics.byName(name) === undefined) return { error: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: null }
-  return { configs: describeTopic(broker.image.configs.ofTopic(name), broker.layers) }
+  if (node.image.topics.byName(name) === undefined) return { error: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: null }
+  return { configs: describeTopic(node.image.configs.ofTopic(name), node.layers) }
 }
 
-function describeBrokerResource(broker: BrokerContext, name: string): Found {
-  if (name === '') return { configs: describeDefaultBroker(broker.layers.dynamicDefault) }
-  const problem = brokerNameProblem(name, broker.brokerId, ' or empty string,')
-  return problem === null ? { configs: describeBroker(broker.layers) } : refused(problem)
+function describeBrokerResource(node: DescribedNode, name: string): Found {
+  if (name === '') return { configs: describeDefaultBroker(node.layers.dynamicDefault) }
+  const problem = brokerNameProblem(name, node.brokerId, ' or empty string,')
+  return problem === null ? { configs: describeBroker(node.layers) } : refused(problem)
 }
 
-/** A broker handles only its own id. Returns Kafka's message for any other name. */
+/** A node handles only its own id. Returns Kafka's message for any other name. */
 export function brokerNameProblem(name: string, brokerId: number, orWhat: string): string | null {
   if (!/^[+-]?\d{1,10}$/.test(name)) return `Broker id must be an integer, but it is: ${name}`
   if (Number(name) === brokerId) return null

@@ -1,0 +1,59 @@
+import type { Log } from '../base/ports.ts'
+import { ELR_VERSION, GROUP_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { Handler, RequestOf } from '../server/handlers.ts'
+import type { ControllerQuorum } from './metadata-log-server.ts'
+
+type Update = RequestOf<'updateFeatures'>['featureUpdates'][number]
+
+interface Deps {
+  readonly quorum: Pick<ControllerQuorum, 'usesVoting'>
+  readonly log: Log
+}
+
+const kraftVersion = 'kraft.version'
+
+/** The level that a Kafka release gives each feature, and the lowest `metadata.version` of such a release (Feature.defaultLevel). */
+const releaseLevels = [
+  { feature: kraftVersion, level: 1, since: 21 },
+  { feature: GROUP_VERSION, level: 1, since: 22 },
+  { feature: 'transaction.version', level: 2, since: 24 },
+  { feature: ELR_VERSION, level: 1, since: 26 },
+  { feature: 'share.version', level: 1, since: 28 },
+  { feature: 'streams.version', level: 1, since: 29 },
+] as const
+
+/** Earlier versions of UpdateFeatures have a result per feature. The tools that have `--release-version` do not use them. */
+const releaseUpdateVersionMin = 2
+
+/**
+ * Handles `kafka-features upgrade --release-version` and its `downgrade`. The tool ignores the supported ranges and sends every level of
+ * that Kafka release in one atomic request. Such a request moves the supported features; the others stay disabled, with a warning, because
+ * clients act on finalized levels. Any other request for an unsupported level reaches `update` unchanged, and fails there.
+ */
+export function withReleaseUpdates(deps: Deps, update: Handler<'updateFeatures'>): Handler<'updateFeatures'> {
+  const isUnsupported = ({ feature, maxVersionLevel }: Update): boolean =>
+    maxVersionLevel > 0 && (supportedFeature(feature)?.max === 0 || (feature === kraftVersion && !deps.quorum.usesVoting))
+  return async (request, context) => {
+    const isRelease = context.apiVersion >= releaseUpdateVersionMin && namesRelease(request.featureUpdates)
+    const skipped = isRelease ? request.featureUpdates.filter(isUnsupported) : []
+    if (skipped.length === 0) return update(request, context)
+    const response = await update({ ...request, featureUpdates: request.featureUpdates.filter((it) => !skipped.includes(it)) }, context)
+    if (typeof response === 'symbol' || response.errorCode !== ErrorCode.NONE) return response
+    const names = skipped.map((it) => it.feature).sort()
+    const errorMessage = `These features are not supported and stay at level 0: ${names.join(', ')}.`
+    if (!request.validateOnly) {
+      const advice = "Run 'kafka-features describe' to see the finalized levels."
+      deps.log.write('warn', 'features-skipped', `Updated the features to the levels of a Kafka release. ${errorMessage} ${advice}`)
+    }
+    return { ...response, errorMessage }
+  }
+}
+
+/** Whether the updates are exactly the levels of one release. A downgrade also lists the features that the release lacks, at level 0. */
+function namesRelease(updates: readonly Update[]): boolean {
+  const levels = new Map(updates.map((it) => [it.feature, it.maxVersionLevel]))
+  const metadataVersion = levels.get(METADATA_VERSION)
+  if (metadataVersion === undefined || levels.size < updates.length) return false
+  return releaseLevels.every(({ feature, level, since }) => (levels.get(feature) ?? 0) === (metadataVersion >= since ? level : 0))
+}
