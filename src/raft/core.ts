@@ -1,20 +1,37 @@
 import { assert } from '../base/assert.ts'
+import type { Ticket } from '../base/machine.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
-import { type Epoch, type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset } from '../base/units.ts'
 import { LogShape } from './log-shape.ts'
-import type { CallId, DurableState, LogLoss, RaftEffect, RaftError, RaftReply, RaftRequest, ReplyHeader } from './messages.ts'
+import type {
+  CallId,
+  DurableState,
+  LogLoss,
+  RaftEffect,
+  RaftError,
+  RaftReply,
+  RaftRequest,
+  ReplyHeader,
+  VoterChangeError,
+} from './messages.ts'
 import { type Call, earliest, type Follower, type Leader, type RaftOptions, type RaftTiming, type Role, unattached } from './roles.ts'
-import type { ReplicaKey, VoterSet } from './voters.ts'
+import { VoterHistory } from './voter-history.ts'
+import { type ReplicaKey, supportedKraftVersions, type Voter, type VoterSet } from './voters.ts'
 import { Writes } from './writes.ts'
 
 /** The state that all Raft rules share, the pending effects, and the simple role transitions. */
 export class RaftCore {
   readonly local: ReplicaKey
-  readonly voters: VoterSet
+  /** This controller's entry for a voter set; null if it lacks a directory id or endpoints. */
+  readonly localVoter: Voter | null
+  readonly isController: boolean
+  readonly history: VoterHistory
+  readonly bootstrapServers: number
   readonly timing: RaftTiming
-  readonly isVoter: boolean
+  /** Auto-join is pending. It ends once this node is a voter, so that a running controller can be removed. */
+  wantsToJoin: boolean
   /**
-   * Set while the log lacks records that this voter acknowledged. It then neither becomes a candidate nor votes (but see `mayGrant`), so
+   * Set while the log lacks records that this voter acknowledged. It then neither becomes a candidate nor votes (but see `mayGrant` in election.ts), so
    * that no leader is elected without those records.
    */
   loss: LogLoss | null
@@ -37,6 +54,8 @@ export class RaftCore {
   lastProbed: NodeId = NO_NODE
   /** A leader that this observer timed out on. A response from another voter that names it does not make the observer follow it again. */
   silentLeader: { readonly id: NodeId; readonly epoch: Epoch; probeCall: CallId | null } | null = null
+  /** A voter's last fetch from a bootstrap server. It outlives role changes, because an election can be lost before the response. */
+  discoveryCall: CallId | null = null
   private readonly random: { below(limit: number): number }
   private effects: RaftEffect[] = []
   private held: RaftEffect[] = []
@@ -44,12 +63,17 @@ export class RaftCore {
 
   constructor(options: RaftOptions) {
     this.local = options.local
-    this.voters = options.voters
+    const { records = [], bootstrapServers = 0, endpoints = [], autoJoin = false } = options.dynamic ?? {}
+    this.isController = !options.observer
+    const canBeListed = this.isController && endpoints.length > 0 && options.local.directoryId !== NO_UUID
+    this.localVoter = canBeListed ? { ...options.local, endpoints, kraftVersions: supportedKraftVersions } : null
+    this.history = new VoterHistory(options.voters, records)
+    this.bootstrapServers = bootstrapServers
+    this.wantsToJoin = autoJoin
     this.timing = options.timing
-    this.isVoter = !options.observer && options.voters.has(options.local)
-    assert(options.observer || this.isVoter, 'a node that is not an observer is in the voter set')
+    assert(options.observer || this.isVoter || options.dynamic !== undefined, 'a controller of a static quorum is in the voter set')
     this.loss = options.loss
-    assert(this.loss === null || this.voters.majority > 1, 'other voters have the lost records')
+    assert(this.loss === null || this.voters.majority > 1 || options.dynamic !== undefined, 'other voters have the lost records')
     this.log = new LogShape(options.log)
     this.writes = new Writes(options.log.endOffset)
     // If the log's epoch is above the stored one, that epoch's leader wrote the log, and this node did not vote in it.
@@ -61,22 +85,44 @@ export class RaftCore {
     this.role = unattached(NEVER, NEVER)
   }
 
-  /** Whether this node may ask for votes. */
-  get canBeCandidate(): boolean {
-    return this.isVoter && !this.stopping && this.loss === null
+  /** The voter set in effect, committed or not. */
+  get voters(): VoterSet {
+    return this.history.latest
+  }
+
+  get knownVoters(): VoterSet | null {
+    return this.voters.voters.length > 0 ? this.voters : null
+  }
+
+  get isVoter(): boolean {
+    return this.isController && this.voters.has(this.local)
+  }
+
+  get isOnlyVoter(): boolean {
+    return this.isVoter && this.voters.majority === 1
   }
 
   /**
-   * A voter that lost acknowledged records could help elect a log that lacks them, so it does not vote. The exception is a quorum in which
-   * a commit needs every voter (two voters): the other voter has all committed records, and must be elected to restore them.
+   * A voter stays electable until its removal is committed, without counting its own vote. It may have the only copy of that record, and
+   * the others may need its vote, which their shorter logs cannot get (Ongaro's dissertation, section 4.2.2).
    */
-  get mayGrant(): boolean {
-    return this.loss === null || this.voters.majority === this.voters.voters.length
+  get isElectable(): boolean {
+    if (this.isVoter) return true
+    return this.isController && !this.history.isCommitted(this.highWatermark) && this.history.previous.has(this.local)
+  }
+
+  get committedKraftVersion(): number {
+    return this.history.recordBefore(this.highWatermark) === null ? 0 : 1
+  }
+
+  /** Whether this node may ask for votes. */
+  get canBeCandidate(): boolean {
+    return this.isElectable && !this.stopping && this.loss === null
   }
 
   /** Whether this node finds the leader by probing the voters, instead of starting elections. */
   get probesForLeader(): boolean {
-    return !this.isVoter || this.loss !== null
+    return !this.isElectable || this.loss !== null
   }
 
   // --- effects ---
@@ -91,10 +137,14 @@ export class RaftCore {
     else this.held.push(effect)
   }
 
+  nextCallId(): CallId {
+    this.lastCallId += 1
+    return this.lastCallId
+  }
+
   send(now: Millis, to: NodeId, request: RaftRequest): CallId {
     assert(to !== this.local.id || !this.isVoter, 'a node sends no request to itself')
-    this.lastCallId += 1
-    const id = this.lastCallId
+    const id = this.nextCallId()
     const timeoutMs = this.timeoutOf(request)
     this.calls.set(id, { id, to, request, deadline: now + timeoutMs })
     this.emitWhenDurable({ kind: 'send', call: id, to, request, timeoutMs })
@@ -117,6 +167,18 @@ export class RaftCore {
 
   replyHeader(error: RaftError): ReplyHeader {
     return { error, epoch: this.epoch, leaderId: this.leaderEnded ? NO_NODE : this.leaderId }
+  }
+
+  finishVoterChange(ticket: Ticket, error: VoterChangeError, message: string | null): void {
+    const { epoch, leaderId } = this.replyHeader('NONE')
+    this.emitWhenDurable({ kind: 'voterChangeResult', ticket, result: { error, message, epoch, leaderId } })
+  }
+
+  /** Applies a change of the log to the voter history, and reports the new voter set if there is one. */
+  changeHistory(change: (history: VoterHistory) => void): void {
+    const before = this.voters
+    change(this.history)
+    if (this.voters !== before) this.emit({ kind: 'votersChanged', voters: this.knownVoters, kraftVersion: this.history.kraftVersion })
   }
 
   releaseHeld(): void {
@@ -173,13 +235,18 @@ export class RaftCore {
   /** Changes the role, and abandons all requests of the previous one. */
   enter(role: Role): void {
     const before = this.role
+    const discovery = this.discoveryCall === null ? undefined : this.calls.get(this.discoveryCall)
     this.calls.clear()
+    if (discovery !== undefined) this.calls.set(discovery.id, discovery)
     this.role = role
     if (before.kind === 'leader') this.leave(before)
   }
 
   private leave(leader: Leader): void {
     for (const parked of leader.parked) this.reply(parked.ticket, this.noRecords('NOT_LEADER_OR_FOLLOWER'))
+    if (leader.change !== null) {
+      this.finishVoterChange(leader.change.ticket, 'NOT_LEADER_OR_FOLLOWER', 'The leader changed. The voter change may still take effect.')
+    }
     if (leader.established) this.emit({ kind: 'resigned', epoch: leader.epoch })
   }
 
@@ -230,6 +297,9 @@ export class RaftCore {
       fetchAt: now,
       failures: 0,
       download: null,
+      voterRequest: null,
+      voterRequestAt: now,
+      reported: false,
     }
     this.enter(role)
     return role

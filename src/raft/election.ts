@@ -1,11 +1,11 @@
 import { assert } from '../base/assert.ts'
 import type { Ticket } from '../base/machine.ts'
-import { type Epoch, type Millis, NO_NODE, NO_UUID, type NodeId } from '../base/units.ts'
+import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
 import { becomeLeader } from './leader.ts'
 import type { BeginQuorumEpochRequest, EndQuorumEpochRequest, ReplyHeader, VoteReply, VoteRequest } from './messages.ts'
 import type { Call, Candidate, Follower, Prospective } from './roles.ts'
-import { type ReplicaKey, sameReplica } from './voters.ts'
+import { keyOf, type ReplicaKey, sameReplica } from './voters.ts'
 
 /** Leader election: discovering the leader, requesting and granting votes, and detecting a failed leader. */
 
@@ -38,9 +38,12 @@ export function learn(core: RaftCore, now: Millis, epoch: Epoch, leaderId: NodeI
   return true
 }
 
-/** Whether `id` is another voter. If a peer names this node as the leader when it is not, it was the leader before a crash. */
+/**
+ * Whether `id` is another node. It may be missing from the local voter set, which can lag behind the leader's. If a peer names this node as
+ * the leader when it is not, it was the leader before a crash.
+ */
 function canLead(core: RaftCore, id: NodeId): boolean {
-  return core.voters.hasId(id) && !(core.isVoter && id === core.local.id)
+  return id >= 0 && !(core.isController && id === core.local.id)
 }
 
 /** Another node is about to be elected in this epoch, so wait for one election round before competing. */
@@ -68,7 +71,7 @@ export function onLeaderEnded(core: RaftCore, electionAt: Millis, now: Millis): 
 
 export function becomeProspective(core: RaftCore, now: Millis): void {
   assert(core.canBeCandidate, 'only an eligible voter becomes prospective')
-  if (core.voters.majority === 1) return becomeCandidate(core, now)
+  if (core.isOnlyVoter) return becomeCandidate(core, now)
   const left = core.role.kind === 'follower' ? core.role : null
   // The current leader will not vote for its own replacement, so do not wait for its response.
   const refused = new Set(left === null ? [] : [left.leaderId])
@@ -92,7 +95,7 @@ function requestVotes(core: RaftCore, now: Millis, preVote: boolean): void {
       kind: 'vote',
       epoch: core.epoch,
       candidate: core.local,
-      voter,
+      voter: keyOf(voter),
       lastEpoch: core.log.lastEpoch,
       lastOffset: core.log.endOffset,
       preVote,
@@ -131,12 +134,7 @@ export function onOwnVoteDurable(core: RaftCore, now: Millis): void {
 function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): void {
   if (core.voters.isMajority(role.granted)) {
     if (role.kind === 'prospective') becomeCandidate(core, now)
-    else
-      becomeLeader(
-        core,
-        now,
-        core.voters.voters.filter((voter) => role.granted.has(voter.id)),
-      )
+    else becomeLeader(core, now, core.voters.voters.filter((voter) => role.granted.has(voter.id)).map(keyOf))
   } else if (!core.voters.canWin(role.refused)) {
     onElectionLost(core, now)
   }
@@ -165,7 +163,7 @@ export function onVoteRequest(core: RaftCore, now: Millis, ticket: Ticket, reque
   const error = voterError(core, request.epoch, request.voter)
   if (error !== null) return core.reply(ticket, { kind: 'vote', ...core.replyHeader(error), granted: false })
   learn(core, now, request.epoch, NO_NODE)
-  const granted = core.mayGrant && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))
+  const granted = mayGrant(core, request) && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))
   if (granted && !request.preVote) vote(core, now, request.candidate)
   core.reply(ticket, { kind: 'vote', ...core.replyHeader('NONE'), granted })
   if (!granted) maybeElectSooner(core, now, request)
@@ -180,6 +178,22 @@ function isLocal(core: RaftCore, recipient: ReplicaKey): boolean {
   return recipient.directoryId === NO_UUID || core.local.directoryId === NO_UUID || recipient.directoryId === core.local.directoryId
 }
 
+/** Only a node with `kraft.version` 1 addresses a voter by its directory id. */
+function isFromDynamicQuorum(recipient: ReplicaKey): boolean {
+  return recipient.directoryId !== NO_UUID
+}
+
+function mayGrant(core: RaftCore, request: VoteRequest): boolean {
+  // The candidate's voter set decides whose votes count. The local set may lag behind it, and lack the candidate or this node.
+  if (isFromDynamicQuorum(request.voter)) return core.isController && core.loss === null
+  // A candidate outside a static voter set is misconfigured. A reformatted controller must not pass for a static voter (RAFT-17).
+  if (!core.isVoter || !core.voters.hasId(request.candidate.id)) return false
+  // A voter that lost acknowledged records could help elect a log that lacks them. The exception is a static quorum in which a commit needs
+  // every voter (two voters): the other voter has all committed records, and must be elected to restore them. In a dynamic quorum, the lost
+  // records may have changed the number of voters.
+  return core.loss === null || core.voters.majority === core.voters.voters.length
+}
+
 function isUpToDate(core: RaftCore, request: VoteRequest): boolean {
   // One of two voters (`mayGrant`). Its refetched log may extend beyond what the other voter had fsynced before a crash, and that part is
   // not committed.
@@ -191,7 +205,7 @@ function isUpToDate(core: RaftCore, request: VoteRequest): boolean {
 /** Decides a pre-vote. The leader, and a follower in contact with the leader, reject it (KIP-996, RAFT-13). */
 function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
   const role = core.role
-  if (role.kind === 'leader' || !core.voters.has(request.candidate)) return false
+  if (role.kind === 'leader') return false
   if (role.kind === 'follower' && !hasLostLeader(core, now, role)) return false
   return isUpToDate(core, request)
 }
@@ -200,8 +214,6 @@ function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
 function mayVote(core: RaftCore, request: VoteRequest): boolean {
   if (core.voted !== null) return sameReplica(core.voted, request.candidate) && request.candidate.id !== core.local.id
   const kind = core.role.kind
-  // Voters are static. A candidate outside the voter set is misconfigured, and would lead a quorum that does not know it.
-  if (!core.voters.has(request.candidate)) return false
   if (kind === 'leader' || kind === 'follower' || kind === 'resigned' || core.leaderId !== NO_NODE) return false
   return isUpToDate(core, request)
 }
@@ -231,7 +243,7 @@ function hasLostLeader(core: RaftCore, now: Millis, role: Follower): boolean {
 }
 
 export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: BeginQuorumEpochRequest): void {
-  const error = voterError(core, request.epoch, request.voter) ?? leaderError(core, request.epoch, request.leaderId)
+  const error = voterError(core, request.epoch, request.voter) ?? leaderError(core, request.epoch, request.leaderId, [request.voter])
   if (error === null) {
     learn(core, now, request.epoch, request.leaderId)
     if (core.role.kind === 'follower') onLeaderContact(core, core.role, now)
@@ -240,9 +252,10 @@ export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, 
   core.reply(ticket, { kind: 'beginQuorumEpoch', ...core.replyHeader(error ?? 'NONE') })
 }
 
-/** An epoch has one leader, and that leader is a voter. Any other claim comes from a faulty peer and is rejected. */
-function leaderError(core: RaftCore, epoch: Epoch, leaderId: NodeId): ReplyHeader['error'] | null {
-  if (!canLead(core, leaderId)) return 'INVALID_REQUEST'
+/** An epoch has one leader, and a static quorum's leader is a voter. Any other claim comes from a faulty peer and is rejected. */
+function leaderError(core: RaftCore, epoch: Epoch, leaderId: NodeId, named: readonly ReplicaKey[]): ReplyHeader['error'] | null {
+  const isStatic = core.history.kraftVersion === 0 && !named.some(isFromDynamicQuorum)
+  if (!canLead(core, leaderId) || (isStatic && !core.voters.hasId(leaderId))) return 'INVALID_REQUEST'
   if (epoch === core.epoch && core.leaderId !== NO_NODE && core.leaderId !== leaderId) return 'INVALID_REQUEST'
   return null
 }
@@ -253,7 +266,7 @@ function leaderError(core: RaftCore, epoch: Epoch, leaderId: NodeId): ReplyHeade
  */
 export function onEndQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: EndQuorumEpochRequest): void {
   const past = request.epoch < core.epoch
-  const error = past ? 'FENCED_LEADER_EPOCH' : leaderError(core, request.epoch, request.leaderId)
+  const error = past ? 'FENCED_LEADER_EPOCH' : leaderError(core, request.epoch, request.leaderId, request.preferredCandidates)
   if (error === null) {
     learn(core, now, request.epoch, request.leaderId)
     if (core.leaderId === request.leaderId && !core.leaderEnded) onLeaderResigned(core, now, request.preferredCandidates)
@@ -276,6 +289,12 @@ export function onLeaderContact(core: RaftCore, role: RaftCore['role'], now: Mil
   role.lastContactAt = now
   role.leaderRefused = false
   if (core.canBeCandidate) role.electionAt = followerElectionAt(core, now)
+}
+
+/** A fetch can turn an observer into a voter, or a voter into an observer. */
+export function updateElectionTimer(core: RaftCore, role: Follower): void {
+  if (!core.canBeCandidate) role.electionAt = NEVER
+  else if (role.electionAt === NEVER) role.electionAt = followerElectionAt(core, role.lastContactAt)
 }
 
 /** The leader refused a connection, so start an election soon instead of after the fetch timeout. Pre-vote makes a false alarm harmless. */

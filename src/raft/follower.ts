@@ -1,9 +1,12 @@
 import { assert } from '../base/assert.ts'
-import { type Millis, NEVER, NO_NODE, type Offset } from '../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
 import { onLeaderContact, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
 import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages.ts'
 import { type Call, earliest, type Follower } from './roles.ts'
+import type { VotersRecord } from './voter-history.ts'
+import { maybeRequestVoterChange } from './voter-requests.ts'
+import { bootstrapServerId } from './voters.ts'
 
 /** The follower: one fetch at a time from the end of its durable log, truncation, and snapshot transfer. */
 
@@ -69,9 +72,10 @@ export function onFetchResponse(core: RaftCore, now: Millis, call: Call, respons
   if (wasRepeated) return maybeFetch(core, now, role)
   if (response.diverging !== null) return truncate(core, now, role, response)
   if (response.snapshotId !== null) return beginDownload(core, now, role, response)
-  if (!append(core, call, response.batches)) role.fetchAt = now + core.timing.retryBackoffMs
+  if (!append(core, call, response.batches, response.votersRecords ?? [])) role.fetchAt = now + core.timing.retryBackoffMs
   core.advanceHighWatermark(Math.min(response.highWatermark, core.log.endOffset))
   maybeRestore(core, now, role, response.highWatermark)
+  maybeRequestVoterChange(core, now, role, response.highWatermark)
   maybeFetch(core, now, role)
 }
 
@@ -160,7 +164,7 @@ export function onFetchFailed(core: RaftCore, now: Millis, call: Call, refused: 
  * Appends the batches that continue the log. Ignores the whole response if they do not, because it belongs to another fetch or the sender
  * is faulty. Batches above the current epoch are left for a fetch in their epoch.
  */
-function append(core: RaftCore, call: Call, batches: readonly BatchSpan[]): boolean {
+function append(core: RaftCore, call: Call, batches: readonly BatchSpan[], votersRecords: readonly VotersRecord[]): boolean {
   const start = core.log.endOffset
   const wellFormed = batches.every((batch, at) => {
     const before = batches[at - 1]
@@ -173,6 +177,9 @@ function append(core: RaftCore, call: Call, batches: readonly BatchSpan[]): bool
   if (taken.length === 0) return batches.length === 0
   const endOffset = core.log.endOffset
   core.emit({ kind: 'appendFetched', write: core.writes.append(endOffset), call: call.id, baseOffset: start, endOffset })
+  core.changeHistory((history) => {
+    for (const record of votersRecords) if (record.offset >= start && record.offset < endOffset) history.append(record)
+  })
   return true
 }
 
@@ -193,6 +200,7 @@ function truncate(core: RaftCore, now: Millis, role: Follower, response: FetchRe
   }
   core.log.truncate(to)
   core.emit({ kind: 'truncate', write: core.writes.truncate(to), endOffset: to })
+  core.changeHistory((history) => history.truncate(to))
   maybeFetch(core, now, role)
 }
 
@@ -201,7 +209,7 @@ function beginDownload(core: RaftCore, now: Millis, role: Follower, response: Fe
   assert(id !== null, 'the leader names a snapshot')
   // A snapshot below the local high watermark would retract delivered records.
   if (id.offset <= core.highWatermark && core.log.endOffset > 0) role.fetchAt = now + core.timing.retryBackoffMs
-  else role.download = { id, position: 0 }
+  else role.download = { id, position: 0, voters: null }
   maybeFetch(core, now, role)
 }
 
@@ -223,6 +231,7 @@ export function onFetchSnapshotResponse(core: RaftCore, now: Millis, call: Call,
   }
   core.emit({ kind: 'snapshotChunk', call: call.id, snapshotId, position })
   download.position = position + length
+  download.voters = response.voters ?? download.voters
   if (download.position >= size) install(core, role)
   maybeFetch(core, now, role)
 }
@@ -233,15 +242,16 @@ function isSnapshotError(error: FetchSnapshotResponse['error']): boolean {
 
 function install(core: RaftCore, role: Follower): void {
   assert(role.download !== null, 'a snapshot was fetched')
-  const snapshotId = role.download.id
+  const { id: snapshotId, voters } = role.download
   role.download = null
   core.log.replaceWith(snapshotId)
   core.emit({ kind: 'installSnapshot', write: core.writes.replace(snapshotId.offset), snapshotId })
+  core.changeHistory((history) => history.replaceWith(snapshotId.offset, voters))
   core.advanceHighWatermark(snapshotId.offset)
 }
 
 /**
- * An observer without a leader probes the voters one at a time. A leader that timed out is probed in parallel, so its silence delays
+ * An observer without a leader probes the voters and bootstrap servers one at a time. A leader that timed out is probed in parallel, so its silence delays
  * nothing. If either side had only stalled, the observer follows it again immediately, which no other voter's response could cause.
  */
 export function onProbeTimer(core: RaftCore, now: Millis): void {
@@ -251,13 +261,30 @@ export function onProbeTimer(core: RaftCore, now: Millis): void {
   const silent = core.silentLeader
   if (silent !== null && (silent.probeCall === null || !core.calls.has(silent.probeCall)))
     silent.probeCall = sendFetch(core, now, silent.id, 0)
-  const voters = core.isVoter ? core.voters.others(core.local.id) : core.voters.voters
-  const reachable = voters.filter((voter) => voter.id !== silent?.id)
-  const others = reachable.filter((voter) => voter.id !== core.lastProbed)
+  const voters = core.isController ? core.voters.others(core.local.id) : core.voters.voters
+  const reachable = [...voters.map((voter) => voter.id), ...bootstrapServerIds(core)].filter((id) => id !== silent?.id)
+  const others = reachable.filter((id) => id !== core.lastProbed)
   if (reachable.length === 0) {
     role.probing = silent?.probeCall ?? null
+    if (role.probing === null) role.probeAt = NEVER
     return
   }
-  core.lastProbed = core.pick(others.length > 0 ? others : reachable).id
+  core.lastProbed = core.pick(others.length > 0 ? others : reachable)
   role.probing = sendFetch(core, now, core.lastProbed, 0)
+}
+
+function bootstrapServerIds(core: RaftCore): NodeId[] {
+  return Array.from({ length: core.bootstrapServers }, (_unused, index) => bootstrapServerId(index))
+}
+
+/** A voter that was away for long may know only voters that have been replaced, so it also asks a bootstrap server in each pre-vote. */
+export function maybeDiscoverLeader(core: RaftCore, now: Millis): void {
+  if (core.bootstrapServers === 0 || !core.writes.allDurable) return
+  if (core.discoveryCall !== null && core.calls.has(core.discoveryCall)) return
+  core.discoveryCall = sendFetch(core, now, core.pick(bootstrapServerIds(core)), 0)
+}
+
+/** The response may name the leader that this voter timed out on, which must not delay the election. */
+export function onDiscoveryResponse(core: RaftCore, now: Millis, response: FetchResponse): void {
+  if (response.epoch > core.epoch || core.leaderId === NO_NODE) learn(core, now, response.epoch, response.leaderId)
 }

@@ -3,22 +3,28 @@ import type { Ticket } from '../base/machine.ts'
 import { type Millis, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { RaftCore } from './core.ts'
 import type { FetchReply, FetchRequest, FetchSnapshotRequest, RaftError, ReplicaState } from './messages.ts'
-import { type Call, checkQuorumFactor, earliest, type Leader, type Progress, type Resigned } from './roles.ts'
-import type { ReplicaKey } from './voters.ts'
+import {
+  type Call,
+  checkQuorumFactor,
+  earliest,
+  type Leader,
+  newVoterProgress,
+  observerKey,
+  type Progress,
+  type Resigned,
+} from './roles.ts'
+import { advanceVoterChange } from './voter-changes.ts'
+import { keyOf, type ReplicaKey } from './voters.ts'
 
 /** The leader: the epoch's first record, follower fetches, the high watermark, check-quorum, and leadership transfer. */
 
 export function becomeLeader(core: RaftCore, now: Millis, granting: readonly ReplicaKey[]): void {
-  assert(core.isVoter && core.role.kind === 'candidate' && core.writes.stateIsDurable, 'a leader was a candidate whose own vote is durable')
-  const offset = core.log.endOffset
-  const voters = new Map(
-    core.voters
-      .others(core.local.id)
-      .map((replica) => [
-        replica.id,
-        { replica, endOffset: -1, lastFetchAt: now, lastFetchEnd: -1, lastCaughtUpAt: -1, beginAt: now, beginning: null },
-      ]),
+  assert(
+    core.isElectable && core.role.kind === 'candidate' && core.writes.stateIsDurable,
+    'a leader was a candidate whose own vote is durable',
   )
+  const offset = core.log.endOffset
+  const voters = new Map(core.voters.others(core.local.id).map((voter) => [voter.id, newVoterProgress(voter, now)]))
   core.learnLeader(core.local.id)
   core.lostElections = 0
   const role: Leader = {
@@ -28,13 +34,26 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
     voters,
     observers: new Map(),
     parked: [],
+    change: null,
+    reported: new Map(),
     established: false,
     resignsAt: NEVER,
   }
   core.enter(role)
-  core.log.append(core.epoch, offset + 1)
-  const write = core.writes.append(offset + 1)
-  core.emit({ kind: 'appendLeaderChange', write, epoch: core.epoch, offset, voters: core.voters.voters, granting })
+  const bootstrapVoters = core.history.isBootstrap ? core.voters : null
+  const endOffset = offset + (bootstrapVoters === null ? 1 : 3)
+  core.log.append(core.epoch, endOffset)
+  if (bootstrapVoters !== null) core.history.append({ offset: endOffset - 1, voters: bootstrapVoters })
+  const write = core.writes.append(endOffset)
+  core.emit({
+    kind: 'appendLeaderChange',
+    write,
+    epoch: core.epoch,
+    offset,
+    voters: core.voters.voters.map(keyOf),
+    granting,
+    bootstrapVoters,
+  })
   core.announceLeader()
   sendBeginQuorumEpoch(core, now, role)
 }
@@ -47,6 +66,14 @@ export function propose(core: RaftCore, now: Millis, role: Leader, count: number
   const write = core.writes.append(endOffset)
   core.emit({ kind: 'append', write, epoch: core.epoch, baseOffset, endOffset })
   respondToParked(core, now, role)
+}
+
+/** Runs after each input, because fetches, writes and timers can all advance a voter change. */
+export function advanceMembership(core: RaftCore, now: Millis, role: Leader): void {
+  advanceVoterChange(core, now, role)
+  if (role.parked.some((fetch) => hasUpdates(core, fetch))) respondToParked(core, now, role)
+  // A leader that removes itself leads until that change is committed.
+  if (!core.isElectable) beginLeadershipTransfer(core, now, role)
 }
 
 // --- BeginQuorumEpoch ---
@@ -113,10 +140,8 @@ function fetchReply(core: RaftCore): FetchReply {
 
 function progressOf(core: RaftCore, now: Millis, role: Leader, replica: ReplicaKey): Progress | null {
   if (replica.id < 0) return null
-  const voter = role.voters.get(replica.id)
-  if (voter !== undefined) return voter
-  if (core.voters.hasId(replica.id)) return null
-  const key = `${replica.id}/${replica.directoryId}`
+  if (core.voters.has(replica)) return role.voters.get(replica.id) ?? null
+  const key = observerKey(replica)
   let observer = role.observers.get(key)
   if (observer === undefined && role.observers.size < core.timing.observersMax) {
     observer = { replica, endOffset: -1, lastFetchAt: now, lastFetchEnd: -1, lastCaughtUpAt: -1 }
@@ -193,6 +218,7 @@ export function maybeCommit(core: RaftCore, now: Millis, role: Leader): void {
   if (reached <= role.epochStart || !core.advanceHighWatermark(reached)) return
   if (!role.established) {
     role.established = true
+    core.wantsToJoin = false
     core.emit({ kind: 'leading', epoch: core.epoch })
   }
   respondToParked(core, now, role)
@@ -205,14 +231,20 @@ function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
 // --- timers ---
 
 function checkQuorumAt(core: RaftCore, role: Leader): Millis {
-  if (core.voters.majority === 1) return NEVER
+  if (core.isOnlyVoter) return NEVER
   const majorityFetchAt = core.voters.reachedByMajority((id) => (id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1)))
   return majorityFetchAt + checkQuorumFactor * core.timing.fetchTimeoutMs
 }
 
 export function leaderWakeAt(core: RaftCore, role: Leader): Millis {
   const begins = [...role.voters.values()].filter((voter) => voter.beginning === null).map((voter) => voter.beginAt)
-  return earliest(checkQuorumAt(core, role), role.resignsAt, ...begins, ...role.parked.map((fetch) => fetch.deadline))
+  return earliest(
+    checkQuorumAt(core, role),
+    role.resignsAt,
+    role.change?.deadline ?? NEVER,
+    ...begins,
+    ...role.parked.map((fetch) => fetch.deadline),
+  )
 }
 
 export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {

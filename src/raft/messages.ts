@@ -2,7 +2,8 @@ import type { Ticket } from '../base/machine.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 import type { OffsetAndEpoch } from './log-shape.ts'
-import type { ReplicaKey } from './voters.ts'
+import type { VotersRecord } from './voter-history.ts'
+import type { ReplicaKey, VersionRange, Voter, VoterEndpoint, VoterSet } from './voters.ts'
 
 /** The inputs and effects of the Raft machine. Names and fields follow Kafka's Raft requests. */
 
@@ -127,6 +128,8 @@ export interface FetchResponse extends ReplyHeader {
   readonly diverging: OffsetAndEpoch | null
   readonly snapshotId: OffsetAndEpoch | null
   readonly batches: readonly BatchSpan[]
+  /** The VotersRecords in `batches`, in log order. */
+  readonly votersRecords?: readonly VotersRecord[]
 }
 
 export interface FetchSnapshotResponse extends ReplyHeader {
@@ -137,9 +140,62 @@ export interface FetchSnapshotResponse extends ReplyHeader {
   readonly position: number
   /** The number of bytes in this chunk. */
   readonly length: number
+  /** The snapshot's VotersRecord, if it has one. Set on any chunk, at the latest on the last. */
+  readonly voters?: VoterSet
 }
 
 export type RaftResponse = VoteReply | BeginQuorumEpochReply | EndQuorumEpochReply | FetchResponse | FetchSnapshotResponse
+
+export interface AddVoter {
+  readonly kind: 'addVoter'
+  readonly voter: ReplicaKey
+  readonly endpoints: readonly VoterEndpoint[]
+  readonly timeoutMs: Millis
+  /** If false, the result follows the append (KIP-1186). */
+  readonly ackWhenCommitted: boolean
+}
+
+export interface RemoveVoter {
+  readonly kind: 'removeVoter'
+  readonly voter: ReplicaKey
+}
+
+export interface UpdateVoter {
+  readonly kind: 'updateVoter'
+  readonly epoch: Epoch
+  readonly voter: Voter
+}
+
+export interface UpgradeKraftVersion {
+  readonly kind: 'upgrade'
+  readonly kraftVersion: number
+  readonly validateOnly: boolean
+}
+
+/** The changes that have a request of their own. An upgrade arrives in UpdateFeatures. */
+export type VoterRequest = AddVoter | RemoveVoter | UpdateVoter
+export type VoterChange = VoterRequest | UpgradeKraftVersion
+
+export type VoterChangeError = Extract<
+  keyof typeof ErrorCode,
+  | 'NONE'
+  | 'NOT_LEADER_OR_FOLLOWER'
+  | 'FENCED_LEADER_EPOCH'
+  | 'UNKNOWN_LEADER_EPOCH'
+  | 'REQUEST_TIMED_OUT'
+  | 'UNSUPPORTED_VERSION'
+  | 'DUPLICATE_VOTER'
+  | 'VOTER_NOT_FOUND'
+  | 'INVALID_REQUEST'
+  | 'INVALID_UPDATE_VERSION'
+>
+
+export interface VoterChangeResult {
+  readonly error: VoterChangeError
+  readonly message: string | null
+  readonly epoch: Epoch
+  readonly leaderId: NodeId
+}
 
 /** Identifies an outbound request until its response arrives. */
 export type CallId = number
@@ -160,6 +216,12 @@ export type RaftInput =
   | { readonly kind: 'persisted'; readonly write: WriteId }
   /** This node has durably written a snapshot of committed records. */
   | { readonly kind: 'snapshotCreated'; readonly snapshotId: OffsetAndEpoch }
+  /** Allowed in any role. Exactly one `voterChangeResult` follows. */
+  | { readonly kind: 'changeVoters'; readonly ticket: Ticket; readonly change: VoterChange }
+  /** The outcome of `probeVoter`; null if the request failed. */
+  | { readonly kind: 'voterProbed'; readonly ticket: Ticket; readonly kraftVersions: VersionRange | null }
+  /** The outcome of `sendVoterChange`. A change that was not accepted is sent again if it is still needed. */
+  | { readonly kind: 'voterChangeResponse'; readonly call: CallId; readonly accepted: boolean }
   | { readonly kind: 'resign'; readonly epoch: Epoch }
   /** Transfers leadership if necessary, then emits `shutdownComplete`. */
   | { readonly kind: 'shutdown' }
@@ -195,6 +257,35 @@ export type RaftEffect =
       readonly offset: Offset
       readonly voters: readonly ReplicaKey[]
       readonly granting: readonly ReplicaKey[]
+      /** If set, the batch also has a KRaftVersionRecord and a VotersRecord with this set. */
+      readonly bootstrapVoters: VoterSet | null
+    }
+  /** Append one control batch: a KRaftVersionRecord if `withVersion` is set, and a VotersRecord. */
+  | {
+      readonly kind: 'appendVoters'
+      readonly write: WriteId
+      readonly epoch: Epoch
+      readonly baseOffset: Offset
+      readonly voters: VoterSet
+      readonly withVersion: boolean
+    }
+  /** Another voter set is in effect. Null: this node knows no voters. */
+  | { readonly kind: 'votersChanged'; readonly voters: VoterSet | null; readonly kraftVersion: number }
+  | { readonly kind: 'voterChangeResult'; readonly ticket: Ticket; readonly result: VoterChangeResult }
+  /** Send ApiVersions to a controller that is about to become a voter. */
+  | {
+      readonly kind: 'probeVoter'
+      readonly ticket: Ticket
+      readonly id: NodeId
+      readonly endpoints: readonly VoterEndpoint[]
+      readonly timeoutMs: Millis
+    }
+  | {
+      readonly kind: 'sendVoterChange'
+      readonly call: CallId
+      readonly to: NodeId
+      readonly change: VoterRequest
+      readonly timeoutMs: Millis
     }
   /** Append the batches in [baseOffset, endOffset) from this call's response. */
   | {

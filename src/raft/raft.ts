@@ -13,10 +13,13 @@ import {
   onVoteFailed,
   onVoteReply,
   onVoteRequest,
+  updateElectionTimer,
 } from './election.ts'
 import {
   followerWakeAt,
+  maybeDiscoverLeader,
   maybeFetch,
+  onDiscoveryResponse,
   onFetchFailed,
   onFetchResponse,
   onFetchSnapshotResponse,
@@ -24,6 +27,7 @@ import {
   onProbeTimer,
 } from './follower.ts'
 import {
+  advanceMembership,
   becomeResigned,
   finishShutdown,
   leaderWakeAt,
@@ -42,25 +46,29 @@ import {
 import type { LogOutline } from './log-shape.ts'
 import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaState } from './messages.ts'
 import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
+import { onVoterChange, onVoterProbed } from './voter-changes.ts'
+import { onVoterChangeResponse } from './voter-requests.ts'
+import type { VoterSet } from './voters.ts'
 
 /**
- * The KRaft protocol (KIP-595, KIP-630, KIP-996, KIP-1166) with static voters, as a pure state machine.
+ * The KRaft protocol (KIP-595, KIP-630, KIP-853, KIP-996, KIP-1166) as a pure state machine.
  *
  * In any role, a higher epoch leads to Follower if its leader is known, and otherwise to Unattached. The other transitions are:
  *
  *   Unattached   knows no leader         election timeout → Prospective; learns the leader → Follower; grants a vote → Unattached
  *   Prospective  requests pre-votes      majority → Candidate; rejected or timed out → Follower if it had a leader, else Unattached
  *   Candidate    requests votes          majority, including its own durable vote → Leader; rejected or timed out → Unattached
- *   Leader       appends and commits     no fetches from a majority for 1.5 fetch timeouts, resign or shutdown → Resigned
+ *   Leader       appends and commits     no fetches from a majority for 1.5 fetch timeouts, resign, shutdown or removal → Resigned
  *   Follower     fetches                 fetch timeout, or the leader refuses a connection → Prospective;
  *                                        the leader steps down → Unattached; first successor in EndQuorumEpoch → Candidate
  *   Resigned     sends EndQuorumEpoch    all voters responded, or timed out → Unattached
  *
  * An observer is either Unattached, where it probes the voters for the leader, or Follower. A voter that lost acknowledged records
- * (`LogLoss`) acts as an observer until it has all committed records again. In a quorum of two it still votes, because the other voter has
- * all committed records.
+ * (`LogLoss`) acts as an observer until it has all committed records again. In a static quorum of two it still votes, because the other
+ * voter has all committed records. A controller changes between observer and voter as a Follower, when its log gains or loses a
+ * VotersRecord.
  *
- * Invariants (RAFT-1…16 in the simulation):
+ * Invariants (RAFT-1…17 in the simulation):
  * 1. The epoch and the vote never go back, even across restarts. No message carries an epoch or vote that has not been persisted.
  * 2. A voter votes once per epoch, and a candidate's own vote counts only once it is durable. So an epoch has at most one leader.
  * 3. A leader never truncates, and counts only its durable records towards the high watermark.
@@ -69,6 +77,8 @@ import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
  * 5. The high watermark advances only once a majority has a record of the leader's epoch. It never decreases, and no record below it is
  *    truncated.
  * 6. A pre-vote changes no state on the recipient, and a follower in contact with its leader rejects it.
+ * 7. The voter set in effect is the last one in the log. It changes by one voter at a time (voter-changes.ts).
+ * 8. With `kraft.version` 1, only the directory in the voter set can vote or acknowledge records for a voter.
  */
 export class Raft implements Machine<RaftInput, RaftEffect> {
   private readonly core: RaftCore
@@ -81,7 +91,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   step(now: Millis, input: RaftInput): readonly RaftEffect[] {
     assert(this.started !== (input.kind === 'start'), 'start is the first input and occurs once')
-    if (this.finished) return []
+    if (this.finished) return input.kind === 'changeVoters' ? this.rejectAfterShutdown(input.ticket) : []
     this.handleInput(now, input)
     return this.finishStep(now)
   }
@@ -89,7 +99,9 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   wake(now: Millis): readonly RaftEffect[] {
     if (now < this.wakeAt()) return []
     for (const call of this.core.calls.values()) if (now >= call.deadline) this.onFailed(now, call.id, false)
+    const roleBefore = this.core.role
     this.onTimer(now)
+    if (this.core.role !== roleBefore && this.core.role.kind === 'prospective') maybeDiscoverLeader(this.core, now)
     return this.finishStep(now)
   }
 
@@ -124,6 +136,29 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return this.core.log.endOffset
   }
 
+  /** The voter set in effect; null until a node without static voters has fetched one. */
+  get voters(): VoterSet | null {
+    return this.core.knownVoters
+  }
+
+  get isVoter(): boolean {
+    return this.core.isVoter
+  }
+
+  /** The level in effect, committed or not. */
+  get kraftVersion(): number {
+    return this.core.history.kraftVersion
+  }
+
+  get committedKraftVersion(): number {
+    return this.core.committedKraftVersion
+  }
+
+  /** The voter set for a snapshot that ends at `endOffset`; null if `kraft.version` is 0 there. */
+  votersAt(endOffset: Offset): VoterSet | null {
+    return this.core.history.recordBefore(endOffset)?.voters ?? null
+  }
+
   outline(): LogOutline {
     return this.core.log.outline()
   }
@@ -146,8 +181,20 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return `${core.role.kind} epoch ${core.epoch} leader ${leader} vote ${vote} hw ${core.highWatermark} ${log}`
   }
 
+  private rejectAfterShutdown(ticket: number): readonly RaftEffect[] {
+    const result = {
+      error: 'NOT_LEADER_OR_FOLLOWER' as const,
+      message: 'The controller is shutting down.',
+      epoch: this.epoch,
+      leaderId: NO_NODE,
+    }
+    return [{ kind: 'voterChangeResult', ticket, result }]
+  }
+
   private finishStep(now: Millis): readonly RaftEffect[] {
     const { core } = this
+    if (core.role.kind === 'leader') advanceMembership(core, now, core.role)
+    else if (core.role.kind === 'follower') updateElectionTimer(core, core.role)
     if (core.stopping && !this.finished && core.role.kind !== 'resigned' && core.role.kind !== 'leader') finishShutdown(core)
     const effects = core.takeEffects()
     if (effects.some((effect) => effect.kind === 'shutdownComplete')) this.finished = true
@@ -176,6 +223,12 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         return this.onPersisted(now, input.write)
       case 'snapshotCreated':
         return this.onSnapshotCreated(input.snapshotId)
+      case 'changeVoters':
+        return onVoterChange(core, now, input.ticket, input.change)
+      case 'voterProbed':
+        return onVoterProbed(core, input.ticket, input.kraftVersions)
+      case 'voterChangeResponse':
+        return onVoterChangeResponse(core, now, input.call, input.accepted)
       case 'resign':
         if (core.role.kind === 'leader' && core.epoch === input.epoch) becomeResigned(core, now)
         return
@@ -191,8 +244,8 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   private onStart(now: Millis): void {
     this.started = true
     const { core } = this
-    core.becomeUnattached(now + (core.voters.majority === 1 ? 0 : core.between(0, core.timing.firstElectionMs)), now)
-    if (core.isVoter && core.voters.majority === 1) becomeProspective(core, now)
+    core.becomeUnattached(now + (core.isOnlyVoter ? 0 : core.between(0, core.timing.firstElectionMs)), now)
+    if (core.isOnlyVoter && core.canBeCandidate) becomeProspective(core, now)
   }
 
   private onRequest(now: Millis, ticket: number, request: RaftRequest): void {
@@ -221,7 +274,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
       case 'vote':
         return onVoteReply(core, now, call, response)
       case 'fetch':
-        return onFetchResponse(core, now, call, response)
+        return id === core.discoveryCall ? onDiscoveryResponse(core, now, response) : onFetchResponse(core, now, call, response)
       case 'fetchSnapshot':
         return onFetchSnapshotResponse(core, now, call, response)
       case 'beginQuorumEpoch':
@@ -251,6 +304,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   private onCallFailed(now: Millis, call: Call, refused: boolean): void {
     const { core } = this
+    if (call.id === core.discoveryCall) return
     switch (call.request.kind) {
       case 'vote':
         return onVoteFailed(core, now, call)
@@ -280,7 +334,9 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     const { core } = this
     assert(created.offset <= core.highWatermark, 'a snapshot contains only committed records')
     const start = core.log.onSnapshot(created)
-    if (start !== null) core.emit({ kind: 'deletePrefix', start })
+    if (start === null) return
+    core.history.deletePrefix(start.offset)
+    core.emit({ kind: 'deletePrefix', start })
   }
 
   private onTimer(now: Millis): void {

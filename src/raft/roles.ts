@@ -1,8 +1,9 @@
 import type { Ticket } from '../base/machine.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { LogOutline, OffsetAndEpoch } from './log-shape.ts'
-import type { CallId, DurableState, LogLoss, RaftRequest, WriteId } from './messages.ts'
-import type { ReplicaKey, VoterSet } from './voters.ts'
+import type { AddVoter, CallId, DurableState, LogLoss, RaftRequest, WriteId } from './messages.ts'
+import type { VotersRecord } from './voter-history.ts'
+import { keyOf, type ReplicaKey, type VersionRange, type Voter, type VoterEndpoint, type VoterSet } from './voters.ts'
 
 /** Timeouts and limits. Times are milliseconds on the machine's clock. */
 export interface RaftTiming {
@@ -54,10 +55,26 @@ export const defaultTiming: RaftTiming = {
 /** Check-quorum: a leader resigns when no majority has fetched within this many fetch timeouts (KIP-595, LeaderState). */
 export const checkQuorumFactor = 1.5
 
+/** The options for a quorum whose voters can change (KIP-853). */
+export interface DynamicQuorumOptions {
+  /**
+   * In log order: the set of the latest snapshot, at the snapshot's last offset, and the VotersRecords after it. Without a snapshot, the
+   * set of the bootstrap checkpoint comes first, at `bootstrapOffset`.
+   */
+  readonly records: readonly VotersRecord[]
+  /** The number of bootstrap servers. Requests address them by `bootstrapServerId`. */
+  readonly bootstrapServers: number
+  /** This controller's advertised listeners; empty on a broker. */
+  readonly endpoints: readonly VoterEndpoint[]
+  readonly autoJoin: boolean
+}
+
 export interface RaftOptions {
   readonly local: ReplicaKey
-  readonly voters: VoterSet
-  /** An observer follows and never votes, whatever its id. */
+  /** The static voters, if configured. They apply until there is a VotersRecord. */
+  readonly voters: VoterSet | null
+  readonly dynamic?: DynamicQuorumOptions
+  /** Set on a broker, which never votes, whatever its id. A controller is a voter whenever the voter set includes it. */
   readonly observer: boolean
   readonly timing: RaftTiming
   readonly state: DurableState
@@ -123,6 +140,23 @@ export interface ParkedFetch {
   readonly deadline: Millis
 }
 
+interface PendingResult {
+  readonly ticket: Ticket
+  readonly deadline: Millis
+}
+
+interface PendingAddition extends PendingResult {
+  readonly request: AddVoter
+  /** The deadline of the committing phase. */
+  readonly requestDeadline: Millis
+}
+
+/** A voter change that has no result yet. */
+export type PendingVoterChange =
+  | (PendingAddition & { readonly phase: 'probing' })
+  | (PendingAddition & { readonly phase: 'catchingUp'; readonly kraftVersions: VersionRange })
+  | (PendingResult & { readonly phase: 'committing' })
+
 export interface Leader {
   readonly kind: 'leader'
   readonly epoch: Epoch
@@ -131,6 +165,9 @@ export interface Leader {
   readonly voters: Map<NodeId, VoterProgress>
   readonly observers: Map<string, Progress>
   parked: ParkedFetch[]
+  change: PendingVoterChange | null
+  /** The UpdateRaftVoter requests of static voters in this epoch. */
+  readonly reported: Map<NodeId, Voter>
   /** Whether the `leading` effect has been emitted. */
   established: boolean
   /**
@@ -143,6 +180,7 @@ export interface Leader {
 export interface SnapshotDownload {
   readonly id: OffsetAndEpoch
   position: number
+  voters: VoterSet | null
 }
 
 export interface Follower {
@@ -160,6 +198,11 @@ export interface Follower {
   /** The number of consecutive failed fetches. */
   failures: number
   download: SnapshotDownload | null
+  /** The voter change that this controller has requested for itself, and the earliest time for the next. */
+  voterRequest: CallId | null
+  voterRequestAt: Millis
+  /** Whether the leader accepted the last such request. */
+  reported: boolean
 }
 
 /** The former leader of this epoch. It sends EndQuorumEpoch, so that the voters need not wait for a timeout. */
@@ -183,6 +226,14 @@ export interface Call {
 
 export function unattached(electionAt: Millis, probeAt: Millis): Unattached {
   return { kind: 'unattached', electionAt, probeAt, probing: null }
+}
+
+export function newVoterProgress(voter: ReplicaKey, now: Millis): VoterProgress {
+  return { replica: keyOf(voter), endOffset: -1, lastFetchAt: now, lastFetchEnd: -1, lastCaughtUpAt: -1, beginAt: now, beginning: null }
+}
+
+export function observerKey(replica: ReplicaKey): string {
+  return `${replica.id}/${replica.directoryId}`
 }
 
 export function earliest(...times: readonly Millis[]): Millis {

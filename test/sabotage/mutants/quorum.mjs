@@ -87,7 +87,7 @@ export const quorumMutants = [
     edits: [
       {
         file: election,
-        find: 'if (core.voters.majority === 1) return becomeCandidate(core, now)',
+        find: 'if (core.isOnlyVoter) return becomeCandidate(core, now)',
         replace: 'if (core.voters.majority > 0) return becomeCandidate(core, now)',
       },
     ],
@@ -107,7 +107,7 @@ export const quorumMutants = [
     edits: [
       {
         file: leader,
-        find: 'if (core.voters.majority === 1) return NEVER\n  const majorityFetchAt',
+        find: 'if (core.isOnlyVoter) return NEVER\n  const majorityFetchAt',
         replace: 'if (core.voters.majority > 0) return NEVER\n  const majorityFetchAt',
       },
     ],

@@ -120,7 +120,7 @@ export const silentMutants = [
     edits: [
       {
         file: 'raft/election.ts',
-        find: 'const granted = core.mayGrant && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))',
+        find: 'const granted = mayGrant(core, request) && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))',
         replace: 'const granted = request.preVote ? wouldVote(core, now, request) : mayVote(core, request)',
       },
     ],
