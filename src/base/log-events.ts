@@ -12,6 +12,7 @@ export const logEvents = {
     'hangup-ignored': 'The node ignored SIGHUP because it has no terminal. Send SIGTERM to stop it.',
     'properties-without-effect': 'The configuration sets Kafka keys that have no effect in Odradek.',
     'property-warning': 'A setting is accepted, but needs attention.',
+    'controller-listener-derived': 'Reports the controller port of a ZooKeeper-mode node that configures none. Open it between the nodes.',
     'event-loop-gap': 'A thread stalled. Check CPU, memory and disk load.',
     'file-descriptor-budget': 'Reports how the file descriptor limit is divided between clients and log files.',
     'out-of-file-descriptors': 'An operation hit EMFILE or ENFILE and is retried. Raise `ulimit -n`.',
@@ -62,6 +63,7 @@ export const logEvents = {
       'The directory of an in-sync replica is missing from `log.dirs`. Restore the directory, or let another replica become leader.',
   },
   'Log directories': {
+    'log-directory-formatted': 'An empty directory was formatted at start-up. If it should hold data, check its mount.',
     'log-directory-failed': 'A log directory went offline. See [a failed disk](../operations/recovery.md#a-failed-disk).',
     'log-directory-offline': 'The broker starts without a log directory that it cannot use.',
     'log-directory-full': 'A log directory refuses records. See [a full disk](../operations/recovery.md#a-full-disk).',

@@ -1,4 +1,5 @@
 import type { NodeId } from '../base/units.ts'
+import { withDerivedControllerListener } from './derived-controller-listener.ts'
 import {
   type HostPort,
   isNonRoutable,
@@ -49,10 +50,11 @@ export function readAddresses(values: ServerValues, roles: readonly Role[], node
   }
   checkPorts(listeners, report)
   checkRoutable(values, out, report)
-  checkControllerListeners(roles, out, report)
+  const derivesController = values.text('zookeeper.connect') !== null && controllerListenerNames.length === 0
+  if (!derivesController) checkControllerListeners(roles, out, report)
   if (roles.includes('broker')) checkBrokerListeners(out, report)
   checkVoters(roles, nodeId, voters, report)
-  return out
+  return derivesController ? withDerivedControllerListener(out) : out
 }
 
 function readProtocols(

@@ -80,7 +80,7 @@ function checkQuorumType(config: ServerConfig, identities: Identities, propertie
   )
 }
 
-function isOnDeadDisk(disk: Disk, directory: string): boolean {
+export function isOnDeadDisk(disk: Disk, directory: string): boolean {
   try {
     disk.list(directory)
     return false

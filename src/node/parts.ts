@@ -51,6 +51,15 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
   return create({ ...options, createObserver: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
 }
 
+/** The ensemble's cluster id. An empty ensemble gets `proposed`. */
+export async function clusterIdOfEnsemble(ports: Ports, zookeeper: ZooKeeperConfig, proposed: string): Promise<string> {
+  const [{ clusterIdFor }, withEnsemble] = await Promise.all([
+    import('../quorum/zookeeper/for-node.ts'),
+    withEnsembleDialer(ports, zookeeper),
+  ])
+  return clusterIdFor(withEnsemble, zookeeper, proposed)
+}
+
 /** Adds a TLS dialer if the ensemble needs one. Rejects with StartProblem if a keystore or truststore cannot be read. */
 async function withEnsembleDialer(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
   if (tls === null) return ports

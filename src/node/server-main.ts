@@ -1,9 +1,12 @@
+import { withControllerPort } from './controller-port.ts'
 import { exitCodes } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
 import { listenForStop } from './stop-requests.ts'
 import { SystemClock } from './system/clock.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
+import { clusterIdOfEnsemble } from './parts.ts'
+import { systemPorts } from './system/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
 
 /**
@@ -18,9 +21,18 @@ export async function runServer(propertiesPath: string, overrides: readonly stri
   process.on('uncaughtException', (error) => fail(log, error))
   process.on('unhandledRejection', (error) => fail(log, error))
   try {
-    const config = loadServerConfig(propertiesPath, overrides, log)
+    const ports = systemPorts(log)
+    const config = await withControllerPort(ports.network, log, loadServerConfig(propertiesPath, overrides, log))
     const run = new NodeRun(log, config, propertiesPath, (error) => fail(log, error))
     handleSignals(log, run)
+    const { zookeeper } = config
+    if (zookeeper !== null) {
+      const { formatEmptyDirectories } = await import('./format-at-start.ts')
+      await formatEmptyDirectories(ports, config, {
+        required: null,
+        forNewNode: () => clusterIdOfEnsemble(ports, zookeeper, ports.entropy.uuid()),
+      })
+    }
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,

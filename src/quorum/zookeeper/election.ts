@@ -20,10 +20,10 @@ export interface Elected {
 }
 
 /**
- * Initializes an empty ensemble or chroot if `mayInitialize` allows it, and verifies the cluster id. Several nodes may run this concurrently.
+ * Initializes an empty ensemble or chroot if `mayInitialize` allows it, and returns its cluster id. Several nodes may run this concurrently.
  * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
  */
-export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
+export async function initializeEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<string> {
   if ((await zk.exists(paths.log)) === null) {
     await rejectKafkaCluster(zk)
     if (!mayInitialize()) throw new ZnodeError(paths.log, noMetadata)
@@ -32,7 +32,12 @@ export async function prepareEnsemble(zk: SingleRequests, clusterId: string, may
     await createOnce(zk, paths.clusterId, clusterIdText(clusterId))
     await createOnce(zk, paths.log, storedLogText(EMPTY_STORED_LOG))
   }
-  const found = clusterIdIn(textOf(await zk.get(paths.clusterId)))
+  return clusterIdIn(textOf(await zk.get(paths.clusterId)))
+}
+
+/** Like `initializeEnsemble`, but rejects with ForeignEnsembleError if the ensemble has another cluster id. */
+export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
+  const found = await initializeEnsemble(zk, clusterId, mayInitialize)
   if (found === clusterId) return
   throw new ForeignEnsembleError(
     `The ZooKeeper ensemble holds cluster ${found}, but this node's directories belong to cluster ${clusterId}. Check zookeeper.connect (including its chroot) and log.dirs`,

@@ -4,6 +4,7 @@ import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
 import { sensitivePaths } from '../../znodes/paths.ts'
 import { ZooKeeperClient } from '../../zookeeper/client.ts'
 import type { MetadataObserver, ObservedCluster } from '../metadata-observer.ts'
+import { ensembleClusterId } from './ensemble-cluster-id.ts'
 import type { OpenZooKeeper } from './ensemble-session.ts'
 import { ZooKeeperObserver } from './zookeeper-observer.ts'
 import { ZooKeeperQuorum } from './zookeeper-quorum.ts'
@@ -23,6 +24,11 @@ function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest
 
 function isSensitive(path: string): boolean {
   return sensitivePaths.some((root) => path === root || path.startsWith(`${root}/`))
+}
+
+/** See `ensembleClusterId`. */
+export function clusterIdFor(ports: PortsWithEnsemble, zookeeper: ZooKeeperConfig, proposed: string): Promise<string> {
+  return ensembleClusterId(ports, clientsOf(ports, zookeeper), proposed, zookeeper.connectionTimeoutMs)
 }
 
 /** Creates the controller's quorum for a node with `zookeeper.connect`. @throws ZooKeeperSettingError */

@@ -1,0 +1,39 @@
+import { type Log, type Network, NetworkError } from '../base/ports.ts'
+import { derivedControllerListener } from '../config/derived-controller-listener.ts'
+import type { ListenerAddress } from '../config/listeners.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+
+type Listening = Pick<Network, 'listen'>
+
+/**
+ * Chooses the port of a derived controller listener: the preferred port if it is free, otherwise any free port. The port may differ between
+ * starts, because other nodes read it from ZooKeeper. Rejects with NetworkError.
+ */
+export async function withControllerPort(network: Listening, log: Log, config: ServerConfig): Promise<ServerConfig> {
+  const derived = derivedControllerListener(config)
+  if (derived === undefined) return config
+  const port = await freePort(network, derived)
+  const isPreferred = port === derived.port
+  log.write(
+    isPreferred ? 'info' : 'warn',
+    'controller-listener-derived',
+    `controller.listener.names is not set, so the controller listens on port ${port} of the interface of ${config.interBrokerListenerName}` +
+      `${isPreferred ? '' : ' (a random port, because the preferred one is not available)'}. All nodes must be able to reach this port. ` +
+      'To choose the port, add a listener and name it in controller.listener.names.',
+    { port },
+  )
+  const moved = (listeners: readonly ListenerAddress[]): readonly ListenerAddress[] =>
+    listeners.map((it) => (it.name === derived.name ? { ...it, port } : it))
+  return { ...config, listeners: moved(config.listeners), controllerAdvertisedListeners: moved(config.controllerAdvertisedListeners) }
+}
+
+async function freePort(network: Listening, { host, port }: Pick<ListenerAddress, 'host' | 'port'>): Promise<number> {
+  try {
+    const probe = await network.listen(host, port, (connection) => connection.destroy())
+    await probe.close()
+    return probe.port
+  } catch (error) {
+    if (port === 0 || !(error instanceof NetworkError) || error.code !== 'EADDRINUSE') throw error
+    return freePort(network, { host, port: 0 })
+  }
+}

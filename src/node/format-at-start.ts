@@ -1,0 +1,97 @@
+import { dirname } from 'node:path'
+import { type Disk, DiskError, type Ports } from '../base/ports.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import type { DirectoryIdentity } from '../log/checkpoints.ts'
+import { parsePartitionName } from '../log/directory-names.ts'
+import { exitCodes, StartProblem } from './exit-codes.ts'
+import { directoriesOf, isOnDeadDisk, readIdentity } from './log-directories.ts'
+import { lockExistingDirectories } from './migration/node-directories.ts'
+import { formatStorage } from './storage-format.ts'
+
+export interface ClusterIdSource {
+  /** The id that the operator set, which formatted directories must have too. */
+  readonly required: string | null
+  /** Returns the id for a node that has no formatted directory. */
+  forNewNode(): Promise<string>
+}
+
+/**
+ * Formats the empty directories of a node that starts without a format step. A directory that holds logs is never formatted, and neither is
+ * anything beside it; `checkDirectories` then reports it. Rejects with StartProblem, DiskError, or the errors of `forNewNode`.
+ */
+export async function formatEmptyDirectories(
+  ports: Pick<Ports, 'clock' | 'disk' | 'entropy' | 'log'>,
+  config: ServerConfig,
+  source: ClusterIdSource,
+): Promise<void> {
+  const { disk, log } = ports
+  const working = { ...config, logDirs: config.logDirs.filter((it) => !isOnDeadDisk(disk, it)) }
+  const formatted = new Map<string, DirectoryIdentity>()
+  const unformatted: string[] = []
+  for (const directory of directoriesOf(working)) {
+    const identity = readIdentity(disk, directory)
+    if (identity === null) unformatted.push(directory)
+    else formatted.set(directory, identity)
+  }
+  for (const [directory, { clusterId }] of formatted) checkRequired(source, clusterId, directory)
+  if (unformatted.length === 0 || unformatted.some((it) => holdsLogs(disk, it))) return
+  checkMayExtend(config, formatted)
+  const [sibling] = formatted.values()
+  const clusterId = sibling?.clusterId ?? (await source.forNewNode())
+  checkRequired(source, clusterId, 'The ZooKeeper ensemble')
+  for (const directory of unformatted) createDurably(disk, directory)
+  // Two nodes that were given the same directory must not overwrite each other's meta.properties.
+  const unlock = lockExistingDirectories(disk, working)
+  try {
+    for (const { directory, what } of formatStorage(ports, working, { clusterId, ignoreFormatted: true })) {
+      if (what === 'formatted')
+        log.write('info', 'log-directory-formatted', `Formatted the empty directory ${directory} for cluster ${clusterId}.`, { clusterId })
+    }
+  } finally {
+    unlock()
+  }
+}
+
+function checkRequired({ required }: ClusterIdSource, found: string, owner: string): void {
+  if (required === null || required === found) return
+  throw new StartProblem(exitCodes.directory, `${owner} belongs to cluster ${found}, but CLUSTER_ID is ${required}. Correct CLUSTER_ID.`)
+}
+
+/** The metadata log directory records the node's mode and its votes, so an empty one beside formatted ones is not always a new disk. */
+function checkMayExtend(config: ServerConfig, formatted: ReadonlyMap<string, DirectoryIdentity>): void {
+  const isZooKeeper = config.zookeeper !== null
+  for (const [directory, { quorum }] of formatted) {
+    if ((quorum === 'zookeeper') !== isZooKeeper) {
+      throw new StartProblem(
+        exitCodes.directory,
+        `${directory} belongs to a ${isZooKeeper ? 'KRaft' : 'ZooKeeper'} cluster, so the empty directories beside it were not formatted. ` +
+          "Correct the configuration, or migrate the cluster with 'odradek migrate'.",
+      )
+    }
+    if (!isZooKeeper && config.processRoles.includes('controller') && !formatted.has(config.metadataLogDir)) {
+      throw new StartProblem(
+        exitCodes.directory,
+        `The metadata log directory ${config.metadataLogDir} is empty, but ${directory} is formatted. A controller that lost its log could vote twice. ` +
+          "Check the mount and the order of log.dirs. If the disk was replaced, format it with 'odradek storage format --ignore-formatted'.",
+      )
+    }
+  }
+}
+
+/** Other entries, such as `lost+found` or the files of an interrupted format, are not data. */
+function holdsLogs(disk: Disk, directory: string): boolean {
+  try {
+    return disk.exists(directory) && disk.list(directory).some((name) => parsePartitionName(name) !== null)
+  } catch (error) {
+    if (error instanceof DiskError) return true
+    throw error
+  }
+}
+
+function createDurably(disk: Disk, directory: string): void {
+  const parent = dirname(directory)
+  if (disk.exists(directory) || parent === directory) return
+  createDurably(disk, parent)
+  disk.makeDirectory(directory)
+  disk.syncDirectoryNow(parent)
+}
