@@ -1,6 +1,8 @@
 import type { ReportProblem } from './addresses.ts'
+import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.ts'
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem } from './listeners.ts'
+import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
@@ -10,6 +12,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkTimes(values, report)
   checkReplication(values, report)
   checkLimits(values, report)
+  checkCordonedLogDirs(values, report)
   checkGroups(values, report)
   checkZooKeeper(values, report)
   rejectUnsupported(values, report)
@@ -47,6 +50,12 @@ function checkReplication(values: ServerValues, report: ReportProblem): void {
   }
 }
 
+function checkCordonedLogDirs(values: ServerValues, report: ReportProblem): void {
+  const logDirs = values.list(values.list('log.dirs').length > 0 ? 'log.dirs' : 'log.dir')
+  const problem = cordonedLogDirsProblem(values.layer.get(CORDONED_LOG_DIRS), logDirs)
+  if (problem !== null) report(CORDONED_LOG_DIRS, problem)
+}
+
 function checkLimits(values: ServerValues, report: ReportProblem): void {
   const queued = values.number('queued.max.request.bytes')
   const request = values.number('socket.request.max.bytes')
@@ -70,6 +79,6 @@ function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
     report('remote.log.storage.system.enable', 'tiered storage is not supported; set it to false')
   for (const name of ['log.local.retention.ms', 'log.local.retention.bytes'])
     if (values.number(name) !== -2) report(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
-  if (values.text('replica.selector.class') !== null)
-    report('replica.selector.class', 'fetching from followers is not supported; remove this setting')
+  const selectorProblem = replicaSelectorProblem(values.layer)
+  if (selectorProblem !== null) report('replica.selector.class', selectorProblem)
 }

@@ -404,6 +404,11 @@ export class SessionPartition {
     return this.sentHighWatermark < 0
   }
 
+  /** Whether the client lacks the high watermark in `data`. Meaningful only in a session, which remembers earlier responses. */
+  lacksHighWatermark(data: PartitionData): boolean {
+    return data.highWatermark !== this.sentHighWatermark
+  }
+
   touched(kind: TouchKind): void {
     const { session } = this
     if (session.isFollower && session.id !== noSessionId && kind === 'highWatermark') return session.deferred.add(this, session.lastUsed)

@@ -90,12 +90,12 @@ export class Leadership {
   highWatermark: Offset
   lowWatermark: Offset = -1
   minInsyncReplicas: number
+  followers: readonly FollowerProgress[]
   private readonly topicId: Uuid
   private readonly host: LeadershipHost
   private readonly options: PartitionReplicaOptions
   private readonly effects: EffectList<PartitionEffect>
   private readonly parked: ParkedProduces
-  private followers: readonly FollowerProgress[]
   private proposal: Proposal | null = null
   /** After a rejection, no ISR change is proposed before this time. NEVER if there was no rejection. */
   private backOffUntil: Millis = NEVER

@@ -3,6 +3,7 @@ import { NEVER, NO_EPOCH, NO_NODE, NO_OFFSET, type Epoch, type Millis, type Node
 import type { Machine, Ticket } from '../base/machine.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { EffectList } from './effect-list.ts'
+import type { FollowerProgress } from './follower-progress.ts'
 import { Leadership, type LeadershipHost } from './leadership.ts'
 
 /** The state of other brokers, from the latest metadata that the driver has applied. */
@@ -156,6 +157,7 @@ type Role = { readonly kind: 'none' } | Leading | Following
 
 const noRole: Role = { kind: 'none' }
 const noReplicas: readonly NodeId[] = []
+const noFollowers: readonly FollowerProgress[] = []
 
 /**
  * The replication state machine of one partition on this broker.
@@ -253,6 +255,16 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     return this.state.kind === 'follower' ? this.state.isr : noReplicas
   }
 
+  /** The progress of the other replicas; empty unless this broker is the leader. */
+  get followers(): readonly Readonly<FollowerProgress>[] {
+    return this.state.kind === 'leader' ? this.state.leadership.followers : noFollowers
+  }
+
+  /** Whether this replica follows a leader, and the metadata lists it in the ISR. */
+  get isInSyncFollower(): boolean {
+    return this.state.kind === 'follower' && this.state.leader !== NO_NODE && this.state.isr.includes(this.options.brokerId)
+  }
+
   /** The union of the committed ISR and the proposed ISR. */
   get maximalIsr(): readonly NodeId[] {
     return this.state.kind === 'leader' ? this.state.leadership.maximalIsr : this.isr
@@ -287,6 +299,15 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
     if (currentLeaderEpoch !== NO_EPOCH && currentLeaderEpoch < this.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
     if (currentLeaderEpoch > this.leaderEpoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
     return this.state.kind === 'leader' ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+  }
+
+  /**
+   * Like `epochError`, for a consumer that may fetch from a follower (KIP-392). A follower outside the ISR may lag without bound, so it
+   * returns NOT_LEADER_OR_FOLLOWER, which sends the consumer back to the leader.
+   */
+  readError(currentLeaderEpoch: Epoch): ErrorCode {
+    const error = this.epochError(currentLeaderEpoch)
+    return error === ErrorCode.NOT_LEADER_OR_FOLLOWER && this.isInSyncFollower ? ErrorCode.NONE : error
   }
 
   /**

@@ -48,8 +48,4 @@ export const notApplicable = [
     name: 'a voter that lost its disk votes twice in one epoch (RAFT-17)',
     why: 'Voters are static (`kraft.version` 0). As in Kafka, a voter without its directory does not start until an operator formats it, and nothing guards against that.',
   },
-  {
-    name: 'a consumer that fetches from a follower reads beyond the high watermark (KIP-392)',
-    why: "Followers do not serve consumers: `replica.selector.class` is rejected. Other mutants cover the follower's high watermark.",
-  },
 ]

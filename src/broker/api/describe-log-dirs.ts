@@ -1,4 +1,7 @@
 import { addTo } from '../../base/grouped.ts'
+import { cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
+import { mergeLayers } from '../../config/layers.ts'
+import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
@@ -15,7 +18,11 @@ const unknownBytes = -1
 export function describeLogDirsHandler(broker: BrokerContext): Handler<'describeLogDirs'> {
   return (request) => {
     const wanted = wantedOf(request)
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results: broker.directories.map((directory) => resultOf(directory, wanted)) }
+    const cordoned = hasCordonedDirectories(broker.image.metadataVersion)
+      ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
+      : []
+    const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
+    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results }
   }
 }
 
@@ -26,7 +33,7 @@ function wantedOf(request: RequestOf<'describeLogDirs'>): Wanted {
   return (partition) => byTopic.get(partition.topic)?.has(partition.partition) === true
 }
 
-function resultOf(directory: ServedDirectory, wanted: Wanted): Result {
+function resultOf(directory: ServedDirectory, wanted: Wanted, isCordoned: boolean): Result {
   const logDir = directory.path
   if (directory.offline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
   const byTopic = new Map<string, PartitionEntry[]>()
@@ -39,6 +46,7 @@ function resultOf(directory: ServedDirectory, wanted: Wanted): Result {
     topics: [...byTopic].map(([name, partitions]) => ({ name, partitions })),
     totalBytes: space?.total ?? unknownBytes,
     usableBytes: space?.free ?? unknownBytes,
+    isCordoned,
   }
 }
 

@@ -27,7 +27,7 @@ export type Placement<P extends PlacementDirectory> = P | 'offline' | 'lost'
  *
  *  1. A replica opens in the directory that holds its log. Without a log it is created in the directory that AlterReplicaLogDirs requested
  *     (`preferred`), else in the assigned one, else in the online directory with the fewest logs (LogManager.nextLogDirs), avoiding full
- *     ones.
+ *     ones. A cordoned directory (KIP-1066) gets an unassigned replica only if every online directory is cordoned.
  *  2. A replica in a failed directory stays offline until that directory is back, because an empty log elsewhere would pass for its data. A
  *     directory that failed before its id was read may be any missing directory (`someUnknown`).
  *  3. A replica in the ISR or ELR is not opened if this broker does not have its directory (the disk was replaced, or removed from
@@ -45,6 +45,7 @@ export function chooseDirectory<P extends PlacementDirectory>(
   failed: readonly P[],
   hasUnknownDirectories: boolean,
   preferred?: P,
+  cordoned: readonly P[] = [],
 ): Placement<P> {
   const assigned = directoryOf(state, broker) ?? DIRECTORY_MIGRATING
   if (failed.some((it) => idOf(it) === assigned)) return 'offline'
@@ -52,7 +53,8 @@ export function chooseDirectory<P extends PlacementDirectory>(
   const assignedDirectory = healthy.find((it) => idOf(it) === assigned)
   const holder = assignedDirectory?.holds(name) === true ? assignedDirectory : healthy.find((it) => it.holds(name))
   if (isGone(assigned, healthy) && isInIsrOrElr(state, broker)) return assigned === DIRECTORY_LOST && holder !== undefined ? holder : 'lost'
-  return holder ?? preferred ?? assignedDirectory ?? fewest(healthy) ?? 'offline'
+  const uncordoned = healthy.filter((it) => !cordoned.includes(it))
+  return holder ?? uncordoned.find((it) => it === preferred) ?? assignedDirectory ?? fewest(uncordoned) ?? fewest(healthy) ?? 'offline'
 }
 
 /** The directory to report to the controller; null if the metadata is correct or will be corrected when the replica joins the ISR. */

@@ -58,6 +58,7 @@ async function setUp(
     }),
     metadataOffset: () => broker.metadataOffset,
     offlineLogDirs: () => [],
+    cordonedLogDirs: () => [],
     isRegistrationIncomplete: () => broker.isRegistrationIncomplete,
     onRegistered: () => void (broker.registered += 1),
   })

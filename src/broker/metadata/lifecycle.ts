@@ -30,6 +30,8 @@ export interface LifecycleOptions {
   /** The offset of the last metadata record that this broker has applied. */
   readonly metadataOffset: () => Offset
   readonly offlineLogDirs: () => readonly Uuid[]
+  /** Null while they are unknown, which leaves the controller's list unchanged. */
+  readonly cordonedLogDirs: () => readonly Uuid[] | null
   /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
@@ -114,6 +116,11 @@ export class BrokerLifecycle {
   /** Reports a failed log directory to the controller with an immediate heartbeat. */
   onDirectoryFailed(): void {
     this.sendHeartbeat()
+  }
+
+  /** Reports the change with an immediate heartbeat, so that the controller's next placement respects it. */
+  onCordonedDirectoriesChanged(): void {
+    if (this.state === 'running') this.sendHeartbeat()
   }
 
   /** Requests a controlled shutdown. Resolves when the controller has moved leadership away, or after `timeoutMs`. */
@@ -238,6 +245,7 @@ export class BrokerLifecycle {
           wantFence: false,
           wantShutDown: this.state === 'shutting-down',
           offlineLogDirs: options.offlineLogDirs(),
+          cordonedLogDirs: options.cordonedLogDirs(),
         },
         { timeoutMs: options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )

@@ -69,6 +69,15 @@ export class MetadataManager {
     this.channel.close()
   }
 
+  /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. */
+  private cordonedDirectoryIds(): readonly Uuid[] | null {
+    const { directories, view } = this.context
+    if (this.publisher.publishedOffset < 0) return null
+    return directories.flatMap(({ path, identity }) =>
+      identity !== null && view.cordonedLogDirs.includes(path) ? [identity.directoryId] : [],
+    )
+  }
+
   private createLifecycle(): BrokerLifecycle {
     const { ports, config, options, identity, directories, view } = this.context
     return new BrokerLifecycle(ports, this.heartbeatChannel, {
@@ -87,6 +96,7 @@ export class MetadataManager {
       }),
       metadataOffset: () => this.publisher.publishedOffset,
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
+      cordonedLogDirs: () => this.cordonedDirectoryIds(),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onRegistered: () => {

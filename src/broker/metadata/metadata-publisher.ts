@@ -73,6 +73,7 @@ export class MetadataPublisher {
   private apply(lastOffset: Offset, records: readonly MetadataRecord[]): void {
     const { view, lifecycle } = this
     const { replicas, groups } = this.subscribers()
+    const cordonedBefore = view.cordonedLogDirs
     const changes = view.apply(lastOffset, records)
     if (this.replicasState !== 'waiting') {
       replicas.hosted.apply(changes)
@@ -81,6 +82,7 @@ export class MetadataPublisher {
     groups.onMetadata(changes)
     this.maybeStartReplicas()
     lifecycle.onMetadataApplied([...changes.brokers.values()].some(({ after }) => after?.inControlledShutdown === true))
+    if (view.cordonedLogDirs.join() !== cordonedBefore.join()) lifecycle.onCordonedDirectoriesChanged()
   }
 
   private async startReplicas(): Promise<void> {

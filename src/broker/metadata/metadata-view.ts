@@ -1,5 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import { cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
+import { mergeLayers } from '../../config/layers.ts'
 import { reconfigured } from '../../config/parse-server-config.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
@@ -22,6 +24,8 @@ export class MetadataView {
   appliedOffset: Offset = -1
   /** The static configuration, overlaid with the dynamic broker configuration. */
   config: ServerConfig
+  /** The entries of `log.dirs` that accept no new replicas (`cordoned.log.dirs`). */
+  cordonedLogDirs: readonly string[]
   readonly deletedTopics = new DeletedTopics()
   private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
@@ -29,6 +33,7 @@ export class MetadataView {
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
     this.config = staticConfig
+    this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 
   /** Applies one whole committed batch, which ends at `lastOffset`. */
@@ -80,10 +85,10 @@ export class MetadataView {
 
   private reconfigure(): void {
     const { configs } = this.image
-    this.config = reconfigured(
-      this.staticConfig,
-      configs.clusterDefaults(),
-      configs.of(ResourceType.BROKER, String(this.staticConfig.nodeId)),
-    )
+    const { staticConfig, nodeId, logDirs } = this.staticConfig
+    const dynamicDefault = configs.clusterDefaults()
+    const dynamicBroker = configs.of(ResourceType.BROKER, String(nodeId))
+    this.config = reconfigured(this.staticConfig, dynamicDefault, dynamicBroker)
+    this.cordonedLogDirs = cordonedLogDirsOf(mergeLayers({ staticConfig, dynamicDefault, dynamicBroker }), logDirs)
   }
 }

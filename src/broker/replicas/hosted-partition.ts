@@ -11,6 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
 import type { TouchKind } from '../../replication/fetch-sessions.ts'
 import {
+  type PartitionAssignment,
   type PartitionEffect,
   type PartitionInput,
   PartitionReplica,
@@ -31,6 +32,8 @@ export interface PartitionDeps {
   becameLeader(partition: HostedPartition): void
   /** State that a fetch response may include has changed. */
   touched(partition: HostedPartition, kind: TouchKind): void
+  /** Makes the fetches that include the partition validate it again. */
+  wakeFetches(partition: HostedPartition): void
 }
 
 /**
@@ -145,6 +148,14 @@ export class HostedPartition implements Sleeper {
   markCorrupt(): void {
     this.isCorrupt = true
     this.deps.unfollow(this)
+  }
+
+  /** Applies the partition's metadata. Consumers that fetch from this follower are notified of a new epoch or of its leaving the ISR. */
+  assign(assignment: PartitionAssignment): void {
+    const { replica } = this
+    const { isInSyncFollower, leaderEpoch } = replica
+    this.step({ type: 'assigned', assignment })
+    if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
 
   step(input: PartitionInput): void {
@@ -342,6 +353,7 @@ export class HostedPartition implements Sleeper {
   close(): void {
     this.groupCommit.stop()
     this.step({ type: 'unassigned' })
+    this.deps.wakeFetches(this)
     this.following = null
     this.deps.unfollow(this)
     this.deps.wakeQueue.cancel(this)

@@ -31,6 +31,7 @@ export interface HostedPartitionsOptions {
   readonly directories: readonly LogDirectory[]
   /** Some entries of `log.dirs` failed to open, so their directory ids are unknown. */
   readonly hasUnknownDirectories: boolean
+  readonly isCordoned: (directory: LogDirectory) => boolean
   readonly deps: PartitionDeps
   readonly assignments: Pick<DirectoryAssignments, 'report' | 'forget'>
   readonly quarantine: Quarantine
@@ -175,25 +176,22 @@ export class HostedPartitions {
   private assign(hosted: HostedPartition, state: PartitionImage): void {
     if (this.options.quarantine.nextStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
-    hosted.step({
-      type: 'assigned',
-      assignment: {
-        topicId: state.topicId,
-        replicas: state.replicas,
-        isr: state.isr,
-        isReplaced: this.resyncing,
-        leader: state.leader,
-        leaderEpoch: state.leaderEpoch,
-        partitionEpoch: state.partitionEpoch,
-        leaderRecoveryState: state.leaderRecoveryState as LeaderRecoveryState,
-        addingReplicas: state.addingReplicas,
-        removingReplicas: state.removingReplicas,
-        minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
-        logEndOffset: hosted.log.logEndOffset,
-        durableOffset: hosted.durableOffset,
-        logStartOffset: hosted.log.logStartOffset,
-        storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
-      },
+    hosted.assign({
+      topicId: state.topicId,
+      replicas: state.replicas,
+      isr: state.isr,
+      isReplaced: this.resyncing,
+      leader: state.leader,
+      leaderEpoch: state.leaderEpoch,
+      partitionEpoch: state.partitionEpoch,
+      leaderRecoveryState: state.leaderRecoveryState as LeaderRecoveryState,
+      addingReplicas: state.addingReplicas,
+      removingReplicas: state.removingReplicas,
+      minInsyncReplicas: this.options.settings.of(hosted.topic).topic.minInsyncReplicas,
+      logEndOffset: hosted.log.logEndOffset,
+      durableOffset: hosted.durableOffset,
+      logStartOffset: hosted.log.logStartOffset,
+      storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
     })
   }
 
@@ -296,8 +294,8 @@ export class HostedPartitions {
     const healthy = directories.filter((it) => it.failure === null && !this.failedDirectories.has(it))
     const failed = directories.filter((it) => !healthy.includes(it))
     const preferred = this.options.moves.preferredFor(name)
-    const isUsable = preferred !== undefined && healthy.includes(preferred)
-    const choice = chooseDirectory(state, brokerId, name, healthy, failed, hasUnknownDirectories, isUsable ? preferred : undefined)
+    const cordoned = healthy.filter(this.options.isCordoned)
+    const choice = chooseDirectory(state, brokerId, name, healthy, failed, hasUnknownDirectories, preferred, cordoned)
     if (choice === 'offline') return undefined
     if (choice === 'lost') {
       log.write(

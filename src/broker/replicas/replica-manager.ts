@@ -1,5 +1,6 @@
 import type { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
+import { replicaSelectorOf } from '../../config/replica-selector.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { FetchSessions } from '../../replication/fetch-sessions.ts'
@@ -41,6 +42,7 @@ export class ReplicaManager {
     const { ports, config, options, view, settings, directories } = context
     const brokerId = config.nodeId
     const brokerEpoch = (): number => metadata.lifecycle.brokerEpoch
+    const isCordoned = ({ path }: LogDirectory): boolean => view.cordonedLogDirs.includes(path)
     this.longAppends = options.longAppends ?? longAppendDefaults
     this.assignments = new DirectoryAssignments(ports, metadata.channel, brokerId, brokerEpoch)
     const quarantine = new Quarantine(brokerId, this.assignments, ports.log)
@@ -51,6 +53,7 @@ export class ReplicaManager {
       quarantine,
       hosted: () => this.hosted,
       image: () => view.image,
+      isCordoned,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
     this.hosted = new HostedPartitions({
@@ -66,6 +69,7 @@ export class ReplicaManager {
       },
       settings,
       directories,
+      isCordoned,
       hasUnknownDirectories: directories.length < config.logDirs.length,
       deps: this.createPartitionDeps(context, new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch), events),
       assignments: this.assignments,
@@ -109,8 +113,14 @@ export class ReplicaManager {
     return highWatermarks
   }
 
-  private createPartitionDeps({ ports, wakeQueue }: BrokerContext, proposals: AlterPartitionManager, events: ReplicaEvents): PartitionDeps {
+  private createPartitionDeps(
+    { ports, config, wakeQueue }: BrokerContext,
+    proposals: AlterPartitionManager,
+    events: ReplicaEvents,
+  ): PartitionDeps {
     const isrLogger = new IsrChangeLogger(ports)
+    // Followers that serve consumers need each new high watermark at once, so it wakes their fetches like a change of state.
+    const highWatermarkTouch = replicaSelectorOf(config.staticConfig) === null ? 'highWatermark' : 'state'
     return {
       clock: ports.clock,
       wakeQueue,
@@ -127,8 +137,9 @@ export class ReplicaManager {
         ports.log.write('debug', 'became-leader', `${partition.name}: became leader at leader epoch ${partition.replica.leaderEpoch}`)
         isrLogger.onBecameLeader(partition)
       },
+      wakeFetches: (partition) => this.sessions.touch(partition.topicId, partition.partition, 'state'),
       touched: (partition, kind) => {
-        this.sessions.touch(partition.topicId, partition.partition, kind)
+        this.sessions.touch(partition.topicId, partition.partition, kind === 'highWatermark' ? highWatermarkTouch : kind)
         if (kind !== 'appended') events.onPartitionChanged(partition)
       },
     }

@@ -8,6 +8,8 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 export interface TopicSettings {
   readonly topic: TopicConfig
   readonly log: LogConfig
+  /** The level at which the leader recompresses batches to `compression.type`; undefined if that codec has no levels. */
+  readonly compressionLevel: number | undefined
 }
 
 /** Caches the effective configuration of each topic until a configuration changes. All partitions of a topic share one object. */
@@ -26,7 +28,7 @@ export class TopicSettingsCache {
     let settings = this.byTopic.get(topic)
     if (settings === undefined) {
       const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
-      settings = { topic: effective, log: logSettings(effective) }
+      settings = { topic: effective, log: logSettings(effective), compressionLevel: compressionLevelOf(effective) }
       this.byTopic.set(topic, settings)
     }
     return settings
@@ -58,4 +60,9 @@ export class TopicSettingsCache {
     this.byTopic.clear()
     this.broker = null
   }
+}
+
+function compressionLevelOf({ compressionType, compressionGzipLevel, compressionZstdLevel }: TopicConfig): number | undefined {
+  if (compressionType === 'gzip') return compressionGzipLevel
+  return compressionType === 'zstd' ? compressionZstdLevel : undefined
 }

@@ -52,7 +52,9 @@ export const replicationRows: readonly ConfigKey[] = [
     ours: 10000,
     because: 'A slow follower delays acks=all writes for a third as long.',
   }),
-  string('replica.selector.class', null, 'medium'),
+  string('replica.selector.class', null, 'medium', {
+    does: '`org.apache.kafka.common.replica.RackAwareReplicaSelector` lets consumers fetch from an in-sync replica in their `client.rack` (KIP-392).',
+  }),
   int('replica.socket.receive.buffer.bytes', 65536, 'high'),
   int('replica.socket.timeout.ms', 30000, 'high'),
   boolean('unclean.leader.election.enable', false, 'high', {

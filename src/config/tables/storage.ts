@@ -3,15 +3,27 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** Logs on disk. */
 export const storageRows: readonly ConfigKey[] = [
-  int('compression.gzip.level', -1, 'medium', { mode: 'cluster-wide', valid: { kind: 'gzipLevel' } }),
+  int('compression.gzip.level', -1, 'medium', {
+    mode: 'cluster-wide',
+    valid: { kind: 'gzipLevel' },
+    does: 'Level at which the broker recompresses batches if `compression.type` is `gzip`. -1 is the default of zlib.',
+  }),
   int('compression.lz4.level', 9, 'medium', { mode: 'cluster-wide', valid: between(1, 17) }),
   string('compression.type', 'producer', 'high', {
     mode: 'cluster-wide',
     valid: oneOf('uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'),
     does: 'Compression codec for stored batches. `producer` retains the codec set by the producer.',
   }),
-  int('compression.zstd.level', 3, 'medium', { mode: 'cluster-wide', valid: between(-131072, 22) }),
-  list('cordoned.log.dirs', '', 'medium', { valid: anyList({ empty: true }), mode: 'per-broker' }),
+  int('compression.zstd.level', 3, 'medium', {
+    mode: 'cluster-wide',
+    valid: between(-131072, 22),
+    does: 'Level at which the broker recompresses batches if `compression.type` is `zstd`. Batches above 1 MiB use at most level 3.',
+  }),
+  list('cordoned.log.dirs', '', 'medium', {
+    valid: anyList({ empty: true }),
+    mode: 'per-broker',
+    does: 'Entries of `log.dirs` that accept no new replicas, or `*` for all of them (KIP-1066).',
+  }),
   list('log.cleanup.policy', 'delete', 'medium', {
     mode: 'cluster-wide',
     valid: listOf(['compact', 'delete'], { empty: true }),

@@ -7,13 +7,19 @@ export const topicRows: readonly ConfigKey[] = [
     valid: listOf(['compact', 'delete'], { empty: true }),
     does: 'Cleanup policy: `delete`, `compact` or both. An empty list disables cleanup.',
   }),
-  int('compression.gzip.level', -1, 'medium', { valid: { kind: 'gzipLevel' } }),
+  int('compression.gzip.level', -1, 'medium', {
+    valid: { kind: 'gzipLevel' },
+    does: 'Level at which the broker recompresses batches if `compression.type` is `gzip`. -1 is the default of zlib.',
+  }),
   int('compression.lz4.level', 9, 'medium', { valid: between(1, 17) }),
   string('compression.type', 'producer', 'medium', {
     valid: oneOf('uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'),
     does: 'Compression codec for stored batches. `producer` retains the codec set by the producer.',
   }),
-  int('compression.zstd.level', 3, 'medium', { valid: between(-131072, 22) }),
+  int('compression.zstd.level', 3, 'medium', {
+    valid: between(-131072, 22),
+    does: 'Level at which the broker recompresses batches if `compression.type` is `zstd`. Batches above 1 MiB use at most level 3.',
+  }),
   long('delete.retention.ms', 86400000, 'medium', {
     valid: atLeast(0),
     does: 'Time tombstones are retained, counted from the first compaction pass that sees them.',

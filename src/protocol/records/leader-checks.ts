@@ -34,7 +34,7 @@ export interface ProduceRules extends RecordRules {
   readonly segmentBytes: number
   readonly compressionType: 'producer' | 'uncompressed' | Exclude<Codec, 'none'>
   /** For gzip or zstd, where the topic's compression type makes the broker compress. */
-  readonly compressionLevel?: number
+  readonly compressionLevel?: number | undefined
 }
 
 export interface BatchRefused {

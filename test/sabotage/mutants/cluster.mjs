@@ -64,6 +64,19 @@ export const clusterMutants = [
     detectors: [cluster(60, failovers)],
   },
   {
+    name: 'a consumer that fetches from a follower reads beyond the high watermark',
+    history: 'KIP-392: a follower has uncommitted records, which a new leader may truncate',
+    rule: 'REP-14',
+    edits: [
+      {
+        file: 'broker/api/fetch/fetch-read.ts',
+        find: 'return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark',
+        replace: 'return isFollower(fetcher) || !hosted.isLeader ? hosted.log.logEndOffset : hosted.replica.highWatermark',
+      },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/fetch-from-follower.test.ts' }],
+  },
+  {
     name: 'a fetch session forgets partitions that did not fit into a response',
     history: 'Found by power-loss tests on real nodes: a replica stays out of the ISR, or a consumer stalls until new records arrive',
     rule: 'REP-15',

@@ -28,6 +28,8 @@ export interface Fetcher {
   /** The follower's broker epoch, or -1 if it was not sent. */
   readonly replicaEpoch: number
   readonly readCommitted: boolean
+  /** A consumer that an in-sync follower may serve (KIP-392). */
+  readonly mayReadFromFollower: boolean
 }
 
 export function isFollower(fetcher: Fetcher): boolean {
@@ -82,9 +84,8 @@ export function admitFetch(
 }
 
 function leadershipError({ replica }: HostedPartition, { currentLeaderEpoch }: PartitionFetch, fetcher: Fetcher): ErrorCode {
-  return isFollower(fetcher)
-    ? replica.fetchError(fetcher.replicaId, fetcher.replicaEpoch, currentLeaderEpoch)
-    : replica.epochError(currentLeaderEpoch)
+  if (isFollower(fetcher)) return replica.fetchError(fetcher.replicaId, fetcher.replicaEpoch, currentLeaderEpoch)
+  return fetcher.mayReadFromFollower ? replica.readError(currentLeaderEpoch) : replica.epochError(currentLeaderEpoch)
 }
 
 /**
@@ -116,7 +117,7 @@ export function withLogOffsets(hosted: HostedPartition, response: FetchedPartiti
   return { ...response, highWatermark, lastStableOffset: highWatermark, logStartOffset: hosted.log.logStartOffset }
 }
 
-/** The exclusive read limit: the log end offset for followers, the high watermark for consumers. */
+/** The exclusive read limit: the log end offset for followers, this replica's high watermark for consumers. */
 export function readableEnd(hosted: HostedPartition, fetcher: Fetcher): Offset {
   return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark
 }

@@ -1,5 +1,6 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
-import { type Millis, NEVER, type Offset } from '../../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type Offset } from '../../../base/units.ts'
+import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
@@ -18,6 +19,8 @@ import {
   withLogOffsets,
   withoutRecords,
 } from './fetch-read.ts'
+import { type ConsumerLocation, preferredReadReplica } from './preferred-read-replica.ts'
+import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
@@ -29,6 +32,7 @@ export interface FetchDeps {
   readonly image: ClusterImage
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
+  readonly settings: TopicSettingsCache
   /** `fetch.max.bytes`: caps a response to a consumer. */
   readonly fetchMaxBytes: number
   /** `replica.fetch.response.max.bytes`: caps a response to a follower. */
@@ -49,6 +53,8 @@ const readCommitted = 1
 const responseBytesMin = 64 * 1024
 /** Older clients neither retry nor refresh metadata on KAFKA_STORAGE_ERROR (KafkaApis.maybeDownConvertStorageError). */
 const firstVersionWithStorageError = 6
+/** KIP-392. */
+const firstVersionWithRack = 11
 const firstVersionWithLeaders = 12
 const firstVersionWithTopicIds = 13
 /** KIP-951. */
@@ -56,10 +62,11 @@ const firstVersionWithEndpoints = 16
 
 /**
  * Fetch (1), versions 4–18, for consumers and followers, with long polling, sessions (KIP-227), topic ids and divergence detection
- * (KIP-320, KIP-595). Preferred read replicas (KIP-392, `replica.selector.class`) are not supported.
+ * (KIP-320, KIP-595). With `replica.selector.class`, the leader may redirect a consumer to a follower (KIP-392).
  */
 export function fetchHandler(deps: FetchDeps): Handler<'fetch'> {
-  return (request, context) => new FetchOperation(deps, request, context).run()
+  const selector = replicaSelectorOf(deps.settings.layers().staticConfig)
+  return (request, context) => new FetchOperation(deps, selector, request, context).run()
 }
 
 /** One fetch request from arrival to response, including the wait of Kafka's DelayedFetch. */
@@ -69,6 +76,12 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private readonly session: FetchContext
   private readonly fetcher: Fetcher
   private readonly hints: LeaderHints
+  /** Null unless this is a consumer that may be redirected to a follower. */
+  private readonly location: ConsumerLocation | null
+  /** This is a follower that may serve consumers, so a new high watermark completes its fetch. */
+  private readonly awaitsHighWatermark: boolean
+  /** Replaces the session's memory of sent high watermarks for such a follower if it has no session. */
+  private readonly highWatermarksOnArrival: Map<SessionPartition, Offset> | null
   private readonly apiVersion: number
   private readonly deadline: Millis
   /** The response size limit, which also caps `minBytes`. */
@@ -87,7 +100,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private expired = false
   private abandoned = false
 
-  constructor(deps: FetchDeps, request: RequestOf<'fetch'>, context: RequestContext) {
+  constructor(deps: FetchDeps, selector: ReplicaSelector | null, request: RequestOf<'fetch'>, context: RequestContext) {
     const now = deps.clock.mono()
     const byReplicaState = context.apiVersion >= 15
     this.deps = deps
@@ -97,7 +110,12 @@ class FetchOperation implements FetchWaiter, Sleeper {
       replicaId: byReplicaState ? request.replicaState.replicaId : request.replicaId,
       replicaEpoch: byReplicaState ? request.replicaState.replicaEpoch : -1,
       readCommitted: request.isolationLevel === readCommitted,
+      // A consumer with a rack may have been redirected here while a rolling restart adds the selector to the brokers.
+      mayReadFromFollower: context.apiVersion >= firstVersionWithRack && (selector !== null || request.rackId !== ''),
     }
+    const mayRedirect = selector === 'rack-aware' && request.rackId !== '' && !isFollower(this.fetcher)
+    this.location = mayRedirect ? { rack: request.rackId, listenerName: context.connection.listenerName } : null
+    this.awaitsHighWatermark = selector !== null && isFollower(this.fetcher)
     this.deadline = now + Math.max(0, request.maxWaitMs)
     this.bytesMax = Math.min(request.maxBytes, isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes)
     this.minBytes = Math.min(request.minBytes, this.bytesMax)
@@ -108,6 +126,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     // Exempt followers from the request memory budget, because replication is what frees it.
     if (isFollower(this.fetcher) && deps.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
     this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
+    this.highWatermarksOnArrival = this.awaitsHighWatermark && this.session.kind !== 'incremental' ? new Map() : null
   }
 
   run(): FetchResponse | Promise<FetchResponse> {
@@ -150,9 +169,16 @@ class FetchOperation implements FetchWaiter, Sleeper {
     for (const { partition, data, bytes } of results) {
       if (data.errorCode !== ErrorCode.NONE || (data.divergingEpoch?.epoch ?? -1) >= 0) return true
       if (isInFollowersSession && partition.hasNoSentOffsets) return true
+      if (this.location !== null && (data.preferredReadReplica ?? NO_NODE) !== NO_NODE) return true
+      if (this.awaitsHighWatermark && this.hasNewHighWatermark(partition, data)) return true
       sum += bytes
     }
     return sum > 0 && sum >= this.minBytes
+  }
+
+  private hasNewHighWatermark(partition: SessionPartition, data: FetchedPartition): boolean {
+    const onArrival = this.highWatermarksOnArrival
+    return onArrival === null ? partition.lacksHighWatermark(data) : data.highWatermark !== onArrival.get(partition)
   }
 
   private async wait(results: readonly Found[]): Promise<FetchResponse> {
@@ -288,8 +314,13 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private readOne(requested: SessionPartition, budget: ResponseBudget, isTooLittle = false): Found | Promise<Found> {
     const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
     if (hosted === undefined) return found(requested, this.notHosted(requested))
+    if (!this.admitted) this.highWatermarksOnArrival?.set(requested, hosted.replica.highWatermark)
     const refused = admitFetch(hosted, requested, this.fetcher, this.hints, !this.admitted)
     if (refused !== null) return found(requested, refused)
+    const preferred =
+      this.location === null ? NO_NODE : preferredReadReplica(this.deps.image.brokers, hosted.replica, this.location, requested.fetchOffset)
+    if (preferred !== NO_NODE)
+      return found(requested, { ...fetched(hosted, requested, this.fetcher, null), preferredReadReplica: preferred })
     const end = readableEnd(hosted, this.fetcher)
     if (end <= requested.fetchOffset) return found(requested, fetched(hosted, requested, this.fetcher, null))
     // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is

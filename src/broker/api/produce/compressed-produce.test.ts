@@ -74,3 +74,24 @@ test('ListOffsets by timestamp searches a batch of 70 MiB in slices', async () =
   assert.equal(topics[0]?.partitions[0]?.offset, 1)
   assert.ok(world.clock.events - eventsBefore >= 120, 'the event loop runs between slices')
 })
+
+for (const [codec, fast, thorough] of [
+  ['gzip', '1', '9'],
+  ['zstd', '-50', '12'],
+] as const) {
+  test(`the leader recompresses at the current compression.${codec}.level`, async () => {
+    const world = new ClusterWorld(1, 43)
+    await world.startAll()
+    const name = `compression.${codec}.level`
+    await createTopic(world, 't', 1, { 'compression.type': codec, [name]: fast })
+    const batch = batchOf(...Array.from({ length: 500 }, (_, i) => `order ${i % 37} of customer ${(i * i) % 101}`))
+    await produceRaw(world, 1, at, batch)
+    const fastBytes = world.bytesOf(1, 't', 0).length
+    const resources = [{ resourceType: 2, resourceName: 't', configs: [{ name, configOperation: 0, value: thorough }] }]
+    await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+    await world.clock.advance(100)
+    await produceRaw(world, 1, at, batch)
+    assert.equal(world.recordsOf(1, 't', 0).length, 1_000)
+    assert.ok(world.bytesOf(1, 't', 0).length - fastBytes < fastBytes)
+  })
+}

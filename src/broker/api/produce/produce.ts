@@ -301,6 +301,7 @@ class ProduceOperation {
       timestampBeforeMaxMs: settings.log.timestampBeforeMaxMs,
       timestampAfterMaxMs: settings.log.timestampAfterMaxMs,
       compressionType: settings.log.compressionType,
+      compressionLevel: settings.compressionLevel,
       now: this.deps.clock.wall(),
     }
     return { partition, rules }

@@ -22,6 +22,7 @@ export interface ReplicaMovesDeps {
   readonly quarantine: Quarantine
   hosted(): HostedPartitions
   image(): ClusterImage
+  isCordoned(directory: LogDirectory): boolean
   /** A write to the directory ran out of space. */
   onOutOfSpace(directory: LogDirectory): void
 }
@@ -36,6 +37,7 @@ export function createReplicaMoves(ports: Ports & TaskFailureDeps, config: Serve
     throttle: new MoveThrottle(ports.clock, () => throttleSettings(settings, config.logDirs.length)),
     partition: (topic, partition) => broker.hosted().byName(topic, partition),
     exists: (topic, partition) => broker.image().topics.byName(topic)?.partitions[partition] !== undefined,
+    isCordoned: (directory) => broker.isCordoned(directory),
     isCorrupt: (partition) => quarantine.isCorrupt(partition),
     assignedDirectory: ({ topicId, partition }) => {
       const state = broker.image().partition(topicId, partition)

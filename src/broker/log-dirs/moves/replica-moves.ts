@@ -13,6 +13,7 @@ export interface ReplicaMovesOptions extends Omit<MoveDeps, 'onEnded' | 'retry'>
   partition(topic: string, partition: number): HostedPartition | undefined
   /** Whether the replica's log is corrupt and is being quarantined. */
   isCorrupt(partition: HostedPartition): boolean
+  isCordoned(directory: LogDirectory): boolean
   /** Whether the partition exists in the cluster. */
   exists(topic: string, partition: number): boolean
 }
@@ -29,6 +30,7 @@ const preferredMax = 10_000
  *  - A request for a different target cancels the running move. A request for the current directory cancels it and starts none.
  *  - A request that arrives while a move is deleting its old files runs after that move.
  *  - A request for a replica that does not exist yet decides where it will be created (LogManager's preferred log directories).
+ *  - A request for a cordoned directory is refused (KIP-1066). A move that was accepted earlier continues.
  *  - A future log found at startup resumes its move.
  */
 export class ReplicaMoves {
@@ -60,6 +62,7 @@ export class ReplicaMoves {
     const target = this.options.directories.find((it) => it.path === path)
     if (target === undefined) return this.options.paths.includes(path) ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.LOG_DIR_NOT_FOUND
     if (target.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (this.options.isCordoned(target)) return ErrorCode.INVALID_REPLICA_ASSIGNMENT
     const hosted = this.options.partition(topic, partition)
     if (hosted === undefined) {
       if (this.preferred.has(name) || this.preferred.size < preferredMax) this.preferred.set(name, target)
