@@ -9,7 +9,11 @@ const integration = [
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|log|quorum|storage|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
-  /^dist\/(broker\/.*replica-moves|log\/compaction\/crash|log\/crash-points\/change-of-directory|quorum\/zookeeper\/server-settings|sim\/campaign\/campaign)\.test/,
+  /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
+  /^dist\/log\/compaction\/crash\./,
+  /^dist\/log\/crash-points\/directory-move\./,
+  /^dist\/quorum\/zookeeper\/server-settings\./,
+  /^dist\/sim\/campaign\/campaign\./,
 ]
 
 /** Too slow for CI, or tests the project's tools instead of the product. */
@@ -37,11 +41,14 @@ export function tiersOf(file) {
   return matches(againInFull) ? [tier, 'full'] : [tier]
 }
 
-/** All test files, sorted, with forward slashes on every platform. */
+/** All test files, sorted, with forward slashes on every platform. Throws if a pattern is stale: a renamed file would change its tier. */
 export function testFiles() {
   const below = (directory, suffix) =>
     readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' })
       .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
       .filter((name) => name.endsWith(suffix) && !name.includes('/node_modules/'))
-  return [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort((a, b) => (a < b ? -1 : 1))
+  const files = [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort((a, b) => (a < b ? -1 : 1))
+  const stale = [...integration, ...full, ...everyTier, ...againInFull].find((pattern) => !files.some((file) => pattern.test(file)))
+  if (stale !== undefined) throw new Error(`${stale} in scripts/test-tiers.mjs matches no test file`)
+  return files
 }

@@ -71,7 +71,7 @@ test('a voter that stays unavailable is reported only after the grace period', a
   assert.deepEqual(refusals(), [])
   await world.clock.advance(3 * transientFailureMsMax)
   assert.equal(refusals().length, 1)
-  assert.match(refusals()[0] ?? '', /controller 2: Vote was refused: BROKER_NOT_AVAILABLE/)
+  assert.match(refusals()[0] ?? '', /controller 2 failed: Vote was rejected with BROKER_NOT_AVAILABLE/)
 })
 
 test('the new leader logs the ISR expansion when a killed leader returns', async () => {
