@@ -1,4 +1,9 @@
+import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
+import { describeLevels, featureDependencies, versionMapping } from '../node/feature-arguments.ts'
+import { downgradeBootstrap } from '../node/feature-check.ts'
+import type { InitialControllers } from '../node/initial-controllers.ts'
+import { checkDirectories, lockDirectories } from '../node/log-directories.ts'
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
@@ -9,6 +14,11 @@ export interface FormatFlags {
   readonly config: string
   readonly ignoreFormatted: boolean
   readonly releaseVersion?: string
+  readonly feature: readonly string[]
+  readonly addScram: readonly string[]
+  readonly standalone: boolean
+  /** False for `--no-initial-controllers`. */
+  readonly initialControllers?: string | false
 }
 
 /** Prints a new cluster id, like `kafka-storage random-uuid`. */
@@ -19,9 +29,19 @@ export function randomUuid(): void {
 /** Like `kafka-storage format`. On failure, prints the error and exits with its status. */
 export function format(flags: FormatFlags): void {
   attempt(() => {
+    if (flags.addScram.length > 0) {
+      throw new StartProblem(
+        exitCodes.usage,
+        '--add-scram is not supported, because Odradek has no SASL. Nothing was formatted. Remove the flag.',
+      )
+    }
     const log = logLinesFromEnvironment()
     const config = loadServerConfig(flags.config, [], log)
-    const done = formatStorage(systemPorts(log), config, flags)
+    const done = formatStorage(systemPorts(log), config, {
+      ...flags,
+      features: flags.feature,
+      initialControllers: initialControllersOf(flags),
+    })
     for (const { directory, what, metadataVersion } of done) {
       process.stdout.write(
         what === 'formatted'
@@ -29,6 +49,40 @@ export function format(flags: FormatFlags): void {
           : `${directory} is already formatted.\n`,
       )
     }
+  })
+}
+
+function initialControllersOf({ standalone, initialControllers }: FormatFlags): InitialControllers | undefined {
+  if (standalone) return 'standalone'
+  if (initialControllers === undefined) return undefined
+  return initialControllers === false ? 'none' : { list: initialControllers }
+}
+
+/** Like `kafka-storage version-mapping`. The note goes to standard error, so that standard output matches Kafka's. */
+export function printVersionMapping(releaseVersion: string | undefined): void {
+  attempt(() => {
+    const { lines, unsupported } = versionMapping(releaseVersion)
+    process.stdout.write(`${lines.join('\n')}\n`)
+    if (unsupported.length === 0) return
+    process.stderr.write(`Odradek does not support ${describeLevels(unsupported)}. 'storage format' uses the highest supported levels.\n`)
+  })
+}
+
+/** Like `kafka-storage feature-dependencies`. */
+export function printFeatureDependencies(features: readonly string[]): void {
+  attempt(() => void process.stdout.write(`${featureDependencies(features).join('\n')}\n`))
+}
+
+/** Lowers the levels in `bootstrap.checkpoint`. The locks keep a running node, Kafka's or ours, from reading the file meanwhile. */
+export function downgrade(configFile: string, features: readonly string[]): void {
+  attempt(() => {
+    const log = logLinesFromEnvironment()
+    const config = loadServerConfig(configFile, [], log)
+    const ports = systemPorts(log)
+    checkDirectories(ports.disk, config, configFile)
+    lockDirectories((path) => void ports.disk.lock(path), config)
+    downgradeBootstrap(ports, config, features)
+    process.stdout.write(`Set ${features.join(', ')} in ${config.metadataLogDir}.\n`)
   })
 }
 

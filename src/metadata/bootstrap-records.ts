@@ -3,5 +3,9 @@ import { initialLevels } from './supported-features.ts'
 
 /** The records of `bootstrap.checkpoint`: the initial feature levels of a new cluster. */
 export function bootstrapRecords(metadataVersion: number): readonly Buffer[] {
-  return initialLevels(metadataVersion).map((message) => encodeRecord({ type: 'featureLevel', version: 0, message }))
+  return featureLevelRecords(initialLevels(metadataVersion))
+}
+
+export function featureLevelRecords(levels: readonly { readonly name: string; readonly featureLevel: number }[]): readonly Buffer[] {
+  return levels.map((message) => encodeRecord({ type: 'featureLevel', version: 0, message }))
 }

@@ -8,6 +8,7 @@ import { largeFrames } from '../protocol/frame-memory.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import { createBroker, type NodePart } from './parts.ts'
@@ -46,6 +47,7 @@ export class NodeRun {
     checkDescriptorLimit(ports.log, ports.connectionBudget)
     beforeLoadingPackages((name) => descriptors.waitingIfShort(() => descriptors.checkAvailable(name)))
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
+    checkFeatureLevels(ports.disk, config, this.propertiesPath)
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => withBallastRetry(ballast, () => ports.disk.lockEarly(path)), config)
     collectPeriodically(ports.clock, () => largeFrames.hasUncounted)

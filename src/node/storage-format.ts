@@ -2,10 +2,13 @@ import { dirname, join } from 'node:path'
 import type { Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { formatMetaProperties } from '../log/checkpoints.ts'
-import { bootstrapRecords } from '../metadata/bootstrap-records.ts'
-import { METADATA_VERSION_LATEST, metadataVersions } from '../metadata/metadata-version.ts'
+import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
+import { bootstrapSnapshotName, encodeBootstrapSnapshot, type InitialVoter } from '../quorum/bootstrap-snapshot.ts'
 import { writeBootstrap } from '../quorum/bootstrap.ts'
+import { metadataTopic } from '../quorum/metadata-log.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { initialFeatures } from './feature-arguments.ts'
+import { hasDynamicQuorum, type InitialControllers, initialVoters } from './initial-controllers.ts'
 import { directoriesOf, metaPropertiesName, readIdentity } from './log-directories.ts'
 
 export type StoragePorts = Pick<Ports, 'clock' | 'disk' | 'entropy'>
@@ -15,7 +18,11 @@ export interface FormatOptions {
   /** Skips directories that are already formatted for the same cluster and node, instead of failing. */
   readonly ignoreFormatted: boolean
   /** A release such as `4.3-IV0` or `4.3`, or its feature level. Defaults to the latest. */
-  readonly releaseVersion?: string
+  readonly releaseVersion?: string | undefined
+  /** `name=level`. These override the release's defaults. */
+  readonly features?: readonly string[]
+  /** Required on a controller of a dynamic quorum. */
+  readonly initialControllers?: InitialControllers | undefined
 }
 
 /** The result for one directory. */
@@ -27,21 +34,26 @@ export interface FormattedDirectory {
 
 /**
  * Like `kafka-storage format`: writes `meta.properties` to each log directory, and the first controller's initial records
- * (`bootstrap.checkpoint`) to the metadata log directory. Checks all directories before writing to any. @throws StartProblem
+ * (`bootstrap.checkpoint`) and the initial voters to the metadata log directory. Checks all directories before writing to any.
+ * @throws StartProblem
  */
 export function formatStorage(ports: StoragePorts, config: ServerConfig, options: FormatOptions): readonly FormattedDirectory[] {
   const { clock, disk, entropy } = ports
   checkClusterId(options.clusterId)
-  const version = findVersion(options.releaseVersion)
+  const voters = initialVoters(entropy, config, options.initialControllers)
+  const { release, levels } = initialFeatures(options.releaseVersion, options.features ?? [], hasDynamicQuorum(config))
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
   for (const directory of fresh) {
     const created = missingAncestors(disk, directory)
     disk.makeDirectory(directory)
-    if (directory === config.metadataLogDir) {
-      writeBootstrap(disk, directory, bootstrapRecords(version.level), clock.wall())
+    const isMetadataDirectory = directory === config.metadataLogDir
+    if (isMetadataDirectory) {
+      writeBootstrap(disk, directory, featureLevelRecords(levels), clock.wall())
+      writeInitialVoters(ports, directory, voters)
     }
-    const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: entropy.uuid() }
+    const voter = isMetadataDirectory ? voters.find((it) => it.id === config.nodeId) : undefined
+    const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: voter?.directoryId ?? entropy.uuid() }
     const identity = config.zookeeper === null ? own : ({ ...own, quorum: 'zookeeper' } as const)
     // Written last, so that a directory with meta.properties is complete.
     disk.replaceSmallSync(join(directory, metaPropertiesName), formatMetaProperties(identity))
@@ -51,8 +63,22 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   return directories.map((directory) => ({
     directory,
     what: fresh.includes(directory) ? 'formatted' : 'already formatted',
-    metadataVersion: version.name,
+    metadataVersion: release.name,
   }))
+}
+
+function writeInitialVoters({ clock, disk }: StoragePorts, metadataLogDir: string, voters: readonly InitialVoter[]): void {
+  const directory = join(metadataLogDir, `${metadataTopic}-0`)
+  const path = join(directory, bootstrapSnapshotName)
+  if (voters.length > 0) {
+    disk.makeDirectory(directory)
+    disk.replaceSmallSync(path, encodeBootstrapSnapshot(voters, clock.wall()))
+    disk.syncDirectoryNow(metadataLogDir)
+  } else if (disk.exists(path) && disk.list(directory).length === 1) {
+    // An interrupted format with other flags left these voters. They could start a second quorum.
+    disk.remove(path)
+    disk.syncDirectoryNow(directory)
+  }
 }
 
 /** The directory and its ancestors, as far as they do not exist yet. */
@@ -69,19 +95,6 @@ function checkClusterId(clusterId: string): void {
       `'${clusterId}' is not a valid cluster id. Generate one with 'odradek storage random-uuid', and use it on all nodes.`,
     )
   }
-}
-
-function findVersion(text: string | undefined): { readonly level: number; readonly name: string } {
-  const found =
-    text === undefined
-      ? metadataVersions.find((it) => it.level === METADATA_VERSION_LATEST)
-      : metadataVersions.findLast((it) => it.name === text || it.name.startsWith(`${text}-IV`) || String(it.level) === text)
-  if (found !== undefined) return found
-  const names = metadataVersions.map((it) => it.name)
-  throw new StartProblem(
-    exitCodes.usage,
-    `Unknown release '${text ?? ''}'. Supported releases are ${names[0] ?? ''} to ${names.at(-1) ?? ''}.`,
-  )
 }
 
 function isFresh(disk: Ports['disk'], directory: string, config: ServerConfig, options: FormatOptions): boolean {

@@ -1,0 +1,35 @@
+import { ELR_VERSION, GROUP_VERSION } from './supported-features.ts'
+
+export const KRAFT_VERSION = 'kraft.version'
+
+export interface KafkaFeatureLevel {
+  readonly level: number
+  /** The lowest `metadata.version` at which Kafka gives a new cluster this level. */
+  readonly defaultSince: number
+  /** The lowest `metadata.version` at which the level can be set, if there is such a limit. */
+  readonly requires?: number
+}
+
+/**
+ * The features of Kafka 4.3.1 other than `metadata.version`, with their levels above 0 (org.apache.kafka.server.common.Feature).
+ * `supportedFeatures` lists the levels that Odradek implements.
+ */
+export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = new Map<string, readonly KafkaFeatureLevel[]>([
+  [KRAFT_VERSION, [{ level: 1, defaultSince: 21 }]],
+  [
+    'transaction.version',
+    [
+      { level: 1, defaultSince: 24 },
+      { level: 2, defaultSince: 24 },
+    ],
+  ],
+  [GROUP_VERSION, [{ level: 1, defaultSince: 22 }]],
+  [ELR_VERSION, [{ level: 1, defaultSince: 26, requires: 23 }]],
+  ['share.version', [{ level: 1, defaultSince: 28 }]],
+  ['streams.version', [{ level: 1, defaultSince: 29 }]],
+])
+
+/** The level that Kafka gives a new cluster (Feature.defaultLevel). */
+export function kafkaDefaultLevel(name: string, metadataVersion: number): number {
+  return kafkaFeatures.get(name)?.findLast((it) => it.defaultSince <= metadataVersion)?.level ?? 0
+}

@@ -1,0 +1,106 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
+import { encodeRecord } from '../metadata/record-frame.ts'
+import { readBootstrap, writeBootstrap } from '../quorum/bootstrap.ts'
+import { dataBatch } from '../quorum/metadata-batch.ts'
+import { encodeSnapshot, snapshotFileName } from '../quorum/snapshot-file.ts'
+import { featureLevelsIn } from '../quorum/stored-features.ts'
+import { MemoryDisk } from '../sim/memory-disk.ts'
+import { checkFeatureLevels, downgradeBootstrap } from './feature-check.ts'
+import { clock, configOf, dynamicController, staticBroker, staticController } from './storage-fixture.test.ts'
+
+type Levels = Record<string, number>
+
+const logDirectory = '/a/__cluster_metadata-0'
+const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1 }
+/** The levels that `kafka-storage format` of Kafka 4.3.1 writes. */
+const kafkaDefaults = { ...supported, 'share.version': 1, 'streams.version': 1, 'transaction.version': 2 }
+const lowered = { 'share.version': 0, 'streams.version': 0, 'transaction.version': 0 }
+const flags = '--feature share.version=0 --feature streams.version=0 --feature transaction.version=0'
+
+const records = (levels: Levels) => featureLevelRecords(Object.entries(levels).map(([name, featureLevel]) => ({ name, featureLevel })))
+const batch = (baseOffset: number, values: readonly Buffer[]) => dataBatch({ baseOffset, epoch: 1, timestamp: 0 }, values)
+
+function formattedByKafka(others: readonly Buffer[] = []) {
+  const disk = new MemoryDisk()
+  disk.makeDirectory(logDirectory)
+  writeBootstrap(disk, '/a', [...records(kafkaDefaults), ...others], 0)
+  return {
+    disk,
+    check: (config = configOf(staticController)) => checkFeatureLevels(disk, config, 'server.properties'),
+    downgrade: (...features: string[]) => downgradeBootstrap({ clock, disk }, configOf(staticController), features),
+    segment: (offset: number, ...batches: Buffer[]) =>
+      disk.replaceSmallSync(`${logDirectory}/${String(offset).padStart(20, '0')}.log`, Buffer.concat(batches)),
+    snapshot(offset: number, levels: Levels) {
+      const id = { offset, epoch: 1 }
+      const content = encodeSnapshot({ id, lastContainedTimestamp: 0, writtenAt: 0, batches: [records(levels)] })
+      disk.replaceSmallSync(`${logDirectory}/${snapshotFileName(id)}`, Buffer.concat([...content]))
+    },
+  }
+}
+
+test('unsupported bootstrap levels are named with a command that lowers them and keeps the other records', () => {
+  const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
+  const { disk, check, downgrade } = formattedByKafka([other])
+  const message = new RegExp(
+    `share.version=1, streams.version=1, transaction.version=2.*storage downgrade --config server.properties ${flags}'`,
+  )
+  assert.throws(check, { exitCode: 70, message })
+  downgrade('share.version=0', 'streams.version=0', 'transaction.version=0')
+  check()
+  assert.deepEqual(readBootstrap(disk, '/a'), [...records(supported), other])
+})
+
+test('a broker, and a controller that joins a dynamic quorum, do not use their bootstrap levels', () => {
+  const { check } = formattedByKafka()
+  assert.doesNotThrow(() => check(configOf(staticBroker)))
+  assert.doesNotThrow(() => check(configOf(dynamicController)))
+})
+
+test('the last level in the log counts, across segments and read chunks', () => {
+  const { check, segment } = formattedByKafka()
+  const filler = [Buffer.alloc(700_000, 7)]
+  segment(0, batch(0, filler), batch(1, filler), batch(2, records(kafkaDefaults)))
+  assert.throws(check, { exitCode: 70, message: new RegExp(`kafka-features --bootstrap-server <host:port> downgrade ${flags}'`) })
+  assert.throws(() => check(configOf(staticBroker)), /transaction.version=2.*stale copy/)
+  segment(8, batch(8, [Buffer.alloc(1_500_000, 7), ...records(lowered)]))
+  assert.doesNotThrow(check)
+})
+
+test('the latest snapshot replaces the records before it, and later records override it', () => {
+  const { check, segment, snapshot } = formattedByKafka()
+  segment(0, batch(0, records(kafkaDefaults)))
+  snapshot(6, kafkaDefaults)
+  assert.throws(check, /transaction.version=2/)
+  snapshot(9, supported)
+  assert.doesNotThrow(check)
+  segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 31 })))
+  assert.throws(check, /downgrade --feature metadata.version=30 --feature future.version=0'/)
+  segment(9, batch(9, records({ 'metadata.version': 4 })))
+  assert.throws(check, /metadata.version=4.*upgrade --metadata 3.3-IV3/)
+})
+
+test('a torn write does not hide a level, and corruption is left to the controller', () => {
+  const { check, segment } = formattedByKafka()
+  const first = batch(0, records(kafkaDefaults))
+  const second = batch(6, records(lowered))
+  for (const tail of [second.subarray(0, 10), second.subarray(0, -1), Buffer.alloc(4096)]) {
+    segment(0, first, tail)
+    assert.throws(check, /transaction.version=2/)
+  }
+  segment(0, first, Buffer.concat([second.subarray(0, -1), Buffer.of(9)]))
+  assert.doesNotThrow(check)
+})
+
+test('storage downgrade rejects an upgrade, a broken dependency and a node that has run, and changes nothing', () => {
+  const { disk, downgrade, segment } = formattedByKafka()
+  assert.throws(() => downgrade('share.version=0', 'group.version=2'), /from 1 to the higher level 2/)
+  assert.throws(() => downgrade('metadata.version=21'), /eligible.leader.replicas.version=1 requires metadata.version 4.0-IV1/)
+  assert.throws(() => downgrade('metadata.version=0'), /Unknown release/)
+  assert.throws(() => downgrade('kraft.version=0'), /cannot be lowered/)
+  assert.throws(() => downgrade('shared.version=0'), /Unknown feature/)
+  segment(0, batch(0, records(kafkaDefaults)))
+  assert.throws(() => downgrade('share.version=0'), /has already run.*kafka-features downgrade/)
+  assert.deepEqual(Object.fromEntries(featureLevelsIn(readBootstrap(disk, '/a') ?? [])), kafkaDefaults)
+})

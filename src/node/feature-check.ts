@@ -1,0 +1,124 @@
+// Keeps a node off a directory whose feature levels it does not support, so that Kafka can still start on that directory.
+import { join } from 'node:path'
+import { type Disk, DiskError, type Ports } from '../base/ports.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
+import { kafkaFeatures, KRAFT_VERSION } from '../metadata/kafka-features.ts'
+import { METADATA_VERSION_MIN, metadataVersionName } from '../metadata/metadata-version.ts'
+import { METADATA_VERSION } from '../metadata/supported-features.ts'
+import { MalformedError } from '../protocol/reader.ts'
+import { bootstrapFileName, readBootstrap, writeBootstrap } from '../quorum/bootstrap.ts'
+import { metadataTopic } from '../quorum/metadata-log.ts'
+import { featureLevelsIn, readStoredFeatures } from '../quorum/stored-features.ts'
+import { exitCodes, StartProblem } from './exit-codes.ts'
+import { checkDependencies, describeLevels, findRelease, loweringFlags, parseFeature, unsupportedLevels } from './feature-arguments.ts'
+import { hasDynamicQuorum } from './initial-controllers.ts'
+
+function logDirectoryOf(config: ServerConfig): string {
+  return join(config.metadataLogDir, `${metadataTopic}-0`)
+}
+
+/** Call it before anything is written to the node's directories. @throws StartProblem */
+export function checkFeatureLevels(disk: Disk, config: ServerConfig, propertiesPath: string): void {
+  if (config.zookeeper !== null) return
+  try {
+    const stored = readStoredFeatures(disk, logDirectoryOf(config))
+    checkLog(config, stored)
+    // A controller that joins a dynamic quorum fetches the levels, and never uses its own bootstrap records.
+    const mayBootstrap = config.processRoles.includes('controller') && (!hasDynamicQuorum(config) || stored.has(KRAFT_VERSION))
+    if (mayBootstrap && !stored.has(METADATA_VERSION)) checkBootstrap(disk, config, propertiesPath)
+  } catch (error) {
+    // The controller repairs or reports a corrupt or unreadable log when it opens the log.
+    if (!(error instanceof MalformedError) && !(error instanceof DiskError)) throw error
+  }
+}
+
+function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): void {
+  const directory = logDirectoryOf(config)
+  const refuse = (found: string, remedy: string): StartProblem =>
+    new StartProblem(
+      exitCodes.directory,
+      `The metadata log in ${directory} has ${found}, which Odradek does not support. Nothing was changed. ${remedy}`,
+    )
+  const withKafka = (command: string): string =>
+    `Start the cluster with Kafka, run 'kafka-features --bootstrap-server <host:port> ${command}', shut it down cleanly, and start Odradek again.` +
+    (config.processRoles.includes('controller')
+      ? ''
+      : ` If the cluster's levels are already supported, remove ${directory}: it is a stale copy.`)
+  const unsupported = unsupportedLevels(levels)
+  const kraft = unsupported.filter(({ name }) => name === KRAFT_VERSION)
+  if (kraft.length > 0) throw refuse(describeLevels(kraft), 'This feature cannot be lowered. Run Kafka on this directory.')
+  if (unsupported.length > 0) throw refuse(describeLevels(unsupported), withKafka(`downgrade ${loweringFlags(unsupported)}`))
+  const metadataVersion = levels.get(METADATA_VERSION) ?? METADATA_VERSION_MIN
+  if (metadataVersion < METADATA_VERSION_MIN) {
+    throw refuse(`${METADATA_VERSION}=${metadataVersion}`, withKafka(`upgrade --metadata ${metadataVersionName(METADATA_VERSION_MIN)}`))
+  }
+}
+
+function checkBootstrap(disk: Disk, config: ServerConfig, propertiesPath: string): void {
+  const unsupported = unsupportedLevels(featureLevelsIn(readBootstrap(disk, config.metadataLogDir) ?? []))
+  if (unsupported.length === 0) return
+  const flags = loweringFlags(unsupported)
+  throw new StartProblem(
+    exitCodes.directory,
+    `${join(config.metadataLogDir, bootstrapFileName)} sets ${describeLevels(unsupported)}, which Odradek does not support. Nothing was ` +
+      `changed. This node has never run, so lower the levels with 'odradek storage downgrade --config ${propertiesPath} ${flags}'. If other ` +
+      `nodes of the cluster have run with Kafka, also run 'kafka-features --bootstrap-server <host:port> downgrade ${flags}' there.`,
+  )
+}
+
+/**
+ * Lowers levels in `bootstrap.checkpoint`, which `kafka-features` cannot do because it needs a running cluster. Keeps all other records and
+ * files. `features` are `name=level`. @throws StartProblem, DiskError
+ */
+export function downgradeBootstrap(
+  { clock, disk }: Pick<Ports, 'clock' | 'disk'>,
+  config: ServerConfig,
+  features: readonly string[],
+): void {
+  const wanted = new Map(features.map(parseFeature))
+  const values = readUnusedBootstrap(disk, config)
+  const levels = new Map(featureLevelsIn(values))
+  for (const [name, level] of wanted) {
+    if (name === METADATA_VERSION) findRelease(String(level))
+    checkDowngrade(name, level, levels.get(name))
+    levels.set(name, level)
+  }
+  checkDependencies(levels)
+  const kept = [...levels].filter(([, level]) => level > 0).map(([name, featureLevel]) => ({ name, featureLevel }))
+  const others = values.filter((value) => featureLevelsIn([value]).size === 0)
+  writeBootstrap(disk, config.metadataLogDir, [...featureLevelRecords(kept), ...others], clock.wall())
+}
+
+function checkDowngrade(name: string, level: number, current: number | undefined): void {
+  if (name === KRAFT_VERSION) throw new StartProblem(exitCodes.usage, `${KRAFT_VERSION} cannot be lowered. Nothing was changed.`)
+  // A feature of a newer Kafka release can be lowered too, if the file sets it.
+  if (current === undefined && !kafkaFeatures.has(name)) throw new StartProblem(exitCodes.usage, `Unknown feature: ${name}.`)
+  if (level > (current ?? 0)) {
+    throw new StartProblem(
+      exitCodes.usage,
+      `Cannot downgrade ${name} from ${current ?? 0} to the higher level ${level}. Nothing was changed.`,
+    )
+  }
+}
+
+function readUnusedBootstrap(disk: Disk, config: ServerConfig): readonly Buffer[] {
+  const directory = logDirectoryOf(config)
+  try {
+    if (readStoredFeatures(disk, directory).has(METADATA_VERSION)) {
+      throw new StartProblem(
+        exitCodes.directory,
+        `This node has already run, so its levels are in ${directory}. Lower them with 'kafka-features downgrade' while the cluster runs.`,
+      )
+    }
+    const values = readBootstrap(disk, config.metadataLogDir)
+    if (values !== null) return values
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error
+    throw new StartProblem(
+      exitCodes.directory,
+      `The metadata in ${config.metadataLogDir} is corrupt: ${error.message}. Nothing was changed.`,
+    )
+  }
+  throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} has no ${bootstrapFileName}, so there are no levels to lower.`)
+}
