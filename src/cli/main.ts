@@ -84,6 +84,11 @@ program
     await runServer(file, options.override)
   })
 
+/** A repeatable option whose values the storage command validates. */
+function listOption(flags: string, description: string): Option {
+  return new Option(flags, description).argParser((text, before: readonly string[] | undefined) => [...(before ?? []), text])
+}
+
 const storage = program.command('storage').description('format and inspect log directories')
 
 storage
@@ -94,16 +99,62 @@ storage
     randomUuid()
   })
 
-storage
+const formatCommand = storage
   .command('format')
   .description("format a node's log directories before its first start")
   .requiredOption('-t, --cluster-id <id>', 'cluster id; must be the same on all nodes')
   .requiredOption('-c, --config <server.properties>', "the node's configuration file")
   .option('-g, --ignore-formatted', 'skip directories that are already formatted', false)
   .option('-r, --release-version <version>', 'release that sets the initial metadata.version, such as 4.3 (default: the latest)')
+  .addOption(
+    listOption('-f, --feature <name=level>', "initial level of a feature, instead of the release's default (repeatable)").default(
+      [],
+      'none',
+    ),
+  )
+  .option('-s, --standalone', 'make this controller the only voter of a new dynamic quorum', false)
+  .option('-I, --initial-controllers <id@host:port:directory-id,…>', 'the voters of a new dynamic quorum; must be the same on all of them')
+  .option('-N, --no-initial-controllers', 'format a node that joins an existing dynamic quorum')
+  .addOption(listOption('-S, --add-scram <credential>', 'not supported: there is no SASL').default([], 'none'))
   .action(async (options: FormatFlags) => {
     const { format } = await import('./storage-command.ts')
     format(options)
+  })
+
+// Commander stores --initial-controllers and --no-initial-controllers in one value, so its own conflict check cannot distinguish them.
+const quorumFlags = new Set<string>()
+for (const flag of ['standalone', 'initial-controllers', 'no-initial-controllers']) {
+  formatCommand.on(`option:${flag}`, () => {
+    if (quorumFlags.add(`--${flag}`).size > 1) formatCommand.error(`error: ${[...quorumFlags].join(' cannot be used with ')}`)
+  })
+}
+
+storage
+  .command('version-mapping')
+  .description("show Kafka's default feature levels for a release")
+  .option('-r, --release-version <version>', 'a release, such as 4.3 (default: the latest)')
+  .action(async (options: { readonly releaseVersion?: string }) => {
+    const { printVersionMapping } = await import('./storage-command.ts')
+    printVersionMapping(options.releaseVersion)
+  })
+
+storage
+  .command('feature-dependencies')
+  .description('show the feature levels that a feature level requires')
+  .addOption(listOption('-f, --feature <name=level>', 'the feature level to look up (repeatable)').makeOptionMandatory())
+  .action(async (options: { readonly feature: readonly string[] }) => {
+    const { printFeatureDependencies } = await import('./storage-command.ts')
+    printFeatureDependencies(options.feature)
+  })
+
+storage
+  .command('downgrade')
+  .description('lower the initial feature levels of a node that is formatted but has never run')
+  .requiredOption('-c, --config <server.properties>', "the node's configuration file")
+  .addOption(listOption('-f, --feature <name=level>', 'the new level of a feature (repeatable)').makeOptionMandatory())
+  .action(async (options: { readonly config: string; readonly feature: readonly string[] }) => {
+    const { downgrade } = await import('./storage-command.ts')
+    downgrade(options.config, options.feature)
   })
 
 storage
