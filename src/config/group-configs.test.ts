@@ -52,13 +52,11 @@ describe('group coordinator configuration', () => {
     )
   })
 
-  test('assignors are selected by name or by Kafka class name; custom classes are rejected', () => {
+  test('assignors are selected by name or by Kafka class name; custom classes are skipped', () => {
     const range = config({ 'group.consumer.assignors': 'org.apache.kafka.coordinator.group.assignor.RangeAssignor' })
     assert.deepEqual(range.groupConsumerAssignors, ['range'])
-    assert.match(
-      problems({ 'group.consumer.assignors': 'uniform,com.acme.Mine' })[0] ?? '',
-      /^group.consumer.assignors lists com.acme.Mine/,
-    )
+    assert.deepEqual(config({ 'group.consumer.assignors': 'com.acme.Mine,range' }).groupConsumerAssignors, ['range'])
+    assert.deepEqual(config({ 'group.consumer.assignors': 'com.acme.Mine' }).groupConsumerAssignors, ['uniform', 'range'])
   })
 
   test('the migration policy is case-insensitive', () => {
@@ -84,7 +82,6 @@ describe('group coordinator configuration', () => {
       first({ 'group.consumer.assignment.interval.ms': '20000' }),
       /^group.consumer.assignment.interval.ms must not be greater than/m,
     )
-    assert.match(first({ 'group.min.session.timeout.ms': '1800001' }), /^group.min.session.timeout.ms must not be greater than/m)
     assert.match(first({ 'group.coordinator.rebalance.protocols': 'consumer' }), /must contain classic/)
     assert.match(first({ 'offsets.topic.compression.codec': '5' }), /use 0 \(none\)/)
     const together = {

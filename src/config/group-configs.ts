@@ -53,7 +53,7 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
     groupInitialRebalanceDelayMs: values.number('group.initial.rebalance.delay.ms'),
     groupMaxSize: values.number('group.max.size'),
     groupConsumerMaxSize: values.number('group.consumer.max.size'),
-    groupConsumerAssignors: values.list('group.consumer.assignors').flatMap((it) => assignorOf(it) ?? []),
+    groupConsumerAssignors: assignorsOf(values),
     groupConsumerMigrationPolicy: migrationPolicyOf(values.text('group.consumer.migration.policy')),
     groupConsumerRegexRefreshIntervalMs: values.number('group.consumer.regex.refresh.interval.ms'),
     groupConsumerSessionTimeoutMs: values.number('group.consumer.session.timeout.ms'),
@@ -75,6 +75,11 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
     offsetsTopicReplicationFactor: values.number('offsets.topic.replication.factor'),
     offsetsTopicSegmentBytes: values.number('offsets.topic.segment.bytes'),
   }
+}
+
+function assignorsOf(values: ServerValues): readonly GroupAssignor[] {
+  const supported = values.list('group.consumer.assignors').flatMap((it) => assignorOf(it) ?? [])
+  return supported.length > 0 ? supported : ['uniform', 'range']
 }
 
 /** Accepts an assignor's name or its Kafka class name. */
@@ -106,15 +111,12 @@ function migrationPolicyOf(text: string | null): GroupMigrationPolicy {
 
 const codecMax = 4
 
-/** Checks constraints between group keys, as the constructor of GroupCoordinatorConfig does, and rejects unsupported values. */
+/** Checks constraints between group keys, as the constructor of GroupCoordinatorConfig does. */
 export function checkGroups(values: ServerValues, report: ReportProblem): void {
   for (const setting of ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']) checkRange(values, setting, report)
   const heartbeat = values.number('group.consumer.heartbeat.interval.ms')
   if (heartbeat >= values.number('group.consumer.session.timeout.ms')) {
     report('group.consumer.heartbeat.interval.ms', "must be less than group.consumer.session.timeout.ms, or every member's session expires")
-  }
-  if (values.number('group.min.session.timeout.ms') > values.number('group.max.session.timeout.ms')) {
-    report('group.min.session.timeout.ms', 'must not be greater than group.max.session.timeout.ms, or no member can join a group')
   }
   if (!values.list('group.coordinator.rebalance.protocols').includes('classic')) {
     report('group.coordinator.rebalance.protocols', 'must contain classic, which cannot be disabled; add it, or remove this setting')
@@ -122,7 +124,6 @@ export function checkGroups(values: ServerValues, report: ReportProblem): void {
   const codec = values.number('offsets.topic.compression.codec')
   if (codec < 0 || codec > codecMax)
     report('offsets.topic.compression.codec', `is ${codec}; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
-  checkAssignors(values, report)
 }
 
 function checkRange(values: ServerValues, setting: string, report: ReportProblem): void {
@@ -133,13 +134,13 @@ function checkRange(values: ServerValues, setting: string, report: ReportProblem
   if (value > max) report(name, `must not be greater than ${maxName} (${max})`)
 }
 
-function checkAssignors(values: ServerValues, report: ReportProblem): void {
-  const assignors = values.list('group.consumer.assignors')
-  const unknown = assignors.filter((it) => assignorOf(it) === undefined)
-  if (unknown.length > 0)
-    report(
-      'group.consumer.assignors',
-      `lists ${unknown.join(', ')}, but custom assignor classes are not supported; use uniform, range or both`,
-    )
-  else if (assignors.length === 0) report('group.consumer.assignors', 'is empty; use uniform, range or both')
+export function warnAboutGroups(values: ServerValues, warn: ReportProblem): void {
+  if (values.number('group.min.session.timeout.ms') > values.number('group.max.session.timeout.ms')) {
+    warn('group.min.session.timeout.ms', 'is greater than group.max.session.timeout.ms, so no member can join a classic group')
+  }
+  const unknown = values.list('group.consumer.assignors').filter((it) => assignorOf(it) === undefined)
+  if (unknown.length > 0) {
+    const used = assignorsOf(values).join(' and ')
+    warn('group.consumer.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; groups use ${used}`)
+  }
 }

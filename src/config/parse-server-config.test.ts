@@ -38,6 +38,13 @@ function onlyProblem(parsed: ParsedServerConfig): ConfigProblem {
   return problems[0] ?? { line: 0, name: '', message: '' }
 }
 
+/** The node starts, with exactly one warning. */
+function onlyWarning(parsed: ParsedServerConfig): ConfigProblem {
+  configOf(parsed)
+  assert.equal(parsed.warnings.length, 1, JSON.stringify(parsed.warnings))
+  return parsed.warnings[0] ?? { line: 0, name: '', message: '' }
+}
+
 describe('server.properties', () => {
   test('bootstrap servers replace or accompany the static voters', () => {
     const dynamic = {
@@ -66,15 +73,15 @@ describe('server.properties', () => {
   })
 
   test('an unknown key is reported with its line and a suggestion', () => {
-    assert.deepEqual(onlyProblem(parse({ 'default.replicaton.factor': '3' })), {
+    assert.deepEqual(onlyWarning(parse({ 'default.replicaton.factor': '3' })), {
       line: 7,
       name: 'default.replicaton.factor',
-      message: 'is not a known configuration; did you mean default.replication.factor?',
+      message: 'is not a known configuration and is ignored; did you mean default.replication.factor?',
     })
   })
 
-  test('a topic-level key is rejected with the name of its broker synonym', () => {
-    assert.match(onlyProblem(parse({ 'retention.ms': '5' })).message, /the default for all topics is log\.retention\.ms/)
+  test('a topic-level key gets a warning with the name of its broker synonym', () => {
+    assert.match(onlyWarning(parse({ 'retention.ms': '5' })).message, /the default for all topics is log\.retention\.ms/)
   })
 
   test('a Kafka key without effect produces one warning', () => {
@@ -99,8 +106,9 @@ describe('server.properties', () => {
     const digest = { 'odradek.zookeeper.digest.username': 'u', 'odradek.zookeeper.digest.password': 'p' }
     assert.equal(onlyProblem(onZooKeeper(digest)).name, 'zookeeper.set.acl')
     assert.equal(configOf(onZooKeeper({ ...digest, 'zookeeper.set.acl': 'true' })).zookeeper?.digest, 'u:p')
-    assert.match(onlyProblem(onZooKeeper({ 'zookeeper.ssl.cipher.suites': 'x' })).message, /is not supported/)
-    assert.equal(onlyProblem(parse({ 'zookeeper.session.timeout.ms': '1' })).name, 'zookeeper.session.timeout.ms')
+    assert.match(onlyWarning(onZooKeeper({ 'zookeeper.ssl.protocol': 'TLSv1.2' })).message, /traffic is not encrypted/)
+    assert.equal(onlyWarning(onZooKeeper({ 'zookeeper.ssl.crl.enable': 'true' })).name, 'zookeeper.ssl.crl.enable')
+    assert.equal(onlyWarning(parse({ 'zookeeper.session.timeout.ms': '1' })).name, 'zookeeper.session.timeout.ms')
   })
 
   test('ZooKeeper TLS uses the keys of Kafka 3.9, and unsupported values are rejected with a remedy', () => {
@@ -128,15 +136,17 @@ describe('server.properties', () => {
       [{ 'zookeeper.ssl.truststore.location': '/a/trust' }, /is not set and cannot be inferred from the extension of \/a\/trust/],
       [{ 'zookeeper.ssl.protocol': 'TLSv1.1' }, /contains TLSv1.1; only TLSv1.2 and TLSv1.3/],
       [{ 'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNIO' }, /the socket without TLS/],
-      [{ 'zookeeper.ssl.client.enable': 'false', 'zookeeper.ssl.protocol': 'TLSv1.2' }, /would have no effect/],
+      [{ 'zookeeper.ssl.cipher.suites': 'x' }, /the restriction would not apply/],
+      [{ 'zookeeper.ssl.ocsp.enable': 'true', 'zookeeper.ssl.crl.enable': 'false' }, /the restriction would not apply/],
     ]
     for (const [changes, message] of refused) assert.match(onlyProblem(on(changes)).message, message)
   })
 
-  test('a key removed in Kafka 4.0 is only a warning, but combining ZooKeeper and KRaft is rejected', () => {
+  test('a key removed in Kafka 4.0 is only a warning, and process.roles selects KRaft despite zookeeper.connect', () => {
     assert.match(parse({ 'inter.broker.protocol.version': '3.9' }).warnings[0]?.message ?? '', /removed in Kafka 4\.0/)
-    const problems = problemsOf(parse({ 'zookeeper.connect': 'x:2181' })).map((it) => it.name)
-    assert.deepEqual(problems.sort(), ['controller.quorum.voters', 'process.roles'])
+    assert.equal(configOf(parse({ 'zookeeper.connect': 'x:2181' })).zookeeper, null)
+    assert.match(onlyWarning(parse({ 'zookeeper.connect': 'x:2181' })).message, /process.roles selects KRaft/)
+    assert.equal(onlyProblem(parse({ 'zookeeper.connect': 'x:2181' }, ['process.roles'])).name, 'controller.quorum.voters')
   })
 
   test('all invalid values are reported together, sorted by line', () => {
@@ -216,7 +226,6 @@ describe('server.properties', () => {
       [{ 'max.connections.per.ip': '0' }, 'max.connections.per.ip'],
       [{ 'log.retention.hours': '0' }, 'log.retention.hours'],
       [{ 'log.roll.ms': '0' }, 'log.roll.ms'],
-      [{ 'broker.heartbeat.interval.ms': '1500' }, 'broker.heartbeat.interval.ms'],
       [{ 'controller.quorum.bootstrap.servers': '1@127.0.0.1:19092' }, 'controller.quorum.bootstrap.servers'],
       [{ listeners: 'PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9092' }, 'listeners'],
     ]
@@ -244,7 +253,7 @@ describe('server.properties', () => {
   })
 
   test('names of Object.prototype properties are treated like any other key', () => {
-    assert.equal(onlyProblem(parseServerConfig([...entries(combined), { name: '__proto__', value: 'x', line: 9 }])).name, '__proto__')
-    assert.equal(onlyProblem(parseServerConfig([...entries(combined), { name: 'constructor', value: 'x', line: 9 }])).name, 'constructor')
+    assert.equal(onlyWarning(parseServerConfig([...entries(combined), { name: '__proto__', value: 'x', line: 9 }])).name, '__proto__')
+    assert.equal(onlyWarning(parseServerConfig([...entries(combined), { name: 'constructor', value: 'x', line: 9 }])).name, 'constructor')
   })
 })

@@ -1,34 +1,47 @@
 import { type Addresses, type ReportProblem, readAddresses } from './addresses.ts'
-import { brokerConfigs, isPluginConfig } from './broker-configs.ts'
+import { withAdaptedDefaults, withSafeHeartbeat } from './adapted-defaults.ts'
+import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-configs.ts'
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
 import { buildServerConfig } from './build-server-config.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
+import { unusedKeyWarning, warnAboutSettings } from './setting-warnings.ts'
+import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
+import { isZooKeeperKey } from './zookeeper-configs.ts'
 
 /**
  * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
  * prints both with the file name and line.
  */
 export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServerConfig {
+  return parseAndExplain(entries, parseLiterally)
+}
+
+/** The warning for a key that is valid but unused. The caller may list all such keys in one line. */
+export const withoutEffect = 'is known from Kafka but has no effect here'
+
+function parseLiterally(entries: readonly PropertyEntry[]): ParsedServerConfig {
   const lines = new Map<string, number>()
   const problems: ConfigProblem[] = []
   const warnings: ConfigProblem[] = []
-  const staticConfig = collect(entries, lines, problems, warnings)
-  const report: ReportProblem = (name, message) => problems.push({ line: lines.get(name) ?? 0, name, message })
+  const given = collect(entries, lines, problems, warnings)
+  const invalid = new Set(problems.map((it) => it.name))
+  const report: ReportProblem = (name, message) => {
+    if (!invalid.has(name)) problems.push({ line: lines.get(name) ?? 0, name, message })
+  }
+  const warn: ReportProblem = (name, message) => warnings.push({ line: lines.get(name) ?? 0, name, message })
+  const staticConfig = withAdaptedDefaults(withSafeHeartbeat(given, warn))
   const values = new ServerValues(staticConfig)
   const roles = readRoles(values, report)
   const nodeId = readNodeId(values, report)
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
-  if (!staticConfig.has('log.dirs') && !staticConfig.has('log.dir')) {
-    warnings.push({
-      line: 0,
-      name: 'log.dirs',
-      message: `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`,
-    })
+  warnAboutSettings(values, warn)
+  if (!lines.has('log.dirs') && !lines.has('log.dir')) {
+    warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
   return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses), warnings }
@@ -78,6 +91,13 @@ function collect(
     lines.set(name, line)
     staticConfig.set(name, value)
   }
+  if (staticConfig.has('process.roles') || !staticConfig.get('zookeeper.connect')) {
+    const reason = staticConfig.has('process.roles') ? 'process.roles selects KRaft' : 'zookeeper.connect is not set'
+    for (const name of [...staticConfig.keys()].filter(isZooKeeperKey)) {
+      staticConfig.delete(name)
+      warnings.push({ line: lines.get(name) ?? 0, name, message: `has no effect: ${reason}, so ZooKeeper is not used` })
+    }
+  }
   for (const [name, value] of staticConfig) checkEntry({ name, value, line: lines.get(name) ?? 0 }, staticConfig, problems, warnings)
   return staticConfig
 }
@@ -87,10 +107,9 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
   const { name, value, line } = entry
   const key = brokerKey(name)
   if (key === undefined) {
-    if (isPluginConfig(name))
-      warnings.push({ line, name, message: 'configures a plug-in; plug-ins are not supported, so it has no effect' })
+    if (isPluginConfig(name) || listenerOverride(name) !== undefined) warnings.push({ line, name, message: withoutEffect })
     else {
-      const advice = adviceFor(name)
+      const advice = adviceFor(name, value)
       ;(advice.harmless ? warnings : problems).push({ line, name, message: advice.message })
     }
     return
@@ -98,22 +117,18 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
   const problem = validateValue(key, value)
   if (problem !== null) {
     staticConfig.delete(name)
-    problems.push({ line, name, message: problem })
+    // KafkaConfig validates neither listener-prefixed nor dynamic-only keys.
+    if (brokerConfigs.has(name)) problems.push({ line, name, message: problem })
+    else warnings.push({ line, name, message: `is ignored: ${problem}` })
     return
   }
-  if (!key.acted || !brokerConfigs.has(name)) warnings.push({ line, name, message: 'is known from Kafka but has no effect here' })
+  const unused = !key.acted || !brokerConfigs.has(name)
+  if (unused) warnings.push({ line, name, message: unusedKeyWarning(name, value) ?? withoutEffect })
 }
 
 function readRoles(values: ServerValues, report: ReportProblem): readonly Role[] {
+  if (values.text('zookeeper.connect') !== null) return ['broker', 'controller']
   const roles = values.list('process.roles').filter((it): it is Role => it === 'broker' || it === 'controller')
-  if (values.text('zookeeper.connect') !== null) {
-    if (roles.length > 0)
-      report(
-        'process.roles',
-        'cannot be combined with zookeeper.connect, which makes every node both broker and controller; remove one of them',
-      )
-    return ['broker', 'controller']
-  }
   if (roles.length === 0) report('process.roles', 'is required: broker, controller, or broker,controller')
   return roles
 }

@@ -1,8 +1,9 @@
 import { brokerConfigs } from './broker-configs.ts'
+import { withoutLookAlikes } from './look-alikes.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
 
 export interface Advice {
-  /** True if the key only deserves a warning and the node can start. */
+  /** False if ignoring the key would drop protection, so the node must not start. */
   readonly harmless: boolean
   readonly message: string
 }
@@ -15,14 +16,12 @@ const removedKeys: ReadonlySet<string> = new Set([
   'controlled.shutdown.max.retries',
   'controlled.shutdown.retry.backoff.ms',
   'controller.message.queue.size',
-  'delegation.token.master.key',
   'eligible.leader.replicas.enable',
   'group.coordinator.new.enable',
   'inter.broker.protocol.version',
   'leader.imbalance.per.broker.percentage',
   'log.message.downconversion.enable',
   'log.message.format.version',
-  'log.message.timestamp.difference.max.ms',
   'offsets.commit.required.acks',
   'password.encoder.cipher.algorithm',
   'password.encoder.iterations',
@@ -33,28 +32,75 @@ const removedKeys: ReadonlySet<string> = new Set([
   'reserved.broker.max.id',
 ])
 
-const ignoredZooKeeperKeys: ReadonlySet<string> = new Set(['zookeeper.max.in.flight.requests', 'zookeeper.sync.time.ms'])
+/** Keys of older Kafka versions, with the keys that replace them. */
+const replacements: ReadonlyMap<string, string> = new Map([
+  ['port', 'listeners'],
+  ['host.name', 'listeners'],
+  ['advertised.host.name', 'advertised.listeners'],
+  ['advertised.port', 'advertised.listeners'],
+  ['delegation.token.master.key', 'delegation.token.secret.key'],
+  ['log.cleanup.interval.mins', 'log.retention.check.interval.ms'],
+  ['log.message.timestamp.difference.max.ms', 'log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms'],
+  ['replica.lag.max.messages', 'replica.lag.time.max.ms'],
+])
 
-/** The message for an unknown key. */
-export function adviceFor(name: string): Advice {
-  if (name.startsWith('zookeeper.')) {
-    if (ignoredZooKeeperKeys.has(name)) return { harmless: true, message: 'has no effect; remove it' }
-    return {
-      harmless: false,
-      message: 'is not supported (ZooKeeper SASL, cipher suites and revocation lists are not implemented); remove it',
-    }
+/** Client keys that are often put in a broker's file, with the broker key for the same purpose. */
+const clientKeys: ReadonlyMap<string, string> = new Map([
+  ['max.request.size', 'message.max.bytes'],
+  ['fetch.message.max.bytes', 'fetch.max.bytes'],
+  ['max.partition.fetch.bytes', 'fetch.max.bytes'],
+  ['bootstrap.servers', 'listeners'],
+  ['security.protocol', 'listener.security.protocol.map'],
+  ['replication.factor', 'default.replication.factor'],
+])
+
+/** Keys of StandardAuthorizer, which reads them itself. */
+const authorizerKeys: ReadonlySet<string> = new Set(['super.users', 'allow.everyone.if.no.acl.found'])
+
+/** Keys that turn protection on, with the values that do so. */
+const protectiveValues: ReadonlyMap<string, RegExp> = new Map([
+  ['authorizer.class.name', /./],
+  ['listeners', /(?:SSL|SASL_PLAINTEXT):/i],
+  ['listener.security.protocol.map', /:\s*(?:SSL|SASL)/i],
+  ['security.inter.broker.protocol', /SSL|SASL/i],
+  ['zookeeper.set.acl', /true/i],
+  ['zookeeper.ssl.client.enable', /true/i],
+])
+
+/** The message for an unknown key. It never includes the value, which may be a secret. */
+export function adviceFor(name: string, value: string): Advice {
+  const known = knownPurpose(name)
+  if (known !== undefined) return { harmless: true, message: known }
+  const close = closest(normalized(name))
+  if (close === undefined) return { harmless: true, message: 'is not a known configuration and is ignored' }
+  if (protectiveValues.get(close)?.test(value) === true) {
+    return { harmless: false, message: `is not a known configuration, and ignoring it could drop protection; did you mean ${close}?` }
   }
-  if (removedKeys.has(name)) return { harmless: true, message: 'was removed in Kafka 4.0 and has no effect; remove it' }
-  if (topicConfigs.has(name)) {
-    const server = serverSynonym(name)
-    const instead = server === undefined ? 'set it on each topic' : `the default for all topics is ${server}`
-    return { harmless: false, message: `is a topic-level configuration; ${instead}` }
-  }
-  const close = closest(name)
-  return {
-    harmless: false,
-    message: close === undefined ? 'is not a known configuration; remove it' : `is not a known configuration; did you mean ${close}?`,
-  }
+  return { harmless: true, message: `is not a known configuration and is ignored; did you mean ${close}?` }
+}
+
+function knownPurpose(name: string): string | undefined {
+  const replacement = replacements.get(name)
+  if (replacement !== undefined) return `was removed from Kafka and is ignored; use ${replacement}`
+  if (removedKeys.has(name)) return 'was removed in Kafka 4.0 and has no effect; remove it'
+  if (authorizerKeys.has(name)) return 'has no effect without an authorizer; every client has full access'
+  if (name === 'cluster.id') return 'is ignored; the cluster id is set by odradek storage format -t'
+  if (name.startsWith('confluent.')) return 'belongs to another Kafka distribution and is ignored'
+  const brokerName = clientKeys.get(name)
+  if (brokerName !== undefined) return `is a client configuration and is ignored; did you mean ${brokerName}?`
+  if (!topicConfigs.has(name)) return undefined
+  const server = serverSynonym(name)
+  const instead = server === undefined ? 'set it on each topic' : `the default for all topics is ${server}`
+  return `is a topic-level configuration and is ignored; ${instead}`
+}
+
+/** Undoes the spellings of environment variables, YAML and shell scripts: `KAFKA_LOG_DIRS`, `log-dirs`, `"log.dirs"`. */
+function normalized(name: string): string {
+  return withoutLookAlikes(name)
+    .toLowerCase()
+    .replace(/[_-]/g, '.')
+    .replace(/^[\s"'.]+|[\s"']+$/g, '')
+    .replace(/^kafka\.(?:cfg\.)?(?!metrics)/, '')
 }
 
 function closest(name: string): string | undefined {

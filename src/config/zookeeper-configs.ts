@@ -57,26 +57,37 @@ function protocolsOf(values: ServerValues): readonly string[] {
   return listed.length > 0 ? listed : [values.text('zookeeper.ssl.protocol') ?? '']
 }
 
+export function isZooKeeperKey(name: string): boolean {
+  return /^(?:odradek\.)?zookeeper\./.test(name)
+}
+
 export function checkZooKeeper(values: ServerValues, report: ReportProblem): void {
-  if (values.text('zookeeper.connect') === null) {
-    const given = names.find((name) => values.has(name))
-    if (given !== undefined) report(given, 'requires zookeeper.connect, which is not set')
-    return
-  }
+  if (values.text('zookeeper.connect') === null) return
   const [user, password] = ['odradek.zookeeper.digest.username', 'odradek.zookeeper.digest.password'] as const
   if ((values.text(user) === null) !== (values.text(password) === null)) report(user, `and ${password} must be set together`)
   if ((values.text(user) !== null) !== values.boolean('zookeeper.set.acl')) {
     report('zookeeper.set.acl', `must be true if ${user} is set, and false otherwise`)
   }
   if (values.boolean(enable)) checkTls(values, report)
-  else {
-    const given = names.find((name) => name.startsWith('zookeeper.ssl.') && name !== enable && values.has(name))
-    if (given !== undefined) report(given, `would have no effect: ${enable} is false, so ZooKeeper traffic is not encrypted`)
-  }
 }
+
+/** The keys that ask for TLS, although it is not enabled. */
+export function unusedZooKeeperTlsKeys(values: ServerValues): readonly string[] {
+  return values.boolean(enable) ? [] : names.filter((name) => name.startsWith('zookeeper.ssl.') && name !== enable && values.has(name))
+}
+
+/** Keys of Kafka 3.9 that restrict TLS connections and are not implemented, with the values that restrict nothing. */
+const unsupportedTlsKeys: ReadonlyMap<string, RegExp> = new Map([
+  ['zookeeper.ssl.cipher.suites', /^$/],
+  ['zookeeper.ssl.crl.enable', /^(?:false)?$/i],
+  ['zookeeper.ssl.ocsp.enable', /^(?:false)?$/i],
+])
 
 function checkTls(values: ServerValues, report: ReportProblem): void {
   if (values.text(socketName) === plainSocket) report(socketName, `selects the socket without TLS, but ${enable} is true; remove it`)
+  for (const [name, unrestricted] of unsupportedTlsKeys) {
+    if (!unrestricted.test(values.layer.get(name) ?? '')) report(name, 'is not supported, so the restriction would not apply; remove it')
+  }
   checkStore(values, 'keystore', report)
   checkStore(values, 'truststore', report)
   const unknown = protocolsOf(values).find((it) => it !== 'TLSv1.2' && it !== 'TLSv1.3')

@@ -11,7 +11,8 @@ import { MemoryDisk } from '../sim/memory-disk.ts'
 import { StartProblem } from './exit-codes.ts'
 import { checkDirectories, isLargeCleanStart, lockDirectories, lockWorkingDirectories } from './log-directories.ts'
 import { systemPorts } from './system/ports.ts'
-import { loadServerConfig, readProperties } from './server-properties.ts'
+import { readProperties } from './properties-file.ts'
+import { loadServerConfig } from './server-properties.ts'
 import { describeStorage, formatStorage } from './storage-format.ts'
 
 const lines: string[] = []
@@ -142,7 +143,7 @@ test('a directory that another process has locked is rejected with status 70', (
 })
 
 test('every error in server.properties is reported with its line, and the status is 64', (t) => {
-  const { path } = node(t, 'num.partitions=many', '# fine', 'min.insync.replica=2')
+  const { path } = node(t, 'num.partitions=many', '# fine', 'min.insync.replicas=0')
   const { exitCode, message } = problem(() => loadServerConfig(path, [], log))
   assert.equal(exitCode, 64)
   assert.match(message, new RegExp(`${path}:8: num.partitions`))

@@ -1,0 +1,133 @@
+import { isUtf8 } from 'node:buffer'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Properties, type PropertyNode } from 'properties-file/parser'
+import { isSensitive } from '../config/config-key.ts'
+import { brokerKey } from '../config/layers.ts'
+import type { ConfigProblem, PropertyEntry } from '../config/server-config.ts'
+import { directoryKeys } from '../config/typing-mistakes.ts'
+import { exitCodes, StartProblem } from './exit-codes.ts'
+
+/** The entries of a file, with the findings about its encoding and escapes. Duplicate names are kept. */
+export interface PropertiesFile {
+  readonly entries: readonly PropertyEntry[]
+  readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly ConfigProblem[]
+}
+
+/** @throws StartProblem if the file cannot be read or decoded */
+export function readPropertiesFile(path: string): PropertiesFile {
+  const bytes = toByteEncoding(path, readBytes(path))
+  const { text, latin1Lines } = decodeLines(bytes)
+  const { nodes, malformedLines } = parseNodes(text)
+  const otherReadings = (['utf8', 'latin1'] as const).flatMap((it) => readProperties(bytes.toString(it)))
+  const problems: ConfigProblem[] = []
+  const warnings: ConfigProblem[] = []
+  const entries = nodes.map((node) => {
+    const entry = entryOf(node)
+    const note = (message: string): ConfigProblem => ({ line: entry.line, name: entry.name, message })
+    const spans = (line: number): boolean => node.startingLineNumber <= line && line <= node.endingLineNumber
+    if (malformedLines.some(spans)) {
+      problems.push(note(`has a backslash before 'u', which starts a Unicode escape and needs four hexadecimal digits; ${backslashRemedy}`))
+      return entry
+    }
+    warnings.push(...backslashWarnings(node).map(note))
+    const formatted = formattedReading(entry, otherReadings)
+    if (formatted !== undefined) {
+      const reason = `which holds this node's data, although the line reads '${entry.value}'; the directory was created under another encoding`
+      warnings.push(note(`is taken as '${formatted.value}', ${reason}. Stop the node and rename the directory to match`))
+      return formatted
+    }
+    if (latin1Lines.some(spans)) {
+      const remedy = 'if the file has another encoding, save it as UTF-8'
+      warnings.push(note(`is not valid UTF-8, so it is read as ISO-8859-1, as in Kafka${resultOf(node)}; ${remedy}`))
+    }
+    return entry
+  })
+  return { entries, problems, warnings }
+}
+
+/** Parses the text of a Java properties file into entries with line numbers. Duplicate names are kept. */
+export function readProperties(text: string): readonly PropertyEntry[] {
+  return parseNodes(text).nodes.map(entryOf)
+}
+
+function entryOf(node: PropertyNode): PropertyEntry {
+  return { name: node.key, value: node.value.trim(), line: node.startingLineNumber }
+}
+
+function readBytes(path: string): Buffer {
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    throw new StartProblem(exitCodes.usage, `Cannot read the configuration: ${error instanceof Error ? error.message : String(error)}.`)
+  }
+}
+
+/** Converts UTF-16, which Windows tools write, to UTF-8, and removes a byte order mark. */
+function toByteEncoding(path: string, bytes: Buffer): Buffer {
+  const head = bytes.toString('hex', 0, 4)
+  if (/^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00)..)/.test(head)) {
+    throw new StartProblem(exitCodes.usage, `Cannot read the configuration: ${path} is encoded as UTF-32. Save it as UTF-8.`)
+  }
+  if (/^(?:fffe|..00..00)/.test(head)) return Buffer.from(new TextDecoder('utf-16le').decode(bytes))
+  if (/^(?:feff|00..00..)/.test(head)) return Buffer.from(new TextDecoder('utf-16be').decode(bytes))
+  return head.startsWith('efbbbf') ? bytes.subarray(3) : bytes
+}
+
+/** Each line is decoded by itself, so that a comment in another encoding does not change the meaning of a UTF-8 path. */
+function decodeLines(bytes: Buffer): { readonly text: string; readonly latin1Lines: readonly number[] } {
+  const latin1Lines: number[] = []
+  const lines = bytes.toString('latin1').split(/\r\n|\r|\n/)
+  const decoded = lines.map((line, i) => {
+    const lineBytes = Buffer.from(line, 'latin1')
+    if (isUtf8(lineBytes)) return lineBytes.toString('utf8')
+    latin1Lines.push(i + 1)
+    return line
+  })
+  return { text: decoded.join('\n'), latin1Lines }
+}
+
+/**
+ * A directory with a non-ASCII name may have been created from another decoding of the same line: by Kafka, which always uses ISO-8859-1,
+ * or from UTF-8 with replacement characters. Returns that reading if only its directories are formatted.
+ */
+function formattedReading(entry: PropertyEntry, otherReadings: readonly PropertyEntry[]): PropertyEntry | undefined {
+  if (!directoryKeys.has(entry.name)) return undefined
+  const directoriesOf = ({ value }: PropertyEntry): string[] => value.split(',').map((it) => it.trim())
+  const formattedCount = (it: PropertyEntry): number => directoriesOf(it).filter((dir) => existsSync(join(dir, 'meta.properties'))).length
+  return otherReadings.find((it) => it.line === entry.line && it.value !== entry.value && formattedCount(it) > formattedCount(entry))
+}
+
+/** The parser throws at a malformed `\u` escape without naming the line. Such escapes are kept as text, and their lines returned. */
+function parseNodes(text: string): { readonly nodes: readonly PropertyNode[]; readonly malformedLines: readonly number[] } {
+  const parse = (source: string): PropertyNode[] => new Properties(source).nodes.filter((node) => node.type === 'property')
+  try {
+    return { nodes: parse(text), malformedLines: [] }
+  } catch {
+    const lines = text.split(/\r\n|\r|\n/)
+    const escaped = lines.map((line) => line.replace(/\\\\|\\u(?![0-9a-fA-F]{4})/g, (it) => (it === '\\u' ? '\\\\u' : it)))
+    return { nodes: parse(escaped.join('\n')), malformedLines: lines.flatMap((line, i) => (line === escaped[i] ? [] : [i + 1])) }
+  }
+}
+
+const backslashRemedy = 'write \\\\ for a backslash, or use / in a path'
+
+function backslashWarnings(node: PropertyNode): readonly string[] {
+  const warnings: string[] = []
+  const swallowed = node.rawLines.slice(1).flatMap((line) => /^\s*([\w.]+)\s*=/.exec(line)?.[1] ?? [])
+  const setting = swallowed.find((name) => brokerKey(name) !== undefined)
+  if (setting !== undefined) warnings.push(`ends with a backslash, so the line that sets ${setting} is part of its value; remove the backslash`)
+  // Properties.store writes these escapes, so they are intended.
+  const unusual = node.escapedValue.replace(/\\[\\:=#! u]/g, '').includes('\\')
+  if (unusual && brokerKey(node.key)?.acted === true) {
+    warnings.push(`contains a backslash, which starts an escape and is not kept${resultOf(node)}; ${backslashRemedy}`)
+  }
+  return warnings
+}
+
+/** An unknown key may hold a secret. */
+function resultOf(node: PropertyNode): string {
+  const key = brokerKey(node.key)
+  return key === undefined || isSensitive(key) ? '' : `: the value is '${node.value.trim()}'`
+}
