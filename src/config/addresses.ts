@@ -145,7 +145,9 @@ function advertisedByController(
   nodeId: NodeId,
 ): readonly ListenerAddress[] {
   const host =
-    voters.find((voter) => voter.id === nodeId)?.host ?? given.find((it) => !isController(it) && !isNonRoutable(it.host))?.host ?? ''
+    voters.find((voter) => voter.id === nodeId && !isNonRoutable(voter.host))?.host ??
+    given.find((it) => !isController(it) && !isNonRoutable(it.host))?.host ??
+    ''
   return listeners.filter(isController).map((listener) => {
     const advertised = given.find((it) => it.name === listener.name) ?? listener
     return advertised.host === '' || isNonRoutable(advertised.host) ? { ...advertised, host } : advertised
@@ -158,7 +160,8 @@ function checkPorts(listeners: readonly ListenerAddress[], report: ReportProblem
 }
 
 function checkRoutable(values: ServerValues, addresses: Addresses, report: ReportProblem): void {
-  const bad = addresses.advertised.find((listener) => isNonRoutable(listener.host))
+  // Kafka accepts the IPv6 wildcard, so it only gets a warning.
+  const bad = addresses.advertised.find((listener) => listener.host === '0.0.0.0')
   if (bad === undefined) return
   const where = values.has('advertised.listeners') ? 'advertised.listeners' : 'listeners'
   report(
@@ -225,7 +228,8 @@ function checkBrokerListeners(addresses: Addresses, report: ReportProblem): void
 }
 
 function checkVoters(roles: readonly Role[], nodeId: NodeId, voters: readonly VoterAddress[], report: ReportProblem): void {
-  if (voters.length === 0) return
+  // A missing or invalid node id has already been reported.
+  if (voters.length === 0 || nodeId < 0) return
   const listed = voters.some((voter) => voter.id === nodeId)
   if (roles.includes('controller') && !listed) {
     report(

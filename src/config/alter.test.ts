@@ -46,7 +46,6 @@ describe('alterations', () => {
     )
     assert.match(validateTopicConfigs(layer({ 'remote.storage.enable': 'true' })) ?? '', /^Tiered Storage functionality is disabled/)
     assert.match(validateTopicConfigs(layer({ 'local.retention.ms': '1000' })) ?? '', /use retention.ms in place of local.retention.ms/)
-    assert.match(validateBrokerConfigs(layer({ 'log.local.retention.bytes': '9' }), false) ?? '', /use log.retention.bytes/)
     assert.equal(validateTopicConfigs(layer({ 'local.retention.ms': '-2' })), null)
   })
 
@@ -67,7 +66,21 @@ describe('alterations', () => {
     )
     assert.match(validateBrokerConfigs(layer({ 'ssl.keystore.location': 'x' }), true) ?? '', /only per-listener/)
     assert.match(validateBrokerConfigs(layer({ 'message.max.bytes': '-1' }), true) ?? '', /Value must be at least 0/)
-    assert.match(validateBrokerConfigs(layer({ 'made.up': '1' }), true) ?? '', /^Cannot update these configs dynamically/)
+  })
+
+  test('unknown, retired and listener-prefixed broker keys are accepted at the same levels as in Kafka', () => {
+    const levels = (name: string) => [true, false].map((perBroker) => validateBrokerConfigs(layer({ [name]: '1' }), perBroker) === null)
+    const anywhere = [
+      'made.up',
+      'log.message.format.version',
+      'retention.ms',
+      'log.local.retention.bytes',
+      'listener.name.a.max.connections',
+    ]
+    for (const name of anywhere) assert.deepEqual(levels(name), [true, true], name)
+    for (const name of ['made.up', 'num.partitions', 'log.retention.ms', 'plain.sasl.jaas.config'])
+      assert.deepEqual(levels(`listener.name.a.${name}`), [true, false], name)
+    assert.deepEqual(levels('log.retention.hours'), [false, false])
   })
 
   test('client metrics have their own names and bounds', () => {

@@ -1,4 +1,4 @@
-import { brokerConfigs, dynamicOnlyBrokerConfigs, listenerOverride } from './broker-configs.ts'
+import { brokerConfigs, listenerOverride } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
 import { brokerKey } from './layers.ts'
 import { connectionsProblem } from './listeners.ts'
@@ -100,10 +100,10 @@ export function validateTopicConfigs(configs: ConfigLayer): string | null {
 /**
  * Local retention keys of tiered storage (-2 means the total retention). Without tiered storage, other values would be silently ignored.
  */
-const localRetention = /^(?:log\.)?local\.retention\.(?:ms|bytes)$/
+const localRetentionKeys = ['local.retention.ms', 'local.retention.bytes']
 
 function localRetentionProblem(configs: ConfigLayer): string | null {
-  const name = [...configs.keys()].find((it) => localRetention.test(it) && configs.get(it)?.trim() !== '-2')
+  const name = localRetentionKeys.find((it) => (configs.get(it)?.trim() ?? '-2') !== '-2')
   return name === undefined
     ? null
     : `Tiered Storage functionality is disabled in the broker: use ${name.replace('local.', '')} in place of ${name}.`
@@ -151,7 +151,7 @@ export const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener
  */
 export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean): string | null {
   const names = [...configs.keys()]
-  const readOnly = names.filter((name) => modeOf(name) === 'read-only' || boundAtStart.has(name))
+  const readOnly = names.filter((name) => brokerConfigs.get(name)?.mode === 'read-only' || boundAtStart.has(name))
   if (readOnly.length > 0) return `Cannot update these configs dynamically: ${formatNames(readOnly)}`
   const unprefixed = names.filter((name) => perListenerOnly.has(name))
   if (unprefixed.length > 0)
@@ -161,21 +161,20 @@ export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean):
     const problem = key === undefined ? null : validateValue(key, value)
     if (problem !== null) return problem
   }
-  const unsafe = localRetentionProblem(configs) ?? unsafeValueProblem(configs)
+  const unsafe = unsafeValueProblem(configs)
   if (unsafe !== null) return unsafe
-  const perBrokerOnly = perBroker ? [] : names.filter((name) => modeOf(name) === 'per-broker')
+  const perBrokerOnly = perBroker ? [] : names.filter(isPerBroker)
   if (perBrokerOnly.length > 0)
     return `Cannot update these configs at default cluster level, broker id must be specified: ${formatNames(perBrokerOnly)}`
   return null
 }
 
-/** An unknown key could only belong to a plug-in. Plug-ins are not loaded, so the key is read-only. */
-function modeOf(name: string): ConfigKey['mode'] {
-  const key = brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name)
-  if (key !== undefined) return key.mode
+const clusterWideListenerKeys: ReadonlySet<string> = new Set(['max.connections', 'max.connection.creation.rate', 'num.network.threads'])
+
+/** DynamicBrokerConfig.perBrokerConfigs. An unknown key may belong to a plug-in or a tool, so Kafka stores it at either level. */
+function isPerBroker(name: string): boolean {
   const override = listenerOverride(name)
-  const plain = override === undefined ? undefined : brokerConfigs.get(override.name)
-  return plain?.mode ?? 'read-only'
+  return override === undefined ? brokerConfigs.get(name)?.mode === 'per-broker' : !clusterWideListenerKeys.has(override.name)
 }
 
 function formatNames(names: readonly string[]): string {

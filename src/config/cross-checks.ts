@@ -2,7 +2,6 @@ import type { ReportProblem } from './addresses.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.ts'
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem } from './listeners.ts'
-import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
@@ -22,10 +21,7 @@ function checkTimes(values: ServerValues, report: ReportProblem): void {
   atLeast(values, ['log.roll.ms', 'log.roll.hours'], 1, report)
   atLeast(values, ['log.roll.jitter.ms', 'log.roll.jitter.hours'], 0, report)
   const retention = values.first(['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'])
-  if (retention !== undefined) {
-    const time = asNumber(retention.value)
-    if (time !== -1 && time < 1) report(retention.name, `is ${time}; it must be -1 (unlimited) or at least 1`)
-  }
+  if (retention !== undefined && asNumber(retention.value) === 0) report(retention.name, 'is 0; it must be -1 (unlimited) or at least 1')
   if (values.number('log.cleaner.min.compaction.lag.ms') > values.number('log.cleaner.max.compaction.lag.ms')) {
     report('log.cleaner.min.compaction.lag.ms', 'must not be greater than log.cleaner.max.compaction.lag.ms')
   }
@@ -43,10 +39,6 @@ function checkReplication(values: ServerValues, report: ReportProblem): void {
   }
   if (waitMax > values.number('replica.lag.time.max.ms')) {
     report('replica.fetch.wait.max.ms', 'must not be greater than replica.lag.time.max.ms, or idle followers drop out of the ISR')
-  }
-  const session = values.number('broker.session.timeout.ms')
-  if (values.number('broker.heartbeat.interval.ms') * 2 > session) {
-    report('broker.heartbeat.interval.ms', `must be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`)
   }
 }
 
@@ -76,9 +68,8 @@ function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
     )
   }
   if (values.boolean('remote.log.storage.system.enable'))
-    report('remote.log.storage.system.enable', 'tiered storage is not supported; set it to false')
-  for (const name of ['log.local.retention.ms', 'log.local.retention.bytes'])
-    if (values.number(name) !== -2) report(name, `tiered storage is not supported; use ${name.replace('local.', '')}`)
-  const selectorProblem = replicaSelectorProblem(values.layer)
-  if (selectorProblem !== null) report('replica.selector.class', selectorProblem)
+    report(
+      'remote.log.storage.system.enable',
+      'tiered storage is not supported, so remote segments would be unreadable; set it to false to run without them',
+    )
 }

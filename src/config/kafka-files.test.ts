@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { parseServerConfig } from './parse-server-config.ts'
+import { parseServerConfig, reconfigured } from './parse-server-config.ts'
 import type { ParsedServerConfig, ServerConfig } from './server-config.ts'
 
 const standard = [
@@ -43,9 +43,32 @@ describe('a file that starts Kafka starts with a warning', () => {
     ['create.topic.policy.class.name=com.example.Names', /com\.example\.Names.*policy is not enforced/],
     ['alter.config.policy.class.name=com.example.Limits', /com\.example\.Limits.*policy is not enforced/],
     ['group.consumer.assignors=com.example.Mine,range', /com\.example\.Mine.*groups use range$/],
+    ['replica.selector.class=com.example.Nearest', /consumers fetch from leaders/],
+    ['log.local.retention.ms=1000', /no effect without tiered storage; log\.retention\.ms/],
+    ['controller.quorum.voters=1@0.0.0.0:9093', /only on this machine/],
+    ['controller.quorum.voters=1@a:9093,1@b:9093', /more than once/],
+    ['controller.quorum.voters=1@localhost:9093,', /empty entry/],
+    ['advertised.listeners=PLAINTEXT://[::]:9092', /only on this machine/],
     ['group.min.session.timeout.ms=1800001', /no member can join/],
   ]
   for (const [line, warning] of cases) test(line, () => assert.match(start(line).warnings, warning))
+})
+
+test("Kafka's lenient value syntax is accepted", () => {
+  assert.equal(start('log.retention.hours=-5').topicDefaults.retentionMs, -1)
+  assert.deepEqual(start('controller.quorum.voters=1@CONTROLLER://a:9093').controllerQuorumVoters, [{ id: 1, host: 'a', port: 9093 }])
+  assert.equal(start('listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,').listeners.length, 2)
+  assert.deepEqual([...start('max.connections.per.ip.overrides=a : 5,').maxConnectionsPerIpOverrides], [['a', 5]])
+})
+
+test('timers that conflict, and a controller protocol that a broker cannot use, get a warning', () => {
+  assert.match(start('broker.heartbeat.interval.ms=2000', 'broker.session.timeout.ms=3000').warnings, /at most half/)
+  assert.match(start(...brokerOnly, 'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL').warnings, /uses PLAINTEXT/)
+})
+
+test("a dynamic value for one listener leaves the file's general value in effect", () => {
+  const dynamic = new Map([['listener.name.plaintext.log.retention.ms', '1']])
+  assert.equal(reconfigured(start('log.retention.ms=-1'), new Map(), dynamic).topicDefaults.retentionMs, -1)
 })
 
 test('near misses of the keys that turn protection on are refused together', () => {

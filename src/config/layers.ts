@@ -31,7 +31,9 @@ export function brokerKey(name: string): ConfigKey | undefined {
 export function mergeLayers(layers: BrokerLayers): ConfigLayer {
   const out = new Map(layers.staticConfig)
   for (const layer of [layers.dynamicDefault, layers.dynamicBroker]) {
-    for (const name of layer.keys()) for (const synonym of brokerSynonyms(name)) out.delete(synonym)
+    // A value for one listener does not replace the general value.
+    const general = [...layer.keys()].filter((name) => listenerOverride(name) === undefined)
+    for (const synonym of general.flatMap(brokerSynonyms)) out.delete(synonym)
     for (const [name, value] of layer) out.set(name, value)
   }
   return out

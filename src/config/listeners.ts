@@ -55,7 +55,7 @@ export function parseProtocolMap(text: string): Outcome<ReadonlyMap<string, Secu
     if (at <= 0 || protocol === undefined) {
       return { problem: `'${item}' is not NAME:PROTOCOL, where PROTOCOL is one of ${securityProtocols.join(', ')}` }
     }
-    if (out.has(name)) return { problem: `${name} is listed twice; remove one entry` }
+    if ((out.get(name) ?? protocol) !== protocol) return { problem: `${name} is listed with two protocols; remove one entry` }
     out.set(name, protocol)
   }
   return { value: out }
@@ -88,21 +88,18 @@ export function sharedPort(listeners: readonly ListenerAddress[]): number | unde
   return undefined
 }
 
-/** `id@host:port,…` (QuorumConfig.parseVoterConnections). */
+/** `id@host:port,…` (QuorumConfig.parseVoterConnections). As in Kafka, the last entry of an id wins. */
 export function parseVoters(items: readonly string[]): Outcome<readonly VoterAddress[]> {
-  const out: VoterAddress[] = []
+  const out = new Map<NodeId, VoterAddress>()
   for (const item of items) {
-    const match = /^(\d{1,10})@(.*)$/.exec(item)
+    const match = /^(\d{1,10})@(?:[\w%.-]*:\/\/)?(.*)$/.exec(item)
     const address = match === null ? undefined : parseHostPort(match[2] ?? '')
     const id = Number(match?.[1])
     if (address === undefined || address.host === '' || id > 0x7fffffff)
       return { problem: `'${item}' is not id@host:port, such as 1@127.0.0.1:19092` }
-    if (isNonRoutable(address.host))
-      return { problem: `'${item}' has the nonroutable address ${address.host}; use a host name or address that other nodes can reach` }
-    if (out.some((other) => other.id === id)) return { problem: `node ${id} is listed twice; remove one entry` }
-    out.push({ id, ...address })
+    out.set(id, { id, ...address })
   }
-  return { value: out }
+  return { value: [...out.values()] }
 }
 
 /** `host:port,…` (QuorumConfig.parseBootstrapServer). Like Kafka, it ignores a `NAME://` prefix. */
@@ -123,7 +120,7 @@ export function parseBootstrapServers(items: readonly string[]): Outcome<readonl
 export function parseConnectionOverrides(text: string): Outcome<ReadonlyMap<string, number>> {
   const out = new Map<string, number>()
   for (const item of parts(text)) {
-    const match = /^\[?([0-9a-zA-Z\-%._:]+?)\]?:(\d{1,9})$/.exec(item)
+    const match = /^\[?([0-9a-zA-Z\-%._:]+?)\]?\s*:\s*(\d{1,10})$/.exec(item)
     if (match === null) return { problem: `'${item}' is not address:count, such as 127.0.0.1:200` }
     out.set(match[1] ?? '', Number(match[2]))
   }
@@ -143,8 +140,8 @@ export function isNonRoutable(host: string): boolean {
   return host === '0.0.0.0' || host === '::' || host === '0:0:0:0:0:0:0:0'
 }
 
-/** Splits a comma-separated value of type string. */
+/** Splits a comma-separated value of type string. Like Java's String.split, it drops trailing empty entries. */
 function parts(text: string): readonly string[] {
   const trimmed = text.trim()
-  return trimmed === '' ? [] : trimmed.split(/\s*,\s*/)
+  return trimmed === '' ? [] : trimmed.replace(/[\s,]*,$/, '').split(/\s*,\s*/)
 }

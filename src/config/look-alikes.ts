@@ -10,7 +10,10 @@ const dashes = /[\u2010-\u2015\u2212]/gu
 const mixedScript = new RegExp(`(?<=[A-Za-z])${letters}+|${letters}+(?=[A-Za-z])`, 'gu')
 const spacesAndFullWidth = /(?! )\p{Z}|[\uff01-\uff5e]/gu
 const ideographicPunctuation = /[\u3001\u3002]/gu
-const anyLookAlike = new RegExp([invisible, dashes, mixedScript, spacesAndFullWidth, ideographicPunctuation].map((it) => it.source).join('|'), 'u')
+const anyLookAlike = new RegExp(
+  [invisible, dashes, mixedScript, spacesAndFullWidth, ideographicPunctuation].map((it) => it.source).join('|'),
+  'u',
+)
 
 export function firstLookAlike(text: string): string | undefined {
   return anyLookAlike.exec(text)?.[0].match(/./su)?.[0]

@@ -39,7 +39,7 @@ function parseLiterally(entries: readonly PropertyEntry[]): ParsedServerConfig {
   const nodeId = readNodeId(values, report)
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
-  warnAboutSettings(values, warn)
+  warnAboutSettings(values, addresses, warn)
   if (!lines.has('log.dirs') && !lines.has('log.dir')) {
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }

@@ -21,5 +21,5 @@ export function replicaSelectorOf(staticConfig: ConfigLayer): ReplicaSelector | 
 export function replicaSelectorProblem(staticConfig: ConfigLayer): string | null {
   const name = selectorClassOf(staticConfig)
   if (name === '' || selectorsByClass.has(name)) return null
-  return `is ${name}, but Java classes cannot be loaded; use ${[...selectorsByClass.keys()].join(' or ')}`
+  return `is ${name}, but Java classes cannot be loaded, so consumers fetch from leaders; use ${[...selectorsByClass.keys()].join(' or ')}`
 }

@@ -1,17 +1,42 @@
-import type { ReportProblem } from './addresses.ts'
+import type { Addresses, ReportProblem } from './addresses.ts'
 import { warnAboutGroups } from './group-configs.ts'
+import { isNonRoutable, parseProtocolMap } from './listeners.ts'
+import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
 import { unusedZooKeeperTlsKeys } from './zookeeper-configs.ts'
 
 /** Warns about settings that Kafka starts with, but that do not do what an operator would expect. */
-export function warnAboutSettings(values: ServerValues, warn: ReportProblem): void {
+export function warnAboutSettings(values: ServerValues, addresses: Addresses, warn: ReportProblem): void {
   const session = values.number('broker.session.timeout.ms')
   if (values.number('broker.heartbeat.interval.ms') * 2 > session) {
     warn('broker.heartbeat.interval.ms', `should be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`)
   }
+  const selectorProblem = replicaSelectorProblem(values.layer)
+  if (selectorProblem !== null) warn('replica.selector.class', selectorProblem)
+  warnAboutAddresses(values, addresses, warn)
   warnAboutGroups(values, warn)
   for (const name of unusedZooKeeperTlsKeys(values)) {
     warn(name, 'has no effect: zookeeper.ssl.client.enable is false, so ZooKeeper traffic is not encrypted')
+  }
+}
+
+function warnAboutAddresses(values: ServerValues, addresses: Addresses, warn: ReportProblem): void {
+  const votersName = 'controller.quorum.voters'
+  const { voters, advertised, listeners } = addresses
+  if (voters.length > 0 && voters.length < values.list(votersName).length) {
+    warn(votersName, 'lists a node id more than once; only its last address is used, so the quorum has fewer voters than entries')
+  }
+  const onlyLocal = (host: string): string => `has the nonroutable address ${host}, which works only on this machine; use a routable host`
+  const voter = voters.find((it) => isNonRoutable(it.host))
+  if (voter !== undefined) warn(votersName, onlyLocal(voter.host))
+  const listener = advertised.find((it) => isNonRoutable(it.host))
+  if (listener !== undefined) warn('advertised.listeners', onlyLocal(listener.host))
+  // A listener that this node binds is refused unless it is PLAINTEXT.
+  const [controller = ''] = addresses.controllerListenerNames
+  const protocols = parseProtocolMap(values.text('listener.security.protocol.map') ?? '')
+  const protocol = ('value' in protocols ? protocols.value.get(controller) : undefined) ?? 'PLAINTEXT'
+  if (protocol !== 'PLAINTEXT' && !listeners.some((it) => it.name === controller)) {
+    warn('listener.security.protocol.map', `maps ${controller} to ${protocol}, which is not supported; controller traffic uses PLAINTEXT`)
   }
 }
 

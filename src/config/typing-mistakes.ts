@@ -57,7 +57,9 @@ function nameMistake(entry: PropertyEntry): Mistake | undefined {
   const character = /[^ -~]/u.exec(entry.name)?.[0]
   if (character === undefined) return undefined
   // A look-alike of a space or of the separator makes the parser split the line in the wrong place.
-  const [name = '', ...rest] = withoutLookAlikes(entry.name).trim().split(/\s*[=:]\s*/)
+  const [name = '', ...rest] = withoutLookAlikes(entry.name)
+    .trim()
+    .split(/\s*[=:]\s*/)
   const value = [rest.join(':'), withoutLookAlikes(entry.value)].join(' ').replace(/^\s*=/, '').trim()
   const remedy = character === '\0' ? 'part of the file is probably UTF-16, so save all of it as UTF-8' : 'retype the line in ASCII'
   const message = `is not recognized, because its name contains ${describeCharacter(character)}; ${remedy}`

@@ -117,7 +117,8 @@ function backslashWarnings(node: PropertyNode): readonly string[] {
   const warnings: string[] = []
   const swallowed = node.rawLines.slice(1).flatMap((line) => /^\s*([\w.]+)\s*=/.exec(line)?.[1] ?? [])
   const setting = swallowed.find((name) => brokerKey(name) !== undefined)
-  if (setting !== undefined) warnings.push(`ends with a backslash, so the line that sets ${setting} is part of its value; remove the backslash`)
+  if (setting !== undefined)
+    warnings.push(`ends with a backslash, so the line that sets ${setting} is part of its value; remove the backslash`)
   // Properties.store writes these escapes, so they are intended.
   const unusual = node.escapedValue.replace(/\\[\\:=#! u]/g, '').includes('\\')
   if (unusual && brokerKey(node.key)?.acted === true) {
