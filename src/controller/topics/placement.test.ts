@@ -28,8 +28,52 @@ test('leaders and replicas are spread evenly over brokers, for any number of rac
     const brokers = [1, 2, 3, 4, 5, 6].map((id) => broker(id, racks[id % racks.length] ?? null))
     const placed = place(brokers, 60, 3)
     assert.deepEqual([...count(placed.map(([leader]) => leader ?? -1)).values()], Array(6).fill(10))
-    for (const times of count(placed.flat()).values()) assert.ok(times >= 20 && times <= 40, `${times} replicas`)
+    assert.deepEqual([...count(placed.flat()).values()], Array(6).fill(30))
   }
+})
+
+test('8 partitions of 2 replicas on 2 racks of 2 brokers give each broker 4 replicas and 2 leaders', () => {
+  const brokers = [broker(1, 'a'), broker(2, 'a'), broker(3, 'b'), broker(4, 'b')]
+  for (let seed = 0; seed < 50; seed += 1) {
+    const placed = place(brokers, 8, 2, seed)
+    assert.deepEqual([...count(placed.flat()).values()], [4, 4, 4, 4])
+    assert.deepEqual([...count(placed.map(([leader]) => leader ?? -1)).values()], [2, 2, 2, 2])
+  }
+})
+
+test('in any cluster, replicas and leaders are even within each rack, and leaders are even across racks', () => {
+  const range = (values: readonly number[]) => Math.max(...values) - Math.min(...values)
+  for (let seed = 0; seed < 1_000; seed += 1) {
+    const prng = new Prng(seed)
+    const names = [null, 'a', 'b', 'c', 'd'].slice(0, prng.between(1, 5))
+    const brokers = Array.from({ length: prng.between(1, 14) }, (_unused, id) =>
+      broker(id, names[prng.uint32() % names.length] ?? null, id > 0 && prng.uint32() % 6 === 0),
+    )
+    const partitions = prng.between(1, 40)
+    const factor = prng.between(1, Math.min(brokers.length, 6))
+    const placed = place(brokers, partitions, factor, seed)
+    assert.equal(placed.length, partitions)
+    for (const ids of placed) {
+      assert.deepEqual([ids.length, new Set(ids).size], [factor, factor], `seed ${seed}`)
+      const racksUsed = new Set(ids.map((id) => brokers[id]?.rack)).size
+      assert.equal(racksUsed, Math.min(factor, new Set(brokers.map((it) => it.rack)).size), `seed ${seed}`)
+      assert.equal(brokers[ids[0] ?? -1]?.fenced, false, `seed ${seed}`)
+    }
+    const replicas = count(placed.flat())
+    const leaders = count(placed.map(([leader]) => leader ?? -1))
+    const racks = names.map((name) => brokers.filter((it) => it.rack === name && !it.fenced)).filter((rack) => rack.length > 0)
+    for (const rack of racks) {
+      assert.ok(range(rack.map(({ id }) => replicas.get(id) ?? 0)) <= 1, `replicas, seed ${seed}`)
+      assert.ok(range(rack.map(({ id }) => leaders.get(id) ?? 0)) <= 1, `leaders, seed ${seed}`)
+    }
+    assert.ok(range(racks.map((rack) => rack.reduce((sum, { id }) => sum + (leaders.get(id) ?? 0), 0))) <= 1, `racks, seed ${seed}`)
+  }
+})
+
+test("a broker's partitions fail over to all brokers of the other racks", () => {
+  const brokers = [1, 2, 3, 4, 5, 6].map((id) => broker(id, id <= 3 ? 'a' : 'b'))
+  const successors = place(brokers, 120, 2).flatMap(([leader, next]) => (leader === 1 ? [next] : []))
+  assert.deepEqual(new Set(successors), new Set([4, 5, 6]))
 })
 
 test('the replicas of a partition are on different brokers, and on as many racks as there are', () => {

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import type { Entropy } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
@@ -20,9 +21,10 @@ export function usableBrokers(brokers: Iterable<BrokerImage>): UsableBroker[] {
 export type Placement = { readonly replicas: readonly (readonly NodeId[])[] } | { readonly problem: string }
 
 /**
- * Places replicas like org.apache.kafka.metadata.placement.StripedReplicaPlacer: round-robin over shuffled racks and brokers. Leaders
- * spread over all brokers, and a partition's replicas over as many racks as possible. A fenced broker never leads, and gets a replica only
- * when its rack has no other broker left. A problem is Kafka's message for INVALID_REPLICATION_FACTOR.
+ * Places replicas round-robin over shuffled racks and brokers, like org.apache.kafka.metadata.placement.StripedReplicaPlacer. The racks
+ * take turns to lead, and a partition's replicas spread over as many racks as possible. Within a rack, the active brokers' numbers of
+ * replicas differ by at most one, and so do their numbers of leaders. A fenced broker never leads, and gets a replica only when its rack has
+ * no other broker left. A problem is Kafka's message for INVALID_REPLICATION_FACTOR.
  */
 export function placeReplicas(
   brokers: readonly UsableBroker[],
@@ -30,10 +32,9 @@ export function placeReplicas(
   replicationFactor: number,
   entropy: Entropy,
 ): Placement {
-  const active = brokers.filter((broker) => !broker.fenced).length
   if (replicationFactor <= 0)
     return { problem: `Invalid replication factor ${replicationFactor}: the replication factor must be positive.` }
-  if (active === 0) return { problem: 'All brokers are currently fenced, or have all their log directories cordoned.' }
+  if (brokers.every((broker) => broker.fenced)) return { problem: 'All brokers are currently fenced, or have all their log directories cordoned.' }
   if (replicationFactor > brokers.length) {
     return {
       problem:
@@ -41,83 +42,116 @@ export function placeReplicas(
         'or some brokers have all their log directories cordoned.',
     }
   }
-  const placer = new StripedPlacer(brokers, active, entropy)
-  return { replicas: Array.from({ length: partitions }, () => placer.place(replicationFactor)) }
+  const layouts = rackLayouts(racksOf(brokers, entropy), partitions, replicationFactor, entropy)
+  // Each rack fills the partitions that it leads first, because `takeWithLeader` needs an uninterrupted rotation.
+  const led = layouts.map(([first]) => (first === undefined ? [] : brokersFor(first, true)))
+  return { replicas: layouts.map((layout, at) => interleave([led[at] ?? [], ...layout.slice(1).map((it) => brokersFor(it, false))])) }
 }
 
 interface Rack {
-  readonly active: NodeId[]
-  readonly inactive: NodeId[]
-  /** Leaders placed in this rack since the last shuffle. */
-  leaders: number
+  readonly active: Rotation
+  readonly fenced: Rotation
 }
 
-class StripedPlacer {
-  private readonly racks: Rack[]
-  private readonly activeCount: number
+/** The number of one partition's replicas that are in one rack. */
+interface RackShare {
+  readonly rack: Rack
+  count: number
+}
+
+function racksOf(brokers: readonly UsableBroker[], entropy: Entropy): Rack[] {
+  return [...new Set(brokers.map((it) => it.rack))].map((name) => {
+    const ids = (fenced: boolean) => brokers.filter((it) => it.rack === name && it.fenced === fenced).map((it) => it.id)
+    return { active: new Rotation(ids(false), entropy), fenced: new Rotation(ids(true), entropy) }
+  })
+}
+
+/** The racks of each partition, starting with the leader's. The racks are shuffled again after each of them has led. */
+function rackLayouts(racks: Rack[], partitions: number, replicationFactor: number, entropy: Entropy): RackShare[][] {
+  const layouts: RackShare[][] = []
+  while (layouts.length < partitions) {
+    shuffle(racks, entropy)
+    for (const [at, { active }] of racks.entries()) {
+      if (active.size === 0 || layouts.length === partitions) continue
+      layouts.push(spread([...racks.slice(at), ...racks.slice(0, at)], replicationFactor))
+    }
+  }
+  return layouts
+}
+
+/** Gives the racks one replica at a time, in order, and skips a rack that has no broker left. */
+function spread(racks: readonly Rack[], replicationFactor: number): RackShare[] {
+  const shares = racks.slice(0, replicationFactor).map((rack) => ({ rack, count: 0 }))
+  for (let step = 0, left = replicationFactor; left > 0; step += 1) {
+    const share = shares[step % shares.length]
+    if (share === undefined || share.count === share.rack.active.size + share.rack.fenced.size) continue
+    share.count += 1
+    left -= 1
+  }
+  return shares
+}
+
+function brokersFor({ rack, count }: RackShare, leads: boolean): NodeId[] {
+  const activeCount = Math.min(count, rack.active.size)
+  const active = leads ? rack.active.takeWithLeader(activeCount) : rack.active.take(activeCount)
+  return [...active, ...rack.fenced.take(count - activeCount)]
+}
+
+/** The first broker of each rack, then the second of each, and so on. */
+function interleave(byRack: readonly (readonly NodeId[])[]): NodeId[] {
+  const replicas: NodeId[] = []
+  for (let depth = 0; byRack.some((ids) => depth < ids.length); depth += 1) {
+    for (const { [depth]: id } of byRack) if (id !== undefined) replicas.push(id)
+  }
+  return replicas
+}
+
+/**
+ * Hands out brokers in a cycle, so no broker is more than one replica ahead of another. The order is shuffled between cycles, so that the
+ * same brokers do not always share partitions.
+ */
+class Rotation {
+  private readonly ids: NodeId[]
   private readonly entropy: Entropy
-  /** Partitions placed since the last shuffle. Rotates the choice of followers within the other racks. */
-  private round = 0
-  /** The rack that the next leader comes from. */
-  private first = 0
+  /** The brokers that have led since the last shuffle. */
+  private readonly leaders = new Set<NodeId>()
+  private next = 0
 
-  constructor(brokers: readonly UsableBroker[], activeCount: number, entropy: Entropy) {
-    const byRack = new Map<string | null, Rack>()
-    for (const { id, rack, fenced } of brokers) {
-      let of = byRack.get(rack)
-      if (of === undefined) byRack.set(rack, (of = { active: [], inactive: [], leaders: 0 }))
-      ;(fenced ? of.inactive : of.active).push(id)
-    }
-    this.racks = [...byRack.values()]
-    this.activeCount = activeCount
+  constructor(ids: NodeId[], entropy: Entropy) {
+    this.ids = ids
     this.entropy = entropy
-    this.shuffle()
   }
 
-  place(replicationFactor: number): NodeId[] {
-    // Reshuffle once every active broker has been a leader, so that the same brokers do not always share partitions.
-    if (this.round === this.activeCount) {
-      this.shuffle()
-      this.round = 0
-    }
-    const leaderRack = this.nextRackWithActive()
-    const replicas: NodeId[] = []
-    for (let step = 0; replicas.length < replicationFactor; step += 1) {
-      const at = (leaderRack + step) % this.racks.length
-      const rack = this.racks[at]
-      const next =
-        rack === undefined ? undefined : nthOf(rack, Math.floor(step / this.racks.length), at === leaderRack ? rack.leaders : this.round)
-      if (next !== undefined) replicas.push(next)
-    }
-    const leaders = this.racks[leaderRack]
-    if (leaders !== undefined) leaders.leaders += 1
-    this.first = (leaderRack + 1) % this.racks.length
-    this.round += 1
-    return replicas
+  get size(): number {
+    return this.ids.length
   }
 
-  private nextRackWithActive(): number {
-    let at = this.first
-    while (this.racks[at]?.active.length === 0) at = (at + 1) % this.racks.length
-    return at
+  take(count: number): NodeId[] {
+    if (count > 0 && this.next === 0) shuffle(this.ids, this.entropy)
+    return this.advance(count)
   }
 
-  private shuffle(): void {
-    shuffle(this.racks, this.entropy)
-    for (const rack of this.racks) {
-      shuffle(rack.active, this.entropy)
-      shuffle(rack.inactive, this.entropy)
-      rack.leaders = 0
-    }
-    this.first = 0
+  /**
+   * Like `take`, but the first broker is one that has not led since the last shuffle. Such a broker exists if all calls have the same
+   * `count` and precede `take`: the groups then repeat gcd(size, count) times per shuffle, and each repetition leads from the next position.
+   */
+  takeWithLeader(count: number): NodeId[] {
+    if (this.leaders.size === this.size) this.leaders.clear()
+    if (this.leaders.size === 0) shuffle(this.ids, this.entropy)
+    const group = this.advance(count)
+    const leader = group.find((id) => !this.leaders.has(id))
+    assert(leader !== undefined, 'every group of a rotation has a broker that has not led')
+    this.leaders.add(leader)
+    const at = group.indexOf(leader)
+    return [...group.slice(at), ...group.slice(0, at)]
   }
-}
 
-/** The `n`th broker of a rack, rotated by `shift`, with fenced brokers last. Undefined if the rack has too few brokers. */
-function nthOf({ active, inactive }: Rack, n: number, shift: number): NodeId | undefined {
-  if (n < active.length) return active[(n + shift) % active.length]
-  const ofInactive = n - active.length
-  return ofInactive < inactive.length ? inactive[(ofInactive + shift) % inactive.length] : undefined
+  private advance(count: number): NodeId[] {
+    const end = this.next + count
+    const group = [...this.ids.slice(this.next, end), ...this.ids.slice(0, Math.max(0, end - this.size))]
+    this.next = end < this.size ? end : end - this.size
+    return group
+  }
 }
 
 function shuffle<T>(items: T[], entropy: Entropy): void {
