@@ -11,14 +11,16 @@ import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
 /** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
 const topicsPerRequestMax = 100
 const topicsInFlightMax = 1000
+/** As a partition count or replication factor in CreateTopics, this selects the controller's default (KIP-464). */
+const controllerDefault = -1
 const clusterMetadataTopic = '__cluster_metadata'
 /** Every starting consumer triggers creation of the offsets topic, so retries and warnings after a failure are rate-limited. */
 const offsetsTopicRetryMs: Millis = 250
 const offsetsTopicWarningIntervalMs: Millis = 30_000
 
 /**
- * Auto-creates missing topics (DefaultAutoTopicCreationManager). It forwards a CreateTopics request with this broker's `num.partitions` and
- * `default.replication.factor`, or `offsets.topic.…` for `__consumer_offsets`. Each topic has at most one request in flight.
+ * Auto-creates missing topics (DefaultAutoTopicCreationManager) by forwarding a CreateTopics request. Each topic has at most one request in
+ * flight.
  */
 export class AutoTopicCreator {
   private readonly broker: BrokerContext
@@ -102,11 +104,13 @@ interface CreatableTopic {
 
 /**
  * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
- * GroupCoordinatorService.groupMetadataTopicConfigs; other topics get this broker's defaults.
+ * GroupCoordinatorService.groupMetadataTopicConfigs; other topics get the defaults that this broker's file sets, or else the controller's.
  */
 function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
   if (name !== OFFSETS_TOPIC) {
-    return { name, numPartitions: config.numPartitions, replicationFactor: config.defaultReplicationFactor, assignments: [], configs: [] }
+    const numPartitions = config.staticConfig.has('num.partitions') ? config.numPartitions : controllerDefault
+    const replicationFactor = config.staticConfig.has('default.replication.factor') ? config.defaultReplicationFactor : controllerDefault
+    return { name, numPartitions, replicationFactor, assignments: [], configs: [] }
   }
   return {
     name,

@@ -152,6 +152,22 @@ describe('Metadata', () => {
     await clock.settle()
     assert.equal(broker.seen.length, 2)
   })
+
+  test("an auto-created topic gets the controller's default for each setting that the broker does not set", async () => {
+    for (const [properties, expected] of [
+      [{}, [-1, -1]],
+      [{ 'num.partitions': '1' }, [1, -1]],
+      [{ 'default.replication.factor': '1' }, [-1, 1]],
+    ] as const) {
+      const { clock, broker, send } = setUp()
+      broker.config = fakeConfig(properties)
+      broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
+      send(9, { topics: named('new'), allowAutoTopicCreation: true })
+      await clock.settle()
+      const created = broker.seen[0]?.request as RequestOf<'createTopics'>
+      assert.deepEqual(created.topics.flatMap((it) => [it.numPartitions, it.replicationFactor]), expected)
+    }
+  })
 })
 
 describe('DescribeCluster', () => {
