@@ -1,5 +1,6 @@
 import type { Entropy } from '../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../base/units.ts'
+import { ResourceType } from '../metadata/configs-image.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { newRecord } from '../metadata/new-record.ts'
 import { DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, directoryOf, type PartitionImage } from '../metadata/partition-image.ts'
@@ -11,6 +12,8 @@ import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
+
+const UNCLEAN_ELECTION = 'unclean.leader.election.enable'
 
 /** The state that all controller handlers read. Only replay changes the image and the index. */
 export interface ControllerState {
@@ -112,11 +115,14 @@ export function isDurable(state: ControllerState, { topicId }: PartitionKey): bo
 function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
   const known = state.topicRules.get(name)
   if (known !== undefined) return known
-  const value = (config: string): string =>
-    state.rules.topicValue(config, state.image.configs.ofTopic(name), state.image.configs.clusterDefaults())
+  const { configs } = state.image
+  const value = (config: string, defaults = configs.clusterDefaults()): string =>
+    state.rules.topicValue(config, configs.ofTopic(name), defaults)
+  // The controller alone decides on unclean elections, so its own dynamic configuration counts. The other rules must match the leaders'.
+  const own = configs.of(ResourceType.BROKER, String(state.settings.nodeId))
   const found = {
     minIsr: Number(value('min.insync.replicas')),
-    uncleanElection: value('unclean.leader.election.enable') === 'true',
+    uncleanElection: value(UNCLEAN_ELECTION, own.has(UNCLEAN_ELECTION) ? own : configs.clusterDefaults()) === 'true',
     durable: value('flush.messages') === '1',
   }
   state.topicRules.set(name, found)

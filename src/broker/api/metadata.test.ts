@@ -165,7 +165,10 @@ describe('Metadata', () => {
       send(9, { topics: named('new'), allowAutoTopicCreation: true })
       await clock.settle()
       const created = broker.seen[0]?.request as RequestOf<'createTopics'>
-      assert.deepEqual(created.topics.flatMap((it) => [it.numPartitions, it.replicationFactor]), expected)
+      assert.deepEqual(
+        created.topics.flatMap((it) => [it.numPartitions, it.replicationFactor]),
+        expected,
+      )
     }
   })
 })

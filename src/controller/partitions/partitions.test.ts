@@ -204,6 +204,23 @@ test('a leaderless partition gets a periodic unclean election after its topic en
   assert.equal(formatPartition(controller.partition('t')), '2/2 [2] (1,2)')
 })
 
+test("the active controller's own dynamic configuration enables unclean elections, unless the topic disables them", () => {
+  const leadersAfter = (nodeId: number): readonly number[] => {
+    const controller = new TestController().up(1, 2)
+    const configs = [{ name: 'unclean.leader.election.enable', configOperation: 0, value: 'true' }]
+    const resources = [{ resourceType: 4, resourceName: String(nodeId), configs }]
+    assert.equal(controller.call('incrementalAlterConfigs', { resources, validateOnly: false }).responses[0]?.errorCode, ErrorCode.NONE)
+    controller.createTopic('inherits', [[1, 2]])
+    controller.createTopic('disables', [[1, 2]], { 'unclean.leader.election.enable': 'false' })
+    const topics = ['inherits', 'disables']
+    for (const topic of topics) controller.alterIsr(topic, [1])
+    fence(controller, 1)
+    return topics.map((topic) => controller.partition(topic).leader)
+  }
+  assert.deepEqual(leadersAfter(100), [2, -1])
+  assert.deepEqual(leadersAfter(2), [-1, -1], "another node's value has no effect")
+})
+
 test("an unclean election picks an adding replica last, and only on an operator's request", () => {
   for (const elr of [true, false]) {
     const controller = new TestController({ elr, settings: { uncleanElectionIntervalMs: 1000 } }).up(1, 2, 3)

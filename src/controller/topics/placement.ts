@@ -34,7 +34,8 @@ export function placeReplicas(
 ): Placement {
   if (replicationFactor <= 0)
     return { problem: `Invalid replication factor ${replicationFactor}: the replication factor must be positive.` }
-  if (brokers.every((broker) => broker.fenced)) return { problem: 'All brokers are currently fenced, or have all their log directories cordoned.' }
+  if (brokers.every((broker) => broker.fenced))
+    return { problem: 'All brokers are currently fenced, or have all their log directories cordoned.' }
   if (replicationFactor > brokers.length) {
     return {
       problem:
