@@ -22,16 +22,10 @@ const generatedNote = '_Generated from the code by `npm run reference`. Do not e
 /** @param {number} low @param {number} high */
 const range = (low, high) => (low === high ? String(low) : `${low} to ${high}`)
 
-/** APIs that Kafka serves on a listener type and Odradek does not. A test checks the page against running nodes. */
-const notServed = { controller: ['DescribeConfigs'], broker: [] }
-
 function apisPage() {
   const rows = Object.values(apis)
     .sort((a, b) => a.key - b.key)
-    .map(
-      (it) =>
-        `| ${it.key} | ${it.name} | ${range(it.versionMin, it.versionMax)} | ${it.listeners.filter((kind) => !notServed[kind].includes(it.name)).join(', ')} |`,
-    )
+    .map((it) => `| ${it.key} | ${it.name} | ${range(it.versionMin, it.versionMax)} | ${it.listeners.join(', ')} |`)
   return `# APIs and versions
 
 ${generatedNote}
