@@ -11,6 +11,7 @@ export const logEvents = {
     'node-failed': 'The node exits because of a fatal error. Restart it, and report the message if it shows a stack trace.',
     'hangup-ignored': 'The node ignored SIGHUP because it has no terminal. Send SIGTERM to stop it.',
     'properties-without-effect': 'The configuration sets Kafka keys that have no effect in Odradek.',
+    'dynamic-config-without-effect': 'A dynamic broker, topic or group config was set that has no effect in Odradek.',
     'property-warning': 'A setting is accepted, but needs attention.',
     'controller-listener-derived': 'Reports the controller port of a ZooKeeper-mode node that configures none. Open it between the nodes.',
     'event-loop-gap': 'A thread stalled. Check CPU, memory and disk load.',

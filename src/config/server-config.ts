@@ -162,10 +162,8 @@ export interface TopicConfig {
   readonly cleanupPolicy: readonly CleanupPolicy[]
   readonly compressionType: CompressionType
   readonly compressionGzipLevel: number
-  readonly compressionLz4Level: number
   readonly compressionZstdLevel: number
   readonly deleteRetentionMs: Millis
-  readonly fileDeleteDelayMs: Millis
   readonly flushMessages: number
   readonly flushMs: Millis
   readonly indexIntervalBytes: number
@@ -177,7 +175,6 @@ export interface TopicConfig {
   readonly minCleanableDirtyRatio: number
   readonly minCompactionLagMs: Millis
   readonly minInsyncReplicas: number
-  readonly preallocate: boolean
   /** -1 means no limit. */
   readonly retentionBytes: number
   /** -1 means no limit. */

@@ -22,7 +22,6 @@ export interface LogConfig {
   readonly maxCompactionLagMs: Millis
   /** How long a tombstone is retained after the first cleaning pass that sees it. */
   readonly deleteRetentionMs: Millis
-  readonly fileDeleteDelayMs: Millis
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly timestampBeforeMaxMs: Millis
   readonly timestampAfterMaxMs: Millis
@@ -50,7 +49,6 @@ export const logConfigNames: Readonly<Record<keyof LogConfig, string>> = {
   minCompactionLagMs: 'min.compaction.lag.ms',
   maxCompactionLagMs: 'max.compaction.lag.ms',
   deleteRetentionMs: 'delete.retention.ms',
-  fileDeleteDelayMs: 'file.delete.delay.ms',
   timestampType: 'message.timestamp.type',
   timestampBeforeMaxMs: 'message.timestamp.before.max.ms',
   timestampAfterMaxMs: 'message.timestamp.after.max.ms',
@@ -77,7 +75,6 @@ export const defaultLogConfig: LogConfig = {
   minCompactionLagMs: 0,
   maxCompactionLagMs: Number.MAX_SAFE_INTEGER,
   deleteRetentionMs: 24 * hourMs,
-  fileDeleteDelayMs: 60_000,
   timestampType: 'CreateTime',
   timestampBeforeMaxMs: Number.MAX_SAFE_INTEGER,
   timestampAfterMaxMs: hourMs,

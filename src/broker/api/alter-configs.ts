@@ -1,4 +1,5 @@
 import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
+import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from '../../config/cordoned-log-dirs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { brokerNameProblem } from '../../server/describe-configs.ts'
@@ -122,17 +123,22 @@ function incrementalRefusal(broker: BrokerContext, resource: IncrementalResource
     if (change.value === null) after.delete(name)
     else after.set(name, change.value)
   }
-  return brokerRefusal(after, resourceName)
+  return brokerRefusal(broker, after, resourceName)
 }
 
 /** AlterConfigs replaces all configs of a resource, so the request alone is validated. */
 function legacyRefusal(broker: BrokerContext, resource: Resource): Refusal | null {
   const shape = shapeRefusal(broker, resource, () => false)
   if (shape !== null || resource.resourceType !== ResourceType.BROKER) return shape
-  return brokerRefusal(new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource.resourceName)
+  return brokerRefusal(broker, new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource.resourceName)
 }
 
-function brokerRefusal(after: ReadonlyMap<string, string>, resourceName: string): Refusal | null {
+function brokerRefusal(broker: BrokerContext, after: ReadonlyMap<string, string>, resourceName: string): Refusal | null {
   const problem = validateBrokerConfigs(after, resourceName !== '')
-  return problem === null ? null : invalidRequest(problem)
+  if (problem !== null) return invalidRequest(problem)
+  // A stored value that names a directory since removed from `log.dirs` must not block changes to other keys.
+  const cordoned = after.get(CORDONED_LOG_DIRS)
+  if (cordoned === broker.layers.dynamicBroker.get(CORDONED_LOG_DIRS)) return null
+  const cordonProblem = cordonedLogDirsProblem(cordoned, broker.config.logDirs)
+  return cordonProblem === null ? null : invalidRequest(`${CORDONED_LOG_DIRS} ${cordonProblem}`)
 }

@@ -113,3 +113,11 @@ test('a file that cordons an unknown directory, or * with another entry, is refu
   assert.throws(() => new ClusterWorld(1, 1, { ...twoDirectories, 'cordoned.log.dirs': '/a,/c' }), /Missing entries: \/c/)
   assert.throws(() => new ClusterWorld(1, 1, { ...twoDirectories, 'cordoned.log.dirs': '*,/a' }), /must not contain other values/)
 })
+
+test('a dynamic value must name directories of that broker, and cannot be a cluster-wide default', async () => {
+  const world = await cluster(1)
+  for (const value of ['/c', '/a,/c', '*,/a']) assert.equal(await cordon(world, 1, value), ErrorCode.INVALID_REQUEST, value)
+  assert.equal(await cordon(world, 1, '*', ''), ErrorCode.INVALID_REQUEST)
+  const legacy = await ask(world, 1, apis.alterConfigs, cordonRequest('1', '/c'))
+  assert.match(legacy.responses[0]?.errorMessage ?? '', /Missing entries: \/c/)
+})

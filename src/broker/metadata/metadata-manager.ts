@@ -32,7 +32,7 @@ export class MetadataManager {
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
-    this.publisher = new MetadataPublisher(ports.clock, view, this.lifecycle, subscribers, options)
+    this.publisher = new MetadataPublisher(ports, view, this.lifecycle, subscribers, options)
   }
 
   /** Until this time, no other broker can have taken over this broker's leaderships. */

@@ -1,10 +1,11 @@
-import type { Clock } from '../../base/ports.ts'
+import type { Log, Ports } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { warnAboutIneffectiveConfigs } from './config-warnings.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from './metadata-view.ts'
@@ -18,6 +19,7 @@ export interface MetadataSubscribers {
 
 /** Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). */
 export class MetadataPublisher {
+  private readonly log: Log
   private readonly view: MetadataView
   private readonly lifecycle: BrokerLifecycle
   private readonly subscribers: () => MetadataSubscribers
@@ -25,12 +27,13 @@ export class MetadataPublisher {
   private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
 
   constructor(
-    clock: Clock,
+    { clock, log }: Pick<Ports, 'clock' | 'log'>,
     view: MetadataView,
     lifecycle: BrokerLifecycle,
     subscribers: () => MetadataSubscribers,
     options: MetadataLoaderOptions,
   ) {
+    this.log = log
     this.view = view
     this.lifecycle = lifecycle
     this.subscribers = subscribers
@@ -77,6 +80,7 @@ export class MetadataPublisher {
     const changes = view.apply(lastOffset, records)
     if (this.replicasState !== 'waiting') {
       replicas.hosted.apply(changes)
+      warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)
       for (const id of changes.brokers.keys()) replicas.fetchers.onBrokerChanged(id)
     }
     groups.onMetadata(changes)

@@ -125,11 +125,7 @@ export const storageRows: readonly ConfigKey[] = [
   long('log.roll.jitter.ms', null, 'high', { mode: 'cluster-wide', does: 'Maximum random jitter of the segment roll time.' }),
   long('log.roll.ms', null, 'high', { mode: 'cluster-wide', does: 'Maximum time before a new segment is rolled.' }),
   int('log.segment.bytes', 1073741824, 'high', { mode: 'cluster-wide', valid: atLeast(1048576), does: 'Maximum size of a log segment.' }),
-  long('log.segment.delete.delay.ms', 60000, 'high', {
-    mode: 'cluster-wide',
-    valid: atLeast(0),
-    does: 'Time to wait before the files of a deleted segment are removed from disk.',
-  }),
+  long('log.segment.delete.delay.ms', 60000, 'high', { mode: 'cluster-wide', valid: atLeast(0) }),
   int('message.max.bytes', 1048588, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(0),

@@ -24,10 +24,7 @@ export const topicRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Time tombstones are retained, counted from the first compaction pass that sees them.',
   }),
-  long('file.delete.delay.ms', 60000, 'medium', {
-    valid: atLeast(0),
-    does: 'Time to wait before the files of a deleted segment are removed from disk.',
-  }),
+  long('file.delete.delay.ms', 60000, 'medium', { valid: atLeast(0) }),
   long('flush.messages', longMax, 'medium', {
     valid: atLeast(1),
     does: 'Number of records appended to a log before it is flushed to disk.',

@@ -3,6 +3,7 @@ import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+import { cordonRefusal } from './cordoned-log-dirs.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 
 type IncrementalRequest = ControllerRequest<'incrementalAlterConfigs'>
@@ -74,8 +75,9 @@ function alter(
   if (problem !== null) return refused(problem.error, problem.message)
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name))
   for (const name of changed) {
-    const refusal = minIsrRefusal(state, resource, name, after.get(name) ?? null)
-    if (isRefused(refusal)) return refusal
+    const value = after.get(name) ?? null
+    const refusal = [minIsrRefusal(state, resource, name, value), cordonRefusal(state, resource, name, value)].find(isRefused)
+    if (refusal !== undefined) return refusal
   }
   if (out.size + changed.length > recordsPerRequestMax)
     return refused('POLICY_VIOLATION', `More than ${recordsPerRequestMax} changes in one request.`)

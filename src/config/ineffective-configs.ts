@@ -1,0 +1,16 @@
+import { configKeyOf, isResourceType, ResourceType } from './alter.ts'
+import { listenerOverride } from './broker-configs.ts'
+
+/** The controller decides on unclean elections, and reads only the topic's value and the cluster-wide default. */
+const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.enable'])
+
+/**
+ * Whether a dynamic config changes Odradek's behaviour. The others are accepted, because Kafka's tools set them (replication throttles, for
+ * example), but they get a warning.
+ */
+export function takesEffect(resource: { readonly type: number; readonly name: string }, name: string): boolean {
+  const { type } = resource
+  if (!isResourceType(type) || configKeyOf(type, name)?.acted !== true) return false
+  if (type !== ResourceType.BROKER) return true
+  return listenerOverride(name) === undefined && (resource.name === '' || !ignoredPerBroker.has(name))
+}
