@@ -76,12 +76,17 @@ interface DevFlags {
 
 program
   .command('server')
-  .description('run one node from a server.properties file')
-  .argument('<server.properties>', "configuration file, with Kafka's property names")
-  .addOption(repeated('--override <name=value>', 'override a property of the file (repeatable)'))
-  .action(async (file: string, options: { readonly override: readonly string[] }) => {
+  .description('run one node from a server.properties file or KAFKA_* environment variables')
+  .argument('[server.properties]', "configuration file, with Kafka's property names")
+  .option(
+    '--from-env',
+    'apply KAFKA_* variables over the file, and format empty directories with CLUSTER_ID (implied without a file)',
+    false,
+  )
+  .addOption(repeated('--override <name=value>', 'override a property of the file or the environment (repeatable)'))
+  .action(async (file: string | undefined, options: { readonly fromEnv: boolean; readonly override: readonly string[] }) => {
     const { runServer } = await import('../node/server-main.ts')
-    await runServer(file, options.override)
+    await runServer({ file, fromEnv: options.fromEnv, overrides: options.override })
   })
 
 /** A repeatable option whose values the storage command validates. */

@@ -121,7 +121,7 @@ function unexpandedPath(value: string, key: ConfigKey): Finding | undefined {
   if (/(?:^|,)\s*~/.test(value)) {
     return { intended: value, cause: "names a directory called '~': a tilde is not expanded to the home directory; use an absolute path" }
   }
-  const variable = /\$\{\w+\}|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/.exec(value)?.[0]
+  const variable = /\$\{[^}:]*\}|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/.exec(value)?.[0]
   if (variable === undefined) return undefined
   return { intended: value, cause: `contains ${variable} literally: shell variables are not expanded; use an absolute path` }
 }

@@ -11,6 +11,12 @@ import { systemPorts } from './system/ports.ts'
 const ports = systemPorts({ write: () => {} })
 const modes = {
   zookeeper: { 'zookeeper.connect': 'zk:2181' },
+  dynamic: {
+    'process.roles': 'controller',
+    'controller.quorum.bootstrap.servers': 'a:9093',
+    listeners: 'CONTROLLER://a:9093',
+    'controller.listener.names': 'CONTROLLER',
+  },
   kraft: {
     'process.roles': 'broker,controller',
     'controller.quorum.voters': '1@a:9093',
@@ -49,7 +55,7 @@ test('nothing is formatted if a directory holds logs without meta.properties', a
   for (const name of ['orders-0', '__cluster_metadata-0']) {
     const { b, start, clusterIds } = node(t)
     mkdirSync(join(b, name), { recursive: true })
-    await start('zookeeper', 'first')
+    await assert.rejects(start('zookeeper', 'first'), /is not formatted, but holds the log/)
     assert.deepEqual(clusterIds(), [undefined, undefined])
   }
 })
@@ -61,6 +67,12 @@ test('an empty metadata directory is not formatted beside KRaft data', async (t)
   await assert.rejects(start('kraft', 'first'), /could vote twice/)
   await assert.rejects(start('zookeeper', 'first'), /belongs to a KRaft cluster/)
   assert.deepEqual(clusterIds(), [undefined, 'first'])
+})
+
+test('a controller of a dynamic quorum is not formatted without its voters', async (t) => {
+  const { start, clusterIds } = node(t)
+  await assert.rejects(start('dynamic', 'first'), /KAFKA_CONTROLLER_QUORUM_VOTERS.*--standalone/)
+  assert.deepEqual(clusterIds(), [undefined, undefined])
 })
 
 test('CLUSTER_ID must match the ensemble and the formatted directories', async (t) => {

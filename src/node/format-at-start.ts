@@ -1,9 +1,10 @@
 import { dirname } from 'node:path'
-import { type Disk, DiskError, type Ports } from '../base/ports.ts'
+import type { Disk, Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import { parsePartitionName } from '../log/directory-names.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { hasDynamicQuorum } from './initial-controllers.ts'
 import { directoriesOf, isOnDeadDisk, readIdentity } from './log-directories.ts'
 import { lockExistingDirectories } from './migration/node-directories.ts'
 import { formatStorage } from './storage-format.ts'
@@ -17,7 +18,7 @@ export interface ClusterIdSource {
 
 /**
  * Formats the empty directories of a node that starts without a format step. A directory that holds logs is never formatted, and neither is
- * anything beside it; `checkDirectories` then reports it. Rejects with StartProblem, DiskError, or the errors of `forNewNode`.
+ * anything beside it. Rejects with StartProblem, DiskError, or the errors of `forNewNode`.
  */
 export async function formatEmptyDirectories(
   ports: Pick<Ports, 'clock' | 'disk' | 'entropy' | 'log'>,
@@ -34,8 +35,10 @@ export async function formatEmptyDirectories(
     else formatted.set(directory, identity)
   }
   for (const [directory, { clusterId }] of formatted) checkRequired(source, clusterId, directory)
-  if (unformatted.length === 0 || unformatted.some((it) => holdsLogs(disk, it))) return
+  if (unformatted.length === 0) return
+  for (const directory of unformatted) checkEmpty(disk, directory)
   checkMayExtend(config, formatted)
+  if (!formatted.has(config.metadataLogDir)) checkVotersKnown(config)
   const [sibling] = formatted.values()
   const clusterId = sibling?.clusterId ?? (await source.forNewNode())
   checkRequired(source, clusterId, 'The ZooKeeper ensemble')
@@ -43,7 +46,7 @@ export async function formatEmptyDirectories(
   // Two nodes that were given the same directory must not overwrite each other's meta.properties.
   const unlock = lockExistingDirectories(disk, working)
   try {
-    for (const { directory, what } of formatStorage(ports, working, { clusterId, ignoreFormatted: true })) {
+    for (const { directory, what } of formatStorage(ports, working, { clusterId, ignoreFormatted: true, initialControllers: 'none' })) {
       if (what === 'formatted')
         log.write('info', 'log-directory-formatted', `Formatted the empty directory ${directory} for cluster ${clusterId}.`, { clusterId })
     }
@@ -78,14 +81,25 @@ function checkMayExtend(config: ServerConfig, formatted: ReadonlyMap<string, Dir
   }
 }
 
-/** Other entries, such as `lost+found` or the files of an interrupted format, are not data. */
-function holdsLogs(disk: Disk, directory: string): boolean {
-  try {
-    return disk.exists(directory) && disk.list(directory).some((name) => parsePartitionName(name) !== null)
-  } catch (error) {
-    if (error instanceof DiskError) return true
-    throw error
-  }
+/** Only the operator knows whether a controller of a dynamic quorum starts a cluster or joins one. */
+function checkVotersKnown(config: ServerConfig): void {
+  if (!config.processRoles.includes('controller') || !hasDynamicQuorum(config) || config.controllerQuorumAutoJoinEnable) return
+  throw new StartProblem(
+    exitCodes.directory,
+    `${config.metadataLogDir} is not formatted, and the first voters of a dynamic quorum cannot be derived. Set KAFKA_CONTROLLER_QUORUM_VOTERS, ` +
+      "or run 'odradek storage format' with --standalone, --initial-controllers or --no-initial-controllers.",
+  )
+}
+
+/** Entries other than logs, such as `lost+found` or the files of an interrupted format, are not data. */
+function checkEmpty(disk: Disk, directory: string): void {
+  const found = disk.exists(directory) ? disk.list(directory).find((name) => parsePartitionName(name) !== null) : undefined
+  if (found === undefined) return
+  throw new StartProblem(
+    exitCodes.directory,
+    `${directory} is not formatted, but holds the log ${found}. Restore its meta.properties, or correct log.dirs. ` +
+      "If the logs belong to this node, run 'odradek storage format --ignore-formatted' with its cluster id.",
+  )
 }
 
 function createDurably(disk: Disk, directory: string): void {

@@ -12,7 +12,7 @@ import { loadServerConfig } from './server-properties.ts'
 import { formatStorage } from './storage-format.ts'
 
 const silentLog: Log = { write: () => {} }
-const entry = `const { runServer } = await import(${JSON.stringify(new URL('./server-main.js', import.meta.url).href)}); await runServer(process.argv[1], [])`
+const entry = `const { runServer } = await import(${JSON.stringify(new URL('./server-main.js', import.meta.url).href)}); await runServer({ file: process.argv[1], fromEnv: false, overrides: [] })`
 
 async function freePort(): Promise<number> {
   const { port, close } = await systemPorts(silentLog).network.listen('127.0.0.1', 0, () => {})

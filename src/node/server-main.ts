@@ -1,3 +1,7 @@
+import { existsSync } from 'node:fs'
+import type { Ports } from '../base/ports.ts'
+import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
+import type { ServerConfig } from '../config/server-config.ts'
 import { withControllerPort } from './controller-port.ts'
 import { exitCodes } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
@@ -7,32 +11,27 @@ import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
 import { clusterIdOfEnsemble } from './parts.ts'
 import { systemPorts } from './system/ports.ts'
-import { loadServerConfig } from './server-properties.ts'
+import { environmentName, loadServerConfig } from './server-properties.ts'
+import { type ServerArguments, sourcesOf, usesEnvironment } from './server-sources.ts'
 
 /**
- * Runs one node until it is stopped. `overrides` are `name=value` and take precedence over the file. Never returns: the process exits with
- * one of `exitCodes`.
+ * Runs one node until it is stopped. Never returns: the process exits with one of `exitCodes`.
  *
  * `StopRequests` interprets signals and the exit of a parent that receives events over IPC. An uncaught error is logged and ends the
  * process, which is safe because all acknowledged data has been written to the operating system.
  */
-export async function runServer(propertiesPath: string, overrides: readonly string[]): Promise<void> {
-  const log = logLinesFromEnvironment()
+export async function runServer(given: ServerArguments): Promise<void> {
+  const fromEnv = usesEnvironment(given)
+  const log = logLinesFromEnvironment(fromEnv ? logLevelOfEnvironment(process.env) : undefined)
   process.on('uncaughtException', (error) => fail(log, error))
   process.on('unhandledRejection', (error) => fail(log, error))
   try {
     const ports = systemPorts(log)
-    const config = await withControllerPort(ports.network, log, loadServerConfig(propertiesPath, overrides, log))
-    const run = new NodeRun(log, config, propertiesPath, (error) => fail(log, error))
+    const { path, variables, overrides } = sourcesOf(given, process.env, existsSync, log)
+    const config = await withControllerPort(ports.network, log, loadServerConfig(path, overrides, log, variables))
+    const run = new NodeRun(log, config, path ?? environmentName, (error) => fail(log, error))
     handleSignals(log, run)
-    const { zookeeper } = config
-    if (zookeeper !== null) {
-      const { formatEmptyDirectories } = await import('./format-at-start.ts')
-      await formatEmptyDirectories(ports, config, {
-        required: null,
-        forNewNode: () => clusterIdOfEnsemble(ports, zookeeper, ports.entropy.uuid()),
-      })
-    }
+    await formatIfImplied(ports, config, fromEnv)
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,
@@ -42,6 +41,19 @@ export async function runServer(propertiesPath: string, overrides: readonly stri
     fail(log, error)
   }
   await new Promise<never>(() => {})
+}
+
+/** Kafka in ZooKeeper mode and the `apache/kafka` image need no format step. Every other node does. */
+async function formatIfImplied(ports: Ports, config: ServerConfig, fromEnv: boolean): Promise<void> {
+  const { zookeeper } = config
+  if (zookeeper === null && !fromEnv) return
+  const { formatEmptyDirectories } = await import('./format-at-start.ts')
+  const required = fromEnv ? clusterIdOfEnvironment(process.env) : null
+  const forNewNode = (): Promise<string> =>
+    zookeeper === null
+      ? Promise.resolve(required ?? defaultClusterId)
+      : clusterIdOfEnsemble(ports, zookeeper, required ?? ports.entropy.uuid())
+  await formatEmptyDirectories(ports, config, { required, forNewNode })
 }
 
 function fail(log: LogLines, error: unknown): never {

@@ -1,28 +1,49 @@
 import { hostname } from 'node:os'
 import type { Log } from '../base/ports.ts'
+import { impliedListeners, type VariableEntry } from '../config/environment.ts'
 import { printable } from '../config/look-alikes.ts'
 import { parseServerConfig, withoutEffect } from '../config/parse-server-config.ts'
+import { parseWithProviders } from '../config/references.ts'
 import type { ConfigProblem, PropertyEntry, ServerConfig } from '../config/server-config.ts'
+import { systemProviders } from './config-providers.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { readPropertiesFile } from './properties-file.ts'
 
+/** Stands for the file in messages about a node that has none. */
+export const environmentName = 'the environment'
+
 /**
- * Reads and validates a `server.properties`, and logs its warnings. `overrides` are `name=value` and take precedence over the file.
- * @throws StartProblem that lists every error with its line
+ * Reads and validates a node's configuration, and logs its warnings. `overrides` are `name=value` and take precedence over `variables`,
+ * which take precedence over the file.
+ * @throws StartProblem that lists every error with its line or variable
  */
-export function loadServerConfig(path: string, overrides: readonly string[], log: Log): ServerConfig {
+export function loadServerConfig(
+  path: string | null,
+  overrides: readonly string[],
+  log: Log,
+  variables: readonly VariableEntry[] = [],
+): ServerConfig {
   const over = overrides.map((text): PropertyEntry => {
     const at = text.indexOf('=')
     return { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim(), line: 0 }
   })
-  const overridden = new Set(over.map((it) => it.name))
-  const file = readPropertiesFile(path)
+  const file = path === null ? { entries: [], problems: [], warnings: [] } : readPropertiesFile(path)
+  const hasListeners = [...file.entries, ...variables].some((it) => it.name === 'listeners')
+  const fromEnv = [...variables, ...(hasListeners ? [] : impliedListeners(variables))].filter(
+    ({ name }) => !over.some((it) => it.name === name),
+  )
+  const overridden = new Set([...fromEnv, ...over].map((it) => it.name))
   const applies = (it: { readonly name: string }): boolean => !overridden.has(it.name)
-  const parsed = parseServerConfig([...file.entries.filter(applies), ...over])
-  warn(path, [...file.warnings.filter(applies), ...parsed.warnings], log)
+  const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), parseServerConfig)
+  const source = path ?? environmentName
+  const describe = ({ line, name, message }: ConfigProblem): string => {
+    const place = line === 0 ? (fromEnv.find((it) => it.name === name)?.variable ?? source) : `${source}:${line}`
+    return printable(`${place}: ${name} ${message}`)
+  }
+  warn(source, [...file.warnings.filter(applies), ...parsed.warnings], describe, log)
   if ('config' in parsed && file.problems.length === 0) return withHostName(parsed.config, hostname())
   const problems = [...file.problems, ...('problems' in parsed ? parsed.problems : [])].sort((a, b) => a.line - b.line)
-  const lines = problems.map((it) => `  ${describe(path, it)}`)
+  const lines = problems.map((it) => `  ${describe(it)}`)
   throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...lines].join('\n'))
 }
 
@@ -37,18 +58,14 @@ export function withHostName(config: ServerConfig, name: string): ServerConfig {
   }
 }
 
-function describe(path: string, { line, name, message }: ConfigProblem): string {
-  return printable(`${line === 0 ? path : `${path}:${line}`}: ${name} ${message}`)
-}
-
 /** Logs all Kafka properties that have no effect in one line, and every other warning in its own line. */
-function warn(path: string, warnings: readonly ConfigProblem[], log: Log): void {
+function warn(source: string, warnings: readonly ConfigProblem[], describe: (problem: ConfigProblem) => string, log: Log): void {
   const unused = warnings.filter((it) => it.message === withoutEffect)
   if (unused.length > 0) {
     const names = unused.map((it) => (it.line === 0 ? it.name : `${it.name} (line ${it.line})`)).join(', ')
-    log.write('warn', 'properties-without-effect', `${path}: these Kafka properties have no effect in Odradek: ${printable(names)}.`)
+    log.write('warn', 'properties-without-effect', `${source}: these Kafka properties have no effect in Odradek: ${printable(names)}.`)
   }
   for (const it of warnings.filter((warning) => warning.message !== withoutEffect).sort((a, b) => a.line - b.line)) {
-    log.write('warn', 'property-warning', `${describe(path, it)}${it.message.endsWith('?') ? '' : '.'}`)
+    log.write('warn', 'property-warning', `${describe(it)}${it.message.endsWith('?') ? '' : '.'}`)
   }
 }

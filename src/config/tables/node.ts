@@ -23,7 +23,11 @@ export const nodeRows: readonly ConfigKey[] = [
     because:
       'An unresponsive leader is replaced before a client with a 1.5 s timeout gives up. A healthy broker sends six heartbeats per session timeout.',
   }),
-  list('config.providers', '', 'low', { valid: anyList({ empty: true }), mode: 'cluster-wide' }),
+  list('config.providers', '', 'low', {
+    valid: anyList({ empty: true }),
+    mode: 'cluster-wide',
+    does: 'Names of the config providers that resolve `${name:…}` references at start-up. A dynamic value has no effect.',
+  }),
   boolean('controlled.shutdown.enable', true, 'medium', {
     does: 'Enables controlled shutdown: a broker moves leadership to other replicas before it stops.',
   }),

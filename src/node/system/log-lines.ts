@@ -49,8 +49,8 @@ function oneLine(message: string): string {
   return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
-export function logLinesFromEnvironment(): LogLines {
-  const level = process.env['ODRADEK_LOG_LEVEL'] ?? 'info'
+export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info'): LogLines {
+  const level = process.env['ODRADEK_LOG_LEVEL'] ?? defaultLevel
   return new LogLines({
     format: process.env['ODRADEK_LOG_FORMAT'] === 'json' ? 'json' : 'text',
     level: level in order ? (level as LogLevel) : 'info',

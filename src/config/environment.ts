@@ -1,0 +1,81 @@
+import type { LogLevel } from '../base/ports.ts'
+import { brokerKey } from './layers.ts'
+import type { PropertyEntry } from './server-config.ts'
+
+/** The environment variables of the `apache/kafka` container image (KafkaDockerWrapper and its start scripts). */
+
+export type Environment = Readonly<Record<string, string | undefined>>
+
+export interface VariableEntry extends PropertyEntry {
+  readonly variable: string
+}
+
+/** The image's cluster id when CLUSTER_ID is not set. */
+export const defaultClusterId = '5L6g3nShT-eMCtK--X86sw'
+
+/** Variables for the JVM, the scripts and logging. */
+const notProperties =
+  /^KAFKA_(?:VERSION|HOME|DEBUG|KRAFT_CLUSTER_ID|(?:HEAP_|LOG4J_|JMX_|JVM_PERFORMANCE_|GC_LOG_)?OPTS|JMX_(?:HOSTNAME|PORT)|LOG4J_(?:ROOT_LOGLEVEL|LOGGERS)|TOOLS_LOG4J_LOGLEVEL)$/
+/** Kubernetes sets these for every Service whose name starts with `kafka`. */
+const serviceLink = /_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT_\d+_(?:TCP|UDP)(?:_\w+)?)$/
+
+/** The properties that the variables set. Bitnami's prefix `KAFKA_CFG_` is accepted too; `KAFKA_` wins over it. */
+export function propertiesOfEnvironment(environment: Environment): readonly VariableEntry[] {
+  const isBitnami = (variable: string): boolean => variable.startsWith('KAFKA_CFG_')
+  const variables = Object.keys(environment).filter((it) => it.startsWith('KAFKA_') && !notProperties.test(it) && !serviceLink.test(it))
+  const entries = new Map<string, VariableEntry>()
+  for (const variable of variables.sort((a, b) => Number(isBitnami(b)) - Number(isBitnami(a)) || (a < b ? -1 : 1))) {
+    const value = environment[variable]?.trim()
+    if (value === undefined || (variable.endsWith('_PORT') && value.startsWith('tcp://'))) continue
+    const words = variable.replace(/^KAFKA_(?:CFG_)?/, '').toLowerCase()
+    const name = words.replaceAll('_', '.').replaceAll('...', '-').replaceAll('..', '_')
+    // Compose files leave these empty to mean unset.
+    if (value === '' && (name === 'listeners' || name === 'advertised.listeners')) continue
+    entries.set(name, { name, value, line: 0, variable })
+  }
+  return [...entries.values()]
+}
+
+/** The variables that set a known broker key. Others, such as KAFKA_BROKERS, may be meant for clients. */
+export function brokerVariables(environment: Environment): readonly string[] {
+  return propertiesOfEnvironment(environment).flatMap((it) => (brokerKey(it.name) === undefined ? [] : [it.variable]))
+}
+
+/** The listeners for a node that sets only KAFKA_ADVERTISED_LISTENERS: the same names and ports on all interfaces. */
+export function impliedListeners(entries: readonly VariableEntry[]): readonly VariableEntry[] {
+  const advertised = entries.find((it) => it.name === 'advertised.listeners')
+  if (advertised === undefined) return []
+  const value = advertised.value.replace(/:\/\/(\[[^\]]*\]|(?:\$\{[^}]*\}|[^:,])*):/g, (_, host: string) =>
+    host.startsWith('[') ? '://[::]:' : '://0.0.0.0:',
+  )
+  return [{ ...advertised, name: 'listeners', value }]
+}
+
+export function clusterIdOfEnvironment(environment: Environment): string | null {
+  return [environment['CLUSTER_ID'], environment['KAFKA_KRAFT_CLUSTER_ID']].map((it) => it?.trim() ?? '').find((it) => it !== '') ?? null
+}
+
+const log4jLevels: ReadonlyMap<string, LogLevel> = new Map([
+  ['TRACE', 'debug'],
+  ['DEBUG', 'debug'],
+  ['WARN', 'warn'],
+  ['ERROR', 'error'],
+  ['FATAL', 'error'],
+  ['OFF', 'error'],
+])
+
+export function logLevelOfEnvironment(environment: Environment): LogLevel {
+  return log4jLevels.get(environment['KAFKA_LOG4J_ROOT_LOGLEVEL']?.trim().toUpperCase() ?? '') ?? 'info'
+}
+
+/** The single node that the image runs when it is given no settings. */
+export const singleNodeProperties: readonly string[] = [
+  'process.roles=broker,controller',
+  'node.id=1',
+  'controller.quorum.voters=1@localhost:9093',
+  'listeners=PLAINTEXT://:9092,CONTROLLER://:9093',
+  'advertised.listeners=PLAINTEXT://localhost:9092',
+  'controller.listener.names=CONTROLLER',
+  'log.dirs=/tmp/kraft-combined-logs',
+  'offsets.topic.replication.factor=1',
+]

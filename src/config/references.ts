@@ -1,0 +1,123 @@
+import { isSensitive } from './config-key.ts'
+import { brokerKey } from './layers.ts'
+import type { ConfigProblem, ParsedServerConfig, PropertyEntry } from './server-config.ts'
+import { directoryKeys } from './typing-mistakes.ts'
+
+/**
+ * References to config providers (KIP-421): `${provider:key}` and `${provider:path:key}`. They are resolved once, in the node's own
+ * configuration. Dynamic configurations never pass through here, so a client cannot make a node read a file or a variable.
+ */
+
+/** A value, or the reason why there is none. The reason never contains a value. */
+export type Lookup = { readonly value: string } | { readonly problem: string }
+export type ConfigProvider = (path: string, key: string) => Lookup
+
+export interface ProviderContext {
+  /** `parameters` are the provider's `param.*` settings, without that prefix. */
+  create(className: string, parameters: ReadonlyMap<string, string>): ConfigProvider
+  /** Whether a log directory with this name is formatted. */
+  isFormatted(directory: string): boolean
+}
+
+/** The syntax of Kafka's ConfigTransformer. The key may contain colons, and the path may not. */
+const referencePattern = /\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}/g
+const providersKey = 'config.providers'
+
+/**
+ * Resolves the references, and parses the result. Like Kafka, keeps an unresolved reference as text, with a warning; in a directory or a
+ * password it is an error. Messages show the reference in place of a resolved value.
+ */
+export function parseWithProviders(
+  entries: readonly PropertyEntry[],
+  context: ProviderContext,
+  parse: (entries: readonly PropertyEntry[]) => ParsedServerConfig,
+): ParsedServerConfig {
+  const effective = new Map(entries.map((it) => [it.name, it]))
+  const providers = providersOf(effective, context)
+  const problems: ConfigProblem[] = []
+  const warnings: ConfigProblem[] = []
+  const resolvedValues = new Map<string, ReadonlyMap<string, string>>()
+  const resolve = (entry: PropertyEntry): PropertyEntry => {
+    const { name, line } = entry
+    if (effective.get(name) !== entry || !entry.value.includes('${')) return entry
+    const { value, values, failures } = substitute(entry, providers)
+    resolvedValues.set(name, values)
+    const holdsData = directoryKeys.has(name) && entry.value.split(',').some((it) => it.includes('${') && context.isFormatted(it.trim()))
+    if (holdsData && value !== entry.value) {
+      const message = `is resolved, but a formatted directory is literally named '${entry.value}'; stop the node and move its data`
+      warnings.push({ line, name, message })
+    }
+    const isFatal = (directoryKeys.has(name) && !holdsData) || (isPassword(name) && brokerKey(name)?.acted === true)
+    for (const message of failures) (isFatal ? problems : warnings).push({ line, name, message })
+    if (failures.length === 0 && !directoryKeys.has(name) && /\$\{[^}:]*\}/.test(entry.value)) {
+      warnings.push({ line, name, message: 'contains ${…} without a provider, which is kept as text; a variable is written ${env:NAME}' })
+    }
+    return { ...entry, value }
+  }
+  const isProviderSetting = ({ name }: PropertyEntry): boolean =>
+    [...providers.keys()].some((it) => name.startsWith(`${providersKey}.${it}.`))
+  const parsed = parse(entries.filter((it) => !isProviderSetting(it)).map(resolve))
+  const redact = (problem: ConfigProblem): ConfigProblem => redacted(problem, resolvedValues.get(problem.name))
+  warnings.push(...parsed.warnings.map(redact))
+  if ('config' in parsed && problems.length === 0) return { config: parsed.config, warnings }
+  const others = 'problems' in parsed ? parsed.problems.filter(({ name }) => !problems.some((it) => it.name === name)) : []
+  return { problems: [...problems, ...others.map(redact)].sort((a, b) => a.line - b.line), warnings }
+}
+
+function providersOf(settings: ReadonlyMap<string, PropertyEntry>, context: ProviderContext): ReadonlyMap<string, ConfigProvider> {
+  const providers = new Map<string, ConfigProvider>()
+  for (const item of settings.get(providersKey)?.value.split(',') ?? []) {
+    const name = item.trim()
+    if (name === '') continue
+    const classKey = `${providersKey}.${name}.class`
+    const className = settings.get(classKey)?.value
+    const prefix = `${providersKey}.${name}.param.`
+    const own = [...settings.values()].filter((it) => it.name.startsWith(prefix))
+    const parameters = new Map(own.map((it) => [it.name.slice(prefix.length), it.value]))
+    providers.set(name, className === undefined ? () => ({ problem: `${classKey} is not set` }) : context.create(className, parameters))
+  }
+  return providers
+}
+
+/** `values` maps each resolved value to its reference. A resolved value is not searched for further references. */
+function substitute(entry: PropertyEntry, providers: ReadonlyMap<string, ConfigProvider>) {
+  const values = new Map<string, string>()
+  const failures: string[] = []
+  const value = entry.value.replace(referencePattern, (reference, name: string, path: string | undefined, key: string) => {
+    const provider = providers.get(name)
+    if (provider === undefined) {
+      // The text may be part of a literal password.
+      const shown = isPassword(entry.name) ? 'a ${…} reference' : reference
+      failures.push(`contains ${shown}, whose provider is not declared; list it in ${providersKey} and set ${providersKey}.<name>.class`)
+      return reference
+    }
+    const found = provider(path ?? '', key)
+    if ('problem' in found) {
+      failures.push(`contains ${reference}, which cannot be resolved: ${found.problem}`)
+      return reference
+    }
+    if (found.value.trim() === '' && directoryKeys.has(entry.name)) failures.push(`contains ${reference}, which is empty; give it a value`)
+    values.set(found.value, reference)
+    return found.value
+  })
+  return { value: value.trim(), values, failures }
+}
+
+/** An unknown key may hold a plug-in's secret. */
+function isPassword(name: string): boolean {
+  const key = brokerKey(name)
+  return key === undefined || isSensitive(key)
+}
+
+/** A message may quote a whole value, a list item or a word of it, in another case. */
+function redacted(problem: ConfigProblem, values: ReadonlyMap<string, string> | undefined): ConfigProblem {
+  const references = new Map<string, string>()
+  for (const [value, reference] of values ?? []) {
+    for (const part of [value, ...value.split(','), ...value.split(/[,:@]/)]) references.set(part.trim().toLowerCase(), reference)
+  }
+  references.delete('')
+  if (references.size === 0) return problem
+  const parts = [...references.keys()].sort((a, b) => b.length - a.length).map((it) => it.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+  const pattern = new RegExp(`(?<!\\w)(?:${parts.join('|')})(?!\\w)`, 'gi')
+  return { ...problem, message: problem.message.replace(pattern, (part) => references.get(part.toLowerCase()) ?? '[hidden]') }
+}

@@ -1,0 +1,56 @@
+import type { Log } from '../base/ports.ts'
+import {
+  brokerVariables,
+  clusterIdOfEnvironment,
+  type Environment,
+  propertiesOfEnvironment,
+  singleNodeProperties,
+  type VariableEntry,
+} from '../config/environment.ts'
+import { exitCodes, StartProblem } from './exit-codes.ts'
+
+/** The arguments of `odradek server`. */
+export interface ServerArguments {
+  readonly file: string | undefined
+  readonly fromEnv: boolean
+  /** `name=value`. */
+  readonly overrides: readonly string[]
+}
+
+/** The sources of a node's configuration, lowest precedence first. */
+export interface ServerSources {
+  readonly path: string | null
+  readonly variables: readonly VariableEntry[]
+  readonly overrides: readonly string[]
+}
+
+/** The `apache/kafka` image reads this file if it exists. */
+const mountedFile = '/mnt/shared/config/server.properties'
+
+export function usesEnvironment({ file, fromEnv }: ServerArguments): boolean {
+  return fromEnv || file === undefined
+}
+
+/** Chooses the sources, and warns about broker settings in an environment that is not used. @throws StartProblem if there is no source */
+export function sourcesOf(given: ServerArguments, environment: Environment, exists: (path: string) => boolean, log: Log): ServerSources {
+  const { overrides } = given
+  const settings = brokerVariables(environment)
+  if (!usesEnvironment(given)) {
+    if (settings.length > 0) {
+      const message = `These environment variables are ignored: ${settings.join(', ')}. Add --from-env to apply them over the file.`
+      log.write('warn', 'property-warning', message)
+    }
+    return { path: given.file ?? null, variables: [], overrides }
+  }
+  const path = given.file ?? (exists(mountedFile) ? mountedFile : null)
+  const variables = propertiesOfEnvironment(environment)
+  if (path !== null || settings.length > 0 || overrides.length > 0) return { path, variables, overrides }
+  // A forgotten argument must not open a port on all interfaces.
+  if (!given.fromEnv && clusterIdOfEnvironment(environment) === null) {
+    throw new StartProblem(
+      exitCodes.usage,
+      'No configuration was found. Pass a server.properties file, set KAFKA_* variables, or add --from-env to run one node with default settings.',
+    )
+  }
+  return { path, variables, overrides: singleNodeProperties }
+}
