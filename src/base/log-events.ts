@@ -132,6 +132,9 @@ export const logEvents = {
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',
   },
   'Controller and quorum': {
+    'quorum-not-voter': 'This controller started as an observer. Add it with `kafka-metadata-quorum add-controller`, or enable auto-join.',
+    'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
+    'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
     'quorum-leader': 'The leader of the metadata quorum changed.',
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',
@@ -141,7 +144,7 @@ export const logEvents = {
     'broker-unfenced': 'The controller unfenced a broker.',
     'broker-leaving': 'A broker began its controlled shutdown.',
     'leaders-changed': 'Partitions got new leaders. The line gives the time without a leader.',
-    'raft-peer-refuses': 'Another controller keeps returning errors. Compare the cluster ids and `controller.quorum.voters`.',
+    'raft-peer-refuses': 'Another controller keeps returning errors. Compare the cluster ids and the `controller.quorum` settings.',
     'metadata-snapshot': 'A metadata snapshot was written.',
     'metadata-snapshot-failed': 'A metadata snapshot could not be written.',
     'metadata-snapshot-rotten': 'A metadata snapshot is corrupt and is ignored.',

@@ -162,6 +162,7 @@ export class BrokerNode {
       longAppends,
       channel,
       lifecycle,
+      kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
       gate: this.listeners.gate,
       directories: servedDirectories(ports.disk, directories, hosted, moves),

@@ -1,6 +1,4 @@
-import { ELR_VERSION, GROUP_VERSION } from './supported-features.ts'
-
-export const KRAFT_VERSION = 'kraft.version'
+import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION } from './supported-features.ts'
 
 export interface KafkaFeatureLevel {
   readonly level: number

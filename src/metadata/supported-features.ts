@@ -1,6 +1,7 @@
 import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from './metadata-version.ts'
 
 export const METADATA_VERSION = 'metadata.version'
+export const KRAFT_VERSION = 'kraft.version'
 export const GROUP_VERSION = 'group.version'
 export const ELR_VERSION = 'eligible.leader.replicas.version'
 
@@ -16,19 +17,25 @@ export interface FeatureRange {
  *
  * - `group.version` 1 is the consumer protocol (KIP-848).
  * - `eligible.leader.replicas.version` 1 is ELR (KIP-966). At 0, the last ISR member never leaves the ISR.
- * - `kraft.version` 0 is a static voter set.
+ * - `kraft.version` 1 is a dynamic quorum (KIP-853). Its level is a control record of the quorum, never a FeatureLevelRecord.
  *
  * Features that support only level 0 are listed so that `kafka-features` shows them.
  */
 export const supportedFeatures: readonly FeatureRange[] = [
   { name: METADATA_VERSION, min: METADATA_VERSION_MIN, max: METADATA_VERSION_LATEST },
-  { name: 'kraft.version', min: 0, max: 0 },
+  { name: KRAFT_VERSION, min: 0, max: 1 },
   { name: 'transaction.version', min: 0, max: 0 },
   { name: GROUP_VERSION, min: 0, max: 1 },
   { name: ELR_VERSION, min: 0, max: 1 },
   { name: 'share.version', min: 0, max: 0 },
   { name: 'streams.version', min: 0, max: 0 },
 ]
+
+/** The finalized levels as ApiVersions reports them: those of the metadata, and the quorum's kraft.version unless it is 0. */
+export function finalizedFeatures(levels: ReadonlyMap<string, number>, kraftVersion: number) {
+  const all = kraftVersion > 0 ? new Map(levels).set(KRAFT_VERSION, kraftVersion) : levels
+  return [...all].map(([name, level]) => ({ name, maxVersionLevel: level, minVersionLevel: level }))
+}
 
 export function supportedFeature(name: string): FeatureRange | undefined {
   return supportedFeatures.find((feature) => feature.name === name)

@@ -48,6 +48,9 @@ import { assignReplicasToDirsRequest, assignReplicasToDirsResponse } from './mes
 import { controllerRegistrationRequest, controllerRegistrationResponse } from './messages/controller-registration.ts'
 import { listConfigResourcesRequest, listConfigResourcesResponse } from './messages/list-config-resources.ts'
 import { describeTopicPartitionsRequest, describeTopicPartitionsResponse } from './messages/describe-topic-partitions.ts'
+import { addRaftVoterRequest, addRaftVoterResponse } from './messages/add-raft-voter.ts'
+import { removeRaftVoterRequest, removeRaftVoterResponse } from './messages/remove-raft-voter.ts'
+import { updateRaftVoterRequest, updateRaftVoterResponse } from './messages/update-raft-voter.ts'
 import type { Schema } from './schema.ts'
 
 /** Which kind of listener serves an API. */
@@ -176,6 +179,9 @@ export const apis = {
     0,
     0,
   ),
+  addRaftVoter: api(80, 'AddRaftVoter', addRaftVoterRequest, addRaftVoterResponse, ['broker', 'controller'], 0, 1),
+  removeRaftVoter: api(81, 'RemoveRaftVoter', removeRaftVoterRequest, removeRaftVoterResponse, ['broker', 'controller'], 0, 0),
+  updateRaftVoter: api(82, 'UpdateRaftVoter', updateRaftVoterRequest, updateRaftVoterResponse, ['controller'], 0, 0),
 } as const
 
 export type ApiName = keyof typeof apis

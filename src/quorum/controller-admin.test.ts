@@ -72,6 +72,31 @@ for (const quorum of quorums) {
     }
   })
 
+  test(`kraft.version is upgraded once, only in KRaft mode, and without a metadata record (${quorum})`, async () => {
+    const { world, active } = await cluster(quorum)
+    await world.clock.advance(1_000)
+    const update = async (levels: Record<string, number>, upgradeType = 1, validateOnly = false) => {
+      const featureUpdates = Object.entries(levels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType }))
+      return (await world.run(world.peer(1).request(apis.updateFeatures, 1, { featureUpdates, validateOnly }, options))).errorCode
+    }
+    const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
+    const levels = async () => {
+      const responses = [world.peer(1), world.controllerPeer(active)].map((peer) => peer.request(apis.apiVersions, 4, software, options))
+      const features = (await world.run(Promise.all(responses))).map((it) => it.finalizedFeatures)
+      return features.map((all) => all.find(({ name }) => name === 'kraft.version')?.maxVersionLevel ?? 0)
+    }
+    const expected = quorum === 'kraft' ? ErrorCode.NONE : ErrorCode.INVALID_UPDATE_VERSION
+    assert.equal(await update({ 'kraft.version': 1, 'group.version': 2 }), ErrorCode.INVALID_UPDATE_VERSION)
+    assert.equal(await update({ 'kraft.version': 2 }), ErrorCode.INVALID_UPDATE_VERSION)
+    assert.equal(await update({ 'kraft.version': 1 }, 1, true), expected)
+    assert.deepEqual(await levels(), [0, 0])
+    assert.equal(await update({ 'kraft.version': 1 }), expected)
+    assert.deepEqual(await levels(), quorum === 'kraft' ? [1, 1] : [0, 0])
+    assert.equal(await update({ 'kraft.version': 1 }), expected)
+    assert.equal(await update({ 'kraft.version': 0 }, 2), quorum === 'kraft' ? ErrorCode.INVALID_UPDATE_VERSION : ErrorCode.NONE)
+    assert.equal(imageAt(world, active).features.finalized.has('kraft.version'), false)
+  })
+
   test(`an upgrade to release 4.3 enables the supported features and warns about the others (${quorum})`, async () => {
     const { world } = await cluster(quorum)
     const update = (levels: Record<string, number>, upgradeType = 1, validateOnly = false) => {

@@ -3,7 +3,7 @@ import type { Epoch, NodeId } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, ControllerResponse } from '../controller/commands.ts'
 import type { ClusterImage } from '../metadata/image.ts'
-import { supportedFeatures } from '../metadata/supported-features.ts'
+import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
 import { apiByKey, apis } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -17,6 +17,7 @@ import { describeControllersHandler } from './describe-controllers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import { metadataLogHandlers, raftHandlers } from './raft-handlers.ts'
 import { withReleaseUpdates } from './release-updates.ts'
+import { voterHandlers, withKraftVersion } from './voter-handlers.ts'
 
 export interface ControllerHandlerDeps {
   readonly quorum: ControllerQuorum
@@ -62,6 +63,8 @@ const forwardable: ReadonlySet<number> = new Set(
     apis.updateFeatures,
     apis.unregisterBroker,
     apis.describeQuorum,
+    apis.addRaftVoter,
+    apis.removeRaftVoter,
   ].map((api) => api.key),
 )
 
@@ -70,8 +73,9 @@ export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
   const stateMachineHandlers = Object.fromEntries(stateMachineApis.map((api) => [api, stateMachineHandler(deps, api)])) as Handlers
   const handlers: Handlers = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
+    ...voterHandlers(deps.quorum),
     ...stateMachineHandlers,
-    updateFeatures: withReleaseUpdates(deps, stateMachineHandler(deps, 'updateFeatures')),
+    updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
     brokerHeartbeat: heartbeatHandler(deps),
@@ -136,7 +140,9 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
       correlationId: header.correlationId,
       clientId: header.clientId ?? '',
     })
-    if (deps.activeEpoch() !== epoch) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
+    // A leader that removes itself resigns as soon as the removal is committed. A retry would fail with VOTER_NOT_FOUND.
+    const isFinal = header.requestApiKey === apis.removeRaftVoter.key
+    if (deps.activeEpoch() !== epoch && !isFinal) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
     const responseFrame = frame === null ? null : Buffer.concat(frame)
     // The response was held until its records were committed, so the high watermark is past them.
     const unknownTags = [committedOffsetField(deps.quorum.highWatermark - 1)]
@@ -145,10 +151,9 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
 }
 
 function features(deps: ControllerHandlerDeps): FeatureVersions {
-  const { finalized } = deps.image().features
   return {
     supportedFeatures: supportedFeatures.map((it) => ({ name: it.name, minVersion: it.min, maxVersion: it.max })),
-    finalizedFeatures: [...finalized].map(([name, level]) => ({ name, minVersionLevel: level, maxVersionLevel: level })),
+    finalizedFeatures: finalizedFeatures(deps.image().features.finalized, deps.quorum.kraftVersion),
     finalizedFeaturesEpoch: deps.quorum.highWatermark - 1,
   }
 }

@@ -41,6 +41,11 @@ export interface MetadataBatch {
   readonly bytes: Buffer
 }
 
+export interface NewControlRecord {
+  readonly type: ControlType
+  readonly value: Buffer
+}
+
 interface Stamp {
   readonly baseOffset: Offset
   readonly epoch: Epoch
@@ -74,7 +79,7 @@ export function splitIntoBatches(values: readonly Buffer[]): readonly (readonly 
   return lists
 }
 
-export function controlBatch(stamp: Stamp, records: readonly { readonly type: ControlType; readonly value: Buffer }[]): Buffer {
+export function controlBatch(stamp: Stamp, records: readonly NewControlRecord[]): Buffer {
   return batch(
     stamp,
     controlBit,
@@ -82,13 +87,13 @@ export function controlBatch(stamp: Stamp, records: readonly { readonly type: Co
   )
 }
 
-export function leaderChangeBatch(stamp: Stamp, message: LeaderChangeMessageDraft): Buffer {
-  return controlBatch(stamp, [{ type: controlType.leaderChange, value: encode(leaderChangeMessage, 0, message) }])
+export function leaderChangeBatch(stamp: Stamp, message: LeaderChangeMessageDraft, more: readonly NewControlRecord[] = []): Buffer {
+  return controlBatch(stamp, [{ type: controlType.leaderChange, value: encode(leaderChangeMessage, 0, message) }, ...more])
 }
 
-export function snapshotHeaderBatch(stamp: Stamp, lastContainedLogTimestamp: Timestamp): Buffer {
+export function snapshotHeaderBatch(stamp: Stamp, lastContainedLogTimestamp: Timestamp, more: readonly NewControlRecord[] = []): Buffer {
   const value = encode(snapshotHeaderRecord, 0, { version: 0, lastContainedLogTimestamp })
-  return controlBatch(stamp, [{ type: controlType.snapshotHeader, value }])
+  return controlBatch(stamp, [{ type: controlType.snapshotHeader, value }, ...more])
 }
 
 export function snapshotFooterBatch(stamp: Stamp): Buffer {

@@ -1,6 +1,6 @@
 import type { Epoch, NodeId } from '../base/units.ts'
-import type { RaftRequest } from '../raft/messages.ts'
-import type { MetadataQuorum, QuorumEndpoint } from './metadata-quorum.ts'
+import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
+import type { MetadataQuorum, QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 import type { QuorumDescription, OutboundResponse, RaftVoter } from './raft-node-options.ts'
 
 /** The source for the Fetch, FetchSnapshot and DescribeQuorum handlers of a controller listener. */
@@ -9,14 +9,25 @@ export interface MetadataLogServer {
   readonly listenerName: string
   /** With their endpoints, for DescribeQuorum. */
   readonly voters: readonly RaftVoter[]
-  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse>
+  /** `leaderEndpoint` is the sender's address in BeginQuorumEpoch and EndQuorumEpoch. */
+  handleRequest(request: RaftRequest, maxBytes: number, leaderEndpoint?: QuorumEndpoint | null): Promise<OutboundResponse>
   /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null
   endpointOf(id: NodeId): QuorumEndpoint | null
 }
 
+/** The target of the requests that change the voters or kraft.version (KIP-853). */
+export interface VoterAdmin {
+  readonly clusterId: string
+  readonly listenerName: string
+  readonly leader: QuorumLeader
+  /** The committed level of kraft.version: 1 if the log holds the voter set, otherwise 0. */
+  readonly kraftVersion: number
+  changeVoters(change: VoterChange): Promise<VoterChangeResult>
+}
+
 /** The quorum as a controller uses it: it elects the leader, and serves the log to followers and observers. */
-export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer {
+export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, VoterAdmin {
   /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */

@@ -8,11 +8,15 @@ import { PartitionLog } from '../log/partition-log.ts'
 import { TailBudget } from '../log/tail.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import type { EpochStart, LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
+import { bootstrapOffset, type VotersRecord } from '../raft/voter-history.ts'
 import { type DurablePoint, durablePointFileName } from './durable-point.ts'
 import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 import { quorumStateFileName } from './quorum-state.ts'
 import {
+  bootstrapSnapshotId,
+  readBootstrapVoters,
+  readSnapshotVoters,
   verifySnapshot,
   readSnapshot,
   type SnapshotBytes,
@@ -21,6 +25,7 @@ import {
   snapshotOnDisk,
   validSnapshots,
 } from './snapshot-file.ts'
+import { votersRecordsOf } from './voters-record.ts'
 
 export const metadataTopic = '__cluster_metadata'
 
@@ -156,6 +161,19 @@ export class MetadataLog {
       offset = found.endOffset
     }
     return epochs
+  }
+
+  /**
+   * The voter sets of a log that was just opened: that of the latest snapshot or the bootstrap checkpoint, then those in later records.
+   * @throws MalformedError, DiskError
+   */
+  votersRecords(): readonly VotersRecord[] {
+    if (this.disk === null) return []
+    const latest = this.latestSnapshot
+    const voters =
+      latest === null ? readBootstrapVoters(this.ports, this.directory) : readSnapshotVoters(this.ports.disk, this.directory, latest)
+    const first = voters === null ? [] : [{ offset: latest === null ? bootstrapOffset : latest.offset - 1, voters }]
+    return [...first, ...this.batches.flatMap(votersRecordsOf).filter(({ offset }) => offset >= (latest?.offset ?? 0))]
   }
 
   // --- writing ---
@@ -372,7 +390,7 @@ export class MetadataLog {
     this.ports.disk.rename(`${path}.part`, path)
     syncNames()
     disk.truncateFullyAndStartAt(id.offset)
-    const old = this.snapshots
+    const old = [bootstrapSnapshotId, ...this.snapshots]
     this.snapshots = [id]
     for (const snapshot of old)
       if (snapshot.offset !== id.offset || snapshot.epoch !== id.epoch) this.ports.disk.remove(this.pathOf(snapshot))
@@ -389,7 +407,7 @@ export class MetadataLog {
   /** Deletes the log before the snapshot `start`, and all older snapshots. Throws DiskError. */
   deletePrefix(start: OffsetAndEpoch): void {
     this.disk?.advanceLogStartOffset(start.offset)
-    const old = this.snapshots.filter((snapshot) => snapshot.offset < start.offset)
+    const old = [bootstrapSnapshotId, ...this.snapshots].filter((snapshot) => snapshot.offset < start.offset)
     this.snapshots = this.snapshots.filter((snapshot) => snapshot.offset >= start.offset)
     for (const snapshot of old) this.ports.disk.remove(this.pathOf(snapshot))
   }

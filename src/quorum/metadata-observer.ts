@@ -13,6 +13,8 @@ export interface ObservedCluster {
 /** How a broker follows the metadata and finds the active controller. */
 export interface MetadataObserver {
   readonly leader: QuorumLeader
+  /** The committed level of kraft.version; 0 in ZooKeeper mode. */
+  readonly kraftVersion: number
   /**
    * The monotonic time until which this broker's ZooKeeper session cannot have expired. Infinity with KRaft, where only missed heartbeats
    * fence a broker.

@@ -1,8 +1,8 @@
 import { type Disk, DiskError } from '../base/ports.ts'
-import { NO_NODE, NO_UUID } from '../base/units.ts'
+import { NO_NODE, NO_UUID, type NodeId } from '../base/units.ts'
 import type { DurableState } from '../raft/messages.ts'
 
-/** `quorum-state` in the metadata partition's directory: one line of JSON (QuorumStateData v0, FileQuorumStateStore). */
+/** `quorum-state` in the metadata partition's directory: one line of JSON (QuorumStateData, FileQuorumStateStore). */
 export const quorumStateFileName = 'quorum-state'
 
 /** `quorum-state` exists but is corrupt. Ignoring it could make this node vote twice in one epoch. */
@@ -14,18 +14,25 @@ const advice =
   'This node does not start, because it could vote twice in one epoch. Restore the file. If there are other voters, you can instead empty the metadata log ' +
   'directory, format it, and restart once the other voters have a leader'
 
+export interface StoredQuorumState {
+  readonly state: DurableState
+  /** The voters of a dynamic quorum when the file was written; empty if Kafka wrote it. Null for a static quorum. */
+  readonly dynamicVoters: readonly NodeId[] | null
+}
+
 /** @throws QuorumStateError, DiskError */
-export function readQuorumState(disk: Disk, directory: string): DurableState {
+export function readQuorumState(disk: Disk, directory: string): StoredQuorumState {
   const path = `${directory}/${quorumStateFileName}`
   try {
     return parse(path, disk.readSmall(path).toString('utf8'))
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return { epoch: 0, leaderId: NO_NODE, voted: null }
+    if (error instanceof DiskError && error.code === 'ENOENT')
+      return { state: { epoch: 0, leaderId: NO_NODE, voted: null }, dynamicVoters: null }
     throw error
   }
 }
 
-function parse(path: string, text: string): DurableState {
+function parse(path: string, text: string): StoredQuorumState {
   const state = parseObject(path, text)
   const int = (name: string): number => {
     const value = state[name]
@@ -38,7 +45,16 @@ function parse(path: string, text: string): DurableState {
   const votedId = int('votedId')
   const directoryId = typeof state['votedDirectoryId'] === 'string' ? state['votedDirectoryId'] : NO_UUID
   // Kafka writes -1 for "no epoch yet"; our epochs start at 0.
-  return { epoch: Math.max(0, int('leaderEpoch')), leaderId: int('leaderId'), voted: votedId < 0 ? null : { id: votedId, directoryId } }
+  const epoch = Math.max(0, int('leaderEpoch'))
+  const voted = votedId < 0 ? null : { id: votedId, directoryId }
+  return { state: { epoch, leaderId: int('leaderId'), voted }, dynamicVoters: version === 0 ? null : voterIds(state['currentVoters']) }
+}
+
+function voterIds(list: unknown): readonly NodeId[] {
+  const entries: readonly unknown[] = Array.isArray(list) ? list : []
+  return entries.flatMap((it) =>
+    typeof it === 'object' && it !== null && 'voterId' in it && typeof it.voterId === 'number' ? [it.voterId] : [],
+  )
 }
 
 function parseObject(path: string, text: string): Record<string, unknown> {
@@ -51,15 +67,29 @@ function parseObject(path: string, text: string): Record<string, unknown> {
   throw new QuorumStateError(`${path} is not a JSON object. ${advice}`)
 }
 
-/** Uses Kafka's format for static voters (kraft.version 0). */
-export function formatQuorumState(state: DurableState, voters: readonly number[]): string {
+/**
+ * Writes version 0 for a static quorum and version 1 for a dynamic one. Kafka's version 1 has no `currentVoters` and ignores them. They
+ * show whether another voter has the records when the log, which holds the voter set, is corrupt.
+ */
+export function formatQuorumState(state: DurableState, voters: { readonly ids: readonly NodeId[]; readonly isDynamic: boolean }): string {
+  const currentVoters = voters.ids.map((voterId) => ({ voterId }))
+  if (voters.isDynamic) {
+    return JSON.stringify({
+      leaderId: state.leaderId,
+      leaderEpoch: state.epoch,
+      votedId: state.voted?.id ?? NO_NODE,
+      votedDirectoryId: state.voted?.directoryId ?? NO_UUID,
+      currentVoters,
+      data_version: 1,
+    })
+  }
   return JSON.stringify({
     clusterId: '',
     leaderId: state.leaderId,
     leaderEpoch: state.epoch,
     votedId: state.voted?.id ?? NO_NODE,
     appliedOffset: 0,
-    currentVoters: voters.map((voterId) => ({ voterId })),
+    currentVoters,
     data_version: 0,
   })
 }

@@ -1,14 +1,16 @@
 import { assert } from '../base/assert.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
-import { type Epoch, NO_NODE, type Offset } from '../base/units.ts'
+import { type Epoch, NO_NODE, type NodeId, type Offset } from '../base/units.ts'
 import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
-import { dataBatch, leaderChangeBatch } from './metadata-batch.ts'
+import type { VoterSet } from '../raft/voters.ts'
+import { controlBatch, dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
 import { discardLog, isCorruption, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
 import { formatQuorumState, quorumStateFileName, readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
 import type { InboundResponse } from './raft-wire.ts'
+import { dynamicQuorumRecords, encodeVoters } from './voters-record.ts'
 
 export interface StoragePorts {
   readonly clock: Clock
@@ -58,6 +60,8 @@ export class QuorumStorage {
   private isFlushing = false
   private stopped = false
   private unwrittenState: DurableState | null = null
+  /** The last known voters of a dynamic quorum. */
+  private dynamicVoters: readonly NodeId[] | null = null
 
   constructor(ports: StoragePorts, options: RaftNodeOptions, events: StorageEvents) {
     this.ports = ports
@@ -71,7 +75,9 @@ export class QuorumStorage {
   async open(): Promise<LogOutline> {
     if (this.directory === null) return EMPTY_LOG
     await createDirectoryDurably(this.ports.disk, this.directory)
-    this.state = readQuorumState(this.ports.disk, this.directory)
+    const stored = readQuorumState(this.ports.disk, this.directory)
+    this.state = stored.state
+    this.dynamicVoters = stored.dynamicVoters
     const { point, isReadable } = DurablePoint.open(this.ports.disk, this.directory)
     this.point = point
     const { log, outline } = await this.openLog(this.directory, point)
@@ -83,6 +89,25 @@ export class QuorumStorage {
   /** Describes the acknowledged records that this voter has lost; null if it has lost none. */
   get loss(): LogLoss | null {
     return this.point?.loss ?? null
+  }
+
+  /** Without its log, a node falls back to `controller.quorum.voters`, so a single entry there always counts as the only voter. */
+  private get hasOtherVoters(): boolean {
+    return this.options.voters.length !== 1 && this.voterIds.some((id) => id !== this.options.nodeId)
+  }
+
+  private get voterIds(): readonly NodeId[] {
+    return this.dynamicVoters ?? this.options.voters.map(({ id }) => id)
+  }
+
+  /** Records the voters of a dynamic quorum in `quorum-state`, together with the write that changed them. */
+  onDynamicVoters({ voters }: VoterSet): void {
+    const ids = voters.map(({ id }) => id)
+    if (this.directory === null || ids.join() === this.dynamicVoters?.join()) return
+    this.dynamicVoters = ids
+    this.unwrittenState ??= this.state
+    this.hasOnlyAppended = false
+    this.scheduleFlush()
   }
 
   /** Called when the log contains all committed records again. Throws DiskError. */
@@ -106,7 +131,7 @@ export class QuorumStorage {
       return await open()
     } catch (error) {
       if (!isCorruption(error)) throw error
-      if (this.options.voters.length === 1) throw new MetadataLogError(`${error.message}. ${onlyVoterAdvice(directory)}`)
+      if (!this.hasOtherVoters) throw new MetadataLogError(`${error.message}. ${onlyVoterAdvice(directory)}`)
       const { message } = error
       this.ports.log.write(
         'error',
@@ -122,7 +147,7 @@ export class QuorumStorage {
   /** The corrupt file may have recorded a loss, so assume that it did. */
   private assumeLoss(point: DurablePoint, { endOffset }: LogOutline): void {
     this.ports.log.write('error', 'durable-point-unreadable', `${this.directory}: ${durablePointFileName} is corrupt`)
-    if (this.options.voters.length > 1) point.recordLoss({ endOffset, epoch: this.state.epoch })
+    if (this.hasOtherVoters) point.recordLoss({ endOffset, epoch: this.state.epoch })
   }
 
   /** `proposed` holds the values of a local append, and `inbound` the response that carried fetched data. Throws DiskError. */
@@ -137,6 +162,11 @@ export class QuorumStorage {
       case 'appendLeaderChange':
         this.log.append(this.leaderChange(effect), effect.epoch)
         break
+      case 'appendVoters': {
+        const records = effect.withVersion ? dynamicQuorumRecords(effect.voters) : [encodeVoters(effect.voters)]
+        this.log.append(controlBatch(this.stamp(effect.baseOffset, effect.epoch), records), effect.epoch)
+        break
+      }
       case 'appendFetched':
         this.appendFetched(effect.endOffset, inbound)
         break
@@ -165,7 +195,7 @@ export class QuorumStorage {
     const voters = effect.voters.map((voter) => ({ voterId: voter.id }))
     const grantingVoters = effect.granting.map((voter) => ({ voterId: voter.id }))
     const message = { version: 0, leaderId: this.options.nodeId, voters, grantingVoters }
-    return leaderChangeBatch(this.stamp(effect.offset, effect.epoch), message)
+    return leaderChangeBatch(this.stamp(effect.offset, effect.epoch), message, dynamicQuorumRecords(effect.bootstrapVoters))
   }
 
   private stamp(baseOffset: Offset, epoch: Epoch) {
@@ -217,7 +247,7 @@ export class QuorumStorage {
     this.state = state
     this.unwrittenState = null
     if (this.directory === null) return
-    const voters = this.options.voters.map((voter) => voter.id)
+    const voters = { ids: this.voterIds, isDynamic: this.dynamicVoters !== null }
     this.ports.disk.replaceSmallSync(`${this.directory}/${quorumStateFileName}`, formatQuorumState(state, voters))
   }
 }

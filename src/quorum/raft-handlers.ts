@@ -4,6 +4,8 @@ import type { RaftReply, RaftRequest } from '../raft/messages.ts'
 import type { Handlers, RequestOf, ResponseDraftOf } from '../server/handlers.ts'
 import { metadataTopic } from './metadata-log.ts'
 import type { MetadataLogServer } from './metadata-log-server.ts'
+import type { QuorumEndpoint } from './metadata-quorum.ts'
+import { endpointNamed } from './quorum-addresses.ts'
 import type { DescribedReplica } from './raft-node-options.ts'
 
 /**
@@ -62,8 +64,9 @@ async function dispatch<Kind extends RaftReply['kind']>(
   node: MetadataLogServer,
   kind: Kind,
   request: Extract<RaftRequest, { kind: Kind }>,
+  leaderEndpoint: QuorumEndpoint | null = null,
 ): Promise<Reply<Kind> | null> {
-  const { reply } = await node.handleRequest(request, 0)
+  const { reply } = await node.handleRequest(request, 0, leaderEndpoint)
   return reply.kind === kind ? (reply as Reply<Kind>) : null
 }
 
@@ -99,12 +102,8 @@ async function beginQuorumEpoch(
   const requested = onlyPartition(request.topics, (it) => it.partitionIndex)
   if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
   const voter = { id: request.voterId, directoryId: requested.voterDirectoryId }
-  const reply = await dispatch(node, 'beginQuorumEpoch', {
-    kind: 'beginQuorumEpoch',
-    epoch: requested.leaderEpoch,
-    leaderId: requested.leaderId,
-    voter,
-  })
+  const begin = { kind: 'beginQuorumEpoch', epoch: requested.leaderEpoch, leaderId: requested.leaderId, voter } as const
+  const reply = await dispatch(node, 'beginQuorumEpoch', begin, endpointNamed(request.leaderEndpoints, node.listenerName))
   if (reply === null) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] }
   const partition = { partitionIndex: 0, ...errorAndLeader(reply) }
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
@@ -117,12 +116,8 @@ async function endQuorumEpoch(node: MetadataLogServer, request: RequestOf<'endQu
   if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
   const named = requested.preferredCandidates.map((it) => ({ id: it.candidateId, directoryId: it.candidateDirectoryId }))
   const preferredCandidates = named.length > 0 ? named : requested.preferredSuccessors.map((id) => ({ id, directoryId: NO_UUID }))
-  const reply = await dispatch(node, 'endQuorumEpoch', {
-    kind: 'endQuorumEpoch',
-    epoch: requested.leaderEpoch,
-    leaderId: requested.leaderId,
-    preferredCandidates,
-  })
+  const end = { kind: 'endQuorumEpoch', epoch: requested.leaderEpoch, leaderId: requested.leaderId, preferredCandidates } as const
+  const reply = await dispatch(node, 'endQuorumEpoch', end, endpointNamed(request.leaderEndpoints, node.listenerName))
   if (reply === null) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] }
   const partition = { partitionIndex: 0, ...errorAndLeader(reply) }
   return { errorCode, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }

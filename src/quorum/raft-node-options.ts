@@ -1,12 +1,13 @@
 import type { DiskError } from '../base/ports.ts'
 import type { Millis, NodeId, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { RaftReply } from '../raft/messages.ts'
+import type { VoterEndpoint } from '../raft/voters.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import { defaultTiming, type RaftTiming } from '../raft/roles.ts'
 import type { QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 
-/** One entry of `controller.quorum.voters`. */
+/** A voter with the address of its controller listener. */
 export interface RaftVoter {
   readonly id: NodeId
   readonly host: string
@@ -16,15 +17,17 @@ export interface RaftVoter {
 export interface RaftNodeOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
-  /** `directory.id` from meta.properties in the metadata log directory; NO_UUID for an observer. */
+  /** `directory.id` from meta.properties in the metadata log directory. */
   readonly directoryId: Uuid
   /** `controller.quorum.voters`. A voter set in the log overrides it. */
   readonly voters: readonly RaftVoter[]
   /** `controller.quorum.bootstrap.servers` */
   readonly bootstrapServers?: readonly QuorumEndpoint[]
+  /** The advertised controller listeners. The leader stores them in the voter set. */
+  readonly endpoints?: readonly VoterEndpoint[]
   /** `controller.quorum.auto.join.enable` */
   readonly autoJoin?: boolean
-  /** A controller keeps its log in `<directory>/__cluster_metadata-0`. Null for an observer, whose log is in memory only. */
+  /** A controller keeps its log in `<directory>/__cluster_metadata-0`. Null for a broker, whose log is in memory only. */
   readonly directory: string | null
   /** The controller listener's name, from `controller.listener.names`. */
   readonly listenerName: string
@@ -44,7 +47,7 @@ export interface RaftNodeOptions {
   readonly onFailure?: (error: DiskError) => void
 }
 
-/** The options of a node in `controller.quorum.voters`. `identity` comes from the metadata log directory. */
+/** The options of a controller. `identity` comes from the metadata log directory. */
 export function voterOptions(config: ServerConfig, identity: DirectoryIdentity): RaftNodeOptions {
   return {
     nodeId: config.nodeId,
@@ -52,6 +55,7 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
     directoryId: identity.directoryId,
     voters: config.controllerQuorumVoters,
     bootstrapServers: config.controllerQuorumBootstrapServers,
+    endpoints: config.controllerAdvertisedListeners.map(({ name, host, port }) => ({ name, host, port })),
     autoJoin: config.controllerQuorumAutoJoinEnable,
     directory: config.metadataLogDir,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',

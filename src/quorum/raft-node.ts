@@ -5,13 +5,14 @@ import { Prng } from '../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../base/units.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
-import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState } from '../raft/messages.ts'
+import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
 import { VoterSet } from '../raft/voters.ts'
 import { splitIntoBatches } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { QuorumEndpoint, QuorumLeader, QuorumListener } from './metadata-quorum.ts'
+import { QuorumAddresses } from './quorum-addresses.ts'
 import { QuorumDelivery } from './quorum-delivery.ts'
 import { QuorumStorage } from './quorum-storage.ts'
 import { PendingRaftRequests } from './pending-raft-requests.ts'
@@ -26,6 +27,7 @@ import {
 import { RaftPeers } from './raft-peers.ts'
 import type { InboundResponse } from './raft-wire.ts'
 import { writeSnapshotFile } from './snapshot-file.ts'
+import { notRunning, VoterChanges } from './voter-changes.ts'
 
 /** Limits the uncommitted records, so that a leader without followers does not run out of memory. */
 const uncommittedBytesMax = 64 * 1024 * 1024
@@ -44,7 +46,9 @@ export class RaftNode implements ControllerQuorum {
   readonly brokerSessions = null
   private readonly ports: Ports
   private readonly options: RaftNodeOptions
+  private readonly addresses: QuorumAddresses
   private readonly peers: RaftPeers
+  private readonly voterChanges: VoterChanges
   private readonly storage: QuorumStorage
   private readonly pendingRequests: PendingRaftRequests
   private readonly delivery: QuorumDelivery
@@ -68,25 +72,40 @@ export class RaftNode implements ControllerQuorum {
       onPersisted: (write) => this.input({ kind: 'persisted', write }),
       onError: (error) => this.onError(error),
     })
-    this.delivery = new QuorumDelivery(() => this.log, this.isVoter)
+    this.delivery = new QuorumDelivery(() => this.log, this.isController)
     this.pendingRequests = new PendingRaftRequests({
       leads: (epoch) => this.machine?.leaderEpoch() === epoch,
       onError: (error) => this.onError(error),
     })
-    const endpoint = this.isVoter ? this.endpointOf(options.nodeId) : null
-    const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint }
-    this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, options.voters, {
+    this.addresses = new QuorumAddresses(options)
+    const ownEndpoint = (): QuorumEndpoint | null => (this.isController ? this.endpointOf(options.nodeId) : null)
+    const sender = {
+      clusterId: options.clusterId,
+      listenerName: options.listenerName,
+      get endpoint() {
+        return ownEndpoint()
+      },
+    }
+    this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, {
+      endpointOf: (id) => this.endpointOf(id),
       onResponse: (call, inbound) => {
+        this.addresses.onLeaderReported(inbound.response.leaderId, inbound.response.epoch, inbound.leaderEndpoint)
         this.inbound = inbound
         this.input({ kind: 'response', call, response: inbound.response })
         this.inbound = null
       },
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
+    this.voterChanges = new VoterChanges(ports, options, this.peers, (input) => this.input(input))
   }
 
-  get isVoter(): boolean {
+  /** A controller keeps the log on disk, also while it is not a voter. */
+  private get isController(): boolean {
     return this.options.directory !== null
+  }
+
+  get kraftVersion(): number {
+    return this.machine?.committedKraftVersion ?? 0
   }
 
   get clusterId(): string {
@@ -98,7 +117,10 @@ export class RaftNode implements ControllerQuorum {
   }
 
   get voters(): readonly RaftVoter[] {
-    return this.options.voters
+    return (this.machine?.voters?.voters ?? []).flatMap(({ id }) => {
+      const endpoint = this.endpointOf(id)
+      return endpoint === null ? [] : [{ id, ...endpoint }]
+    })
   }
 
   get leader(): QuorumLeader {
@@ -132,7 +154,11 @@ export class RaftNode implements ControllerQuorum {
     assert(this.status === 'new', 'a node starts once')
     this.delivery.listen(listener)
     const outline = await this.storage.open()
-    this.machine = this.createMachine(outline)
+    const machine = this.createMachine(outline)
+    this.machine = machine
+    if (machine.kraftVersion > 0) this.onDynamicVoters(machine.voters)
+    if (this.isController && !machine.isVoter)
+      this.ports.log.write('warn', 'quorum-not-voter', notVoterAdvice(this.options, machine.voters))
     this.status = 'running'
     const snapshot = this.log.latestSnapshot
     if (snapshot !== null) this.delivery.enqueueSnapshot(snapshot)
@@ -140,15 +166,16 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private createMachine(log: LogOutline): Raft {
-    const { nodeId, directoryId, voters } = this.options
-    const set = new VoterSet(voters.map((voter) => ({ id: voter.id, directoryId: NO_UUID })))
+    const { nodeId, directoryId, voters, listenerName: name, bootstrapServers = [], endpoints = [], autoJoin = false } = this.options
+    const configured = voters.map(({ id, host, port }) => ({ id, directoryId: NO_UUID, endpoints: [{ name, host, port }] }))
     // A broker that shares its id with a voter must not be mistaken for that voter. It fetches without a replica id, as in Kafka's combined
     // mode.
-    const id = this.isVoter || !set.hasId(nodeId) ? nodeId : NO_NODE
+    const id = this.isController || !voters.some((voter) => voter.id === nodeId) ? nodeId : NO_NODE
     return new Raft({
       local: { id, directoryId },
-      voters: set,
-      observer: !this.isVoter,
+      voters: configured.length === 0 ? null : new VoterSet(configured),
+      observer: !this.isController,
+      dynamic: { records: this.log.votersRecords(), bootstrapServers: bootstrapServers.length, endpoints, autoJoin },
       timing: timingOf(this.options),
       state: this.storage.state,
       log,
@@ -188,6 +215,7 @@ export class RaftNode implements ControllerQuorum {
     this.timer?.cancel()
     this.storage.stop()
     this.peers.close()
+    this.voterChanges.close()
     this.pendingRequests.completeAll(this.unavailableReply())
     this.onShutdown?.()
   }
@@ -226,8 +254,9 @@ export class RaftNode implements ControllerQuorum {
     if (machine === null || directory === null || this.snapshotting || endOffset <= latest) return
     assert(endOffset <= this.delivery.deliveredOffset, 'a snapshot contains only delivered records')
     const id = { offset: endOffset, epoch: machine.epochBefore(endOffset) }
+    const voters = machine.votersAt(endOffset)
     const writtenAt = this.ports.clock.wall()
-    const content = { id, lastContainedTimestamp: this.log.timestampBefore(endOffset), writtenAt, batches }
+    const content = { id, lastContainedTimestamp: this.log.timestampBefore(endOffset), writtenAt, voters, batches }
     this.snapshotting = true
     try {
       await writeSnapshotFile(this.ports.disk, directory, content, {
@@ -250,16 +279,21 @@ export class RaftNode implements ControllerQuorum {
   }
 
   redeliver(): void {
-    assert(this.isVoter, 'an observer keeps no log')
+    assert(this.isController, 'a broker keeps no log')
     this.delivery.redeliver()
   }
 
   // --- for the request handlers ---
 
   /** A leader keeps serving requests during shutdown, because it needs the followers' fetches to commit its last records. */
-  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
+  handleRequest(request: RaftRequest, maxBytes: number, leaderEndpoint: QuorumEndpoint | null = null): Promise<OutboundResponse> {
     if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.unavailableReply(), records: [], chunk: null })
+    if ('leaderId' in request) this.addresses.onLeaderReported(request.leaderId, request.epoch, leaderEndpoint)
     return this.pendingRequests.register(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
+  }
+
+  changeVoters(change: VoterChange): Promise<VoterChangeResult> {
+    return this.status === 'running' ? this.voterChanges.submit(change) : Promise.resolve(notRunning)
   }
 
   /** Returns null when this node is not the leader. */
@@ -280,8 +314,7 @@ export class RaftNode implements ControllerQuorum {
   }
 
   endpointOf(id: NodeId): QuorumEndpoint | null {
-    const voter = this.options.voters.find((candidate) => candidate.id === id)
-    return voter === undefined ? null : { host: voter.host, port: voter.port }
+    return this.addresses.endpointOf(id)
   }
 
   describe(): string {
@@ -299,6 +332,7 @@ export class RaftNode implements ControllerQuorum {
     if (machine === null || this.isStopped()) return
     try {
       for (const effect of step(machine, this.ports.clock.mono())) this.perform(effect)
+      this.maybeUpdateLeaderEndpoint()
       this.arm(machine.wakeAt())
     } catch (error) {
       this.onError(error)
@@ -341,6 +375,7 @@ export class RaftNode implements ControllerQuorum {
       case 'persistState':
       case 'append':
       case 'appendLeaderChange':
+      case 'appendVoters':
       case 'appendFetched':
       case 'truncate':
         return this.storage.write(effect, this.proposed, this.inbound)
@@ -359,6 +394,14 @@ export class RaftNode implements ControllerQuorum {
         return this.delivery.enqueue((listener) => listener.onLeader(effect.epoch))
       case 'resigned':
         return this.delivery.enqueue((listener) => listener.onResigned(effect.epoch))
+      case 'votersChanged':
+        return this.onDynamicVoters(effect.kraftVersion > 0 ? effect.voters : null)
+      case 'voterChangeResult':
+        return this.voterChanges.complete(effect.ticket, effect.result)
+      case 'probeVoter':
+        return void this.voterChanges.probe(effect)
+      case 'sendVoterChange':
+        return void this.voterChanges.send(effect)
       case 'restored':
         return this.storage.restored()
       case 'shutdownComplete':
@@ -366,11 +409,37 @@ export class RaftNode implements ControllerQuorum {
     }
   }
 
+  private onDynamicVoters(voters: VoterSet | null): void {
+    this.addresses.onDynamicVoters(voters)
+    if (voters === null || !this.isController) return
+    this.storage.onDynamicVoters(voters)
+    const list = voters.voters.map(({ id, directoryId }) => `${id} (directory ${directoryId})`).join(', ')
+    this.ports.log.write('info', 'quorum-voters', `Latest set of voters is ${list}`, { nodeId: this.options.nodeId })
+  }
+
+  /** The leader's address can become known, or change, within its epoch. */
+  private maybeUpdateLeaderEndpoint(): void {
+    const { id, epoch, endpoint: old } = this.known
+    const endpoint = this.endpointOf(id)
+    if (endpoint === null || (endpoint.host === old?.host && endpoint.port === old.port)) return
+    const leader = { id, epoch, endpoint }
+    this.known = leader
+    this.delivery.enqueue((listener) => listener.onLeaderChange(leader))
+  }
+
   private onLeaderChange(id: NodeId, epoch: Epoch): void {
+    this.addresses.onEpoch(epoch)
     const leader = { id, epoch, endpoint: this.endpointOf(id) }
     this.known = leader
     const text = id === NO_NODE ? `Quorum epoch ${epoch} has no known leader` : `Node ${id} is the quorum leader in epoch ${epoch}`
     this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: id, epoch })
     this.delivery.enqueue((listener) => listener.onLeaderChange(leader))
   }
+}
+
+function notVoterAdvice({ nodeId, directoryId, autoJoin }: RaftNodeOptions, voters: VoterSet | null): string {
+  const join = autoJoin === true ? 'It joins the quorum once it has caught up' : 'Add it with kafka-metadata-quorum add-controller'
+  const create =
+    ' A new cluster needs storage format with --standalone or --initial-controllers; a static quorum needs controller.quorum.voters.'
+  return `Controller ${nodeId} (directory ${directoryId}) is not a voter, and follows the leader as an observer. ${join}.${voters === null ? create : ''}`
 }

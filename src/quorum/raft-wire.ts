@@ -18,6 +18,8 @@ import type {
 } from '../raft/messages.ts'
 import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import { metadataTopic } from './metadata-log.ts'
+import type { QuorumEndpoint } from './metadata-quorum.ts'
+import { leadingVoters, votersRecordsOf } from './voters-record.ts'
 
 /** Converts between the Raft machine's messages and Kafka's wire requests, in the latest versions that Kafka 4.3.1 supports. */
 
@@ -34,6 +36,8 @@ export interface InboundResponse {
   readonly batches: readonly MetadataBatch[]
   /** The snapshot chunk of a FetchSnapshot response. */
   readonly chunk: Buffer | null
+  /** The address of the leader that the response names. */
+  readonly leaderEndpoint: QuorumEndpoint | null
 }
 
 /** The response has a top-level error, such as a wrong cluster id or an invalid request. */
@@ -99,8 +103,13 @@ function replyHeaderOf(partition: { readonly errorCode: number; readonly leaderI
   return { error: errorOf(partition.errorCode), epoch: partition.leaderEpoch, leaderId: partition.leaderId }
 }
 
-function withoutData(response: RaftResponse): InboundResponse {
-  return { response, batches: [], chunk: null }
+interface NodeEndpoints {
+  readonly nodeEndpoints: readonly (QuorumEndpoint & { readonly nodeId: number })[]
+}
+
+function withoutData(body: NodeEndpoints, response: RaftResponse): InboundResponse {
+  const found = body.nodeEndpoints.find(({ nodeId }) => nodeId === response.leaderId)
+  return { response, batches: [], chunk: null, leaderEndpoint: found === undefined ? null : { host: found.host, port: found.port } }
 }
 
 function endpointsOf(sender: RaftSender) {
@@ -121,7 +130,7 @@ async function sendVote(peer: Peer, sender: RaftSender, request: VoteRequest, ti
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
   const body = await peer.request(apis.vote, 2, { clusterId: sender.clusterId, voterId: request.voter.id, topics }, { timeoutMs })
   const found = partitionOf(body, 'Vote')
-  return withoutData({ kind: 'vote', ...replyHeaderOf(found), granted: found.voteGranted })
+  return withoutData(body, { kind: 'vote', ...replyHeaderOf(found), granted: found.voteGranted })
 }
 
 async function sendBeginQuorumEpoch(
@@ -135,7 +144,7 @@ async function sendBeginQuorumEpoch(
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
   const draft = { clusterId: sender.clusterId, voterId: voter.id, topics, leaderEndpoints: endpointsOf(sender) }
   const body = await peer.request(apis.beginQuorumEpoch, 1, draft, { timeoutMs })
-  return withoutData({ kind: 'beginQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'BeginQuorumEpoch')) })
+  return withoutData(body, { kind: 'beginQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'BeginQuorumEpoch')) })
 }
 
 async function sendEndQuorumEpoch(
@@ -149,7 +158,7 @@ async function sendEndQuorumEpoch(
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
   const draft = { clusterId: sender.clusterId, topics, leaderEndpoints: endpointsOf(sender) }
   const body = await peer.request(apis.endQuorumEpoch, 1, draft, { timeoutMs })
-  return withoutData({ kind: 'endQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'EndQuorumEpoch')) })
+  return withoutData(body, { kind: 'endQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'EndQuorumEpoch')) })
 }
 
 async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, timeoutMs: Millis): Promise<InboundResponse> {
@@ -187,8 +196,9 @@ function readFetch(body: FetchBody): InboundResponse {
     diverging: divergingEpoch.endOffset < 0 ? null : { offset: divergingEpoch.endOffset, epoch: divergingEpoch.epoch },
     snapshotId: snapshotId.endOffset < 0 ? null : { offset: snapshotId.endOffset, epoch: snapshotId.epoch },
     batches: batches.map(spanOf),
+    votersRecords: batches.flatMap(votersRecordsOf),
   }
-  return { response, batches, chunk: null }
+  return { ...withoutData(body, response), batches }
 }
 
 function spanOf({ header }: MetadataBatch): BatchSpan {
@@ -221,6 +231,7 @@ function readFetchSnapshot(body: FetchSnapshotBody): InboundResponse {
   const found = partitionOf(body, 'FetchSnapshot')
   const { leaderId, leaderEpoch } = found.currentLeader
   const chunk = found.unalignedRecords
+  const voters = found.position === 0 ? leadingVoters(batchesIn(chunk)) : null
   const response: RaftResponse = {
     kind: 'fetchSnapshot',
     error: errorOf(found.errorCode),
@@ -230,6 +241,7 @@ function readFetchSnapshot(body: FetchSnapshotBody): InboundResponse {
     size: found.size,
     position: found.position,
     length: chunk.length,
+    ...(voters === null ? {} : { voters }),
   }
-  return { response, batches: [], chunk }
+  return { ...withoutData(body, response), chunk }
 }

@@ -1,5 +1,5 @@
 import type { Log } from '../base/ports.ts'
-import { ELR_VERSION, GROUP_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
+import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { Handler, RequestOf } from '../server/handlers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -11,11 +11,9 @@ interface Deps {
   readonly log: Log
 }
 
-const kraftVersion = 'kraft.version'
-
 /** The level that a Kafka release gives each feature, and the lowest `metadata.version` of such a release (Feature.defaultLevel). */
 const releaseLevels = [
-  { feature: kraftVersion, level: 1, since: 21 },
+  { feature: KRAFT_VERSION, level: 1, since: 21 },
   { feature: GROUP_VERSION, level: 1, since: 22 },
   { feature: 'transaction.version', level: 2, since: 24 },
   { feature: ELR_VERSION, level: 1, since: 26 },
@@ -33,7 +31,7 @@ const releaseUpdateVersionMin = 2
  */
 export function withReleaseUpdates(deps: Deps, update: Handler<'updateFeatures'>): Handler<'updateFeatures'> {
   const isUnsupported = ({ feature, maxVersionLevel }: Update): boolean =>
-    maxVersionLevel > 0 && (supportedFeature(feature)?.max === 0 || (feature === kraftVersion && !deps.quorum.usesVoting))
+    maxVersionLevel > 0 && (supportedFeature(feature)?.max === 0 || (feature === KRAFT_VERSION && !deps.quorum.usesVoting))
   return async (request, context) => {
     const isRelease = context.apiVersion >= releaseUpdateVersionMin && namesRelease(request.featureUpdates)
     const skipped = isRelease ? request.featureUpdates.filter(isUnsupported) : []

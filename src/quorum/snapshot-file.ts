@@ -5,6 +5,7 @@ import { snapshotHeaderRecord } from '../protocol/messages/control-records.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import { batchHeaderBytes, batchSizeAt } from '../protocol/records/batch-header.ts'
 import type { OffsetAndEpoch } from '../raft/log-shape.ts'
+import type { VoterSet } from '../raft/voters.ts'
 import {
   batchesIn,
   controlRecordsOf,
@@ -17,6 +18,7 @@ import {
   valuesOf,
 } from './metadata-batch.ts'
 import type { MetadataSnapshot } from './metadata-quorum.ts'
+import { dynamicQuorumRecords, leadingVoters } from './voters-record.ts'
 
 /**
  * Snapshots of the metadata log (KIP-630). A file is named `<end offset, 20 digits>-<epoch, 10 digits>.checkpoint`, and holds batches
@@ -27,11 +29,14 @@ import type { MetadataSnapshot } from './metadata-quorum.ts'
 const snapshotName = /^(\d{20})-(\d{10})\.checkpoint$/
 const leftoverName = /^\d{20}-\d{10}\.checkpoint\.(part|deleted)$/
 
+/** The checkpoint in which `storage format` stores the first voters of a dynamic quorum. It covers no records and is never served. */
+export const bootstrapSnapshotId: OffsetAndEpoch = { offset: 0, epoch: 0 }
+
 export function snapshotFileName({ offset, epoch }: OffsetAndEpoch): string {
   return `${String(offset).padStart(20, '0')}-${String(epoch).padStart(10, '0')}.checkpoint`
 }
 
-/** Lists the snapshots in the directory, oldest first. Removes the leftovers of interrupted writes. */
+/** Lists the snapshots in the directory, oldest first, without the bootstrap checkpoint. Removes the leftovers of interrupted writes. */
 function listSnapshots(disk: Disk, directory: string): OffsetAndEpoch[] {
   const found: OffsetAndEpoch[] = []
   for (const name of disk.list(directory)) {
@@ -39,7 +44,7 @@ function listSnapshots(disk: Disk, directory: string): OffsetAndEpoch[] {
     if (match !== null) found.push({ offset: Number(match[1]), epoch: Number(match[2]) })
     else if (leftoverName.test(name)) disk.remove(`${directory}/${name}`)
   }
-  return found.sort((a, b) => a.offset - b.offset || a.epoch - b.epoch)
+  return found.filter((id) => id.offset > 0).sort((a, b) => a.offset - b.offset || a.epoch - b.epoch)
 }
 
 /** Bytes of a snapshot, on disk or in memory. */
@@ -95,6 +100,24 @@ interface SnapshotPorts {
   readonly log: Log
 }
 
+/** The voters in a snapshot file; null for a static quorum. @throws MalformedError, DiskError */
+export function readSnapshotVoters(disk: Disk, directory: string, id: OffsetAndEpoch): VoterSet | null {
+  const bytes = snapshotOnDisk(disk, `${directory}/${snapshotFileName(id)}`)
+  try {
+    return leadingVoters(batchesOf(bytes))
+  } finally {
+    bytes.close()
+  }
+}
+
+/** The voters that `storage format` wrote; null if it wrote none, or if the checkpoint is corrupt. @throws MalformedError, DiskError */
+export function readBootstrapVoters(ports: SnapshotPorts, directory: string): VoterSet | null {
+  const exists = ports.disk.exists(`${directory}/${snapshotFileName(bootstrapSnapshotId)}`)
+  return exists && verifySnapshot(ports, directory, bootstrapSnapshotId)
+    ? readSnapshotVoters(ports.disk, directory, bootstrapSnapshotId)
+    : null
+}
+
 /** Lists the snapshots, skipping corrupt ones at the end. An older snapshot plus the log can replace a corrupt one. Throws DiskError. */
 export function validSnapshots(ports: SnapshotPorts, directory: string): OffsetAndEpoch[] {
   const found = listSnapshots(ports.disk, directory)
@@ -142,6 +165,8 @@ export interface SnapshotContent {
   readonly id: OffsetAndEpoch
   readonly lastContainedTimestamp: Timestamp
   readonly writtenAt: Timestamp
+  /** The voters of a dynamic quorum at the snapshot's end offset. */
+  readonly voters?: VoterSet | null
   readonly batches: Iterable<readonly Buffer[]>
 }
 
@@ -150,8 +175,9 @@ export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
   const { epoch } = content.id
   let baseOffset: Offset = 0
   const stamp = () => ({ baseOffset, epoch, timestamp: content.writtenAt })
-  yield snapshotHeaderBatch(stamp(), content.lastContainedTimestamp)
-  baseOffset += 1
+  const quorumRecords = dynamicQuorumRecords(content.voters ?? null)
+  yield snapshotHeaderBatch(stamp(), content.lastContainedTimestamp, quorumRecords)
+  baseOffset += 1 + quorumRecords.length
   for (const values of content.batches) {
     for (const list of splitIntoBatches(values)) {
       yield dataBatch(stamp(), list)

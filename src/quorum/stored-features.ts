@@ -1,6 +1,6 @@
 import type { Disk } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
-import { KRAFT_VERSION } from '../metadata/kafka-features.ts'
+import { KRAFT_VERSION } from '../metadata/supported-features.ts'
 import { decodeRecord } from '../metadata/record-frame.ts'
 import { recordTypes } from '../metadata/record-types.ts'
 import { decode } from '../protocol/codec.ts'

@@ -215,7 +215,9 @@ export class ClusterWorld {
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createObserver: (cluster) => {
           const observer =
-            zookeeper === null ? raftObserver(ports, node.config, clusterId) : observerFor(ports, node.config, zookeeper, cluster)
+            zookeeper === null
+              ? raftObserver(ports, node.config, this.identityOf(node))
+              : observerFor(ports, node.config, zookeeper, cluster)
           const { metadataDelayMs } = this.options
           return metadataDelayMs === undefined ? observer : delayedObserver(observer, ports.clock, () => metadataDelayMs(id))
         },

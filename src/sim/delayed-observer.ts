@@ -25,6 +25,9 @@ export function delayedObserver(observer: MetadataObserver, clock: Clock, delayM
     get leader() {
       return observer.leader
     },
+    get kraftVersion() {
+      return observer.kraftVersion
+    },
     get sessionUntil() {
       return observer.sessionUntil
     },

@@ -1,11 +1,14 @@
 import type { Entropy, LogLevel, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { type Millis, type NodeId, NO_UUID, type Offset } from '../base/units.ts'
-import type { CommittedBatch, MetadataSnapshot, QuorumLeader, QuorumListener } from '../quorum/metadata-quorum.ts'
+import { KRAFT_VERSION } from '../metadata/supported-features.ts'
+import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../quorum/metadata-quorum.ts'
 import { raftHandlers } from '../quorum/raft-handlers.ts'
 import { RaftNode } from '../quorum/raft-node.ts'
 import type { RaftNodeOptions } from '../quorum/raft-node-options.ts'
-import { handlerTable } from '../server/handlers.ts'
+import { voterHandlers } from '../quorum/voter-handlers.ts'
+import { apiVersionsHandler } from '../server/api-versions.ts'
+import { type HandlerTable, handlerTable } from '../server/handlers.ts'
 import { serve, type Server } from '../server/serve.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
@@ -78,20 +81,34 @@ export class QuorumWorld {
   }
 
   /** Starts a voter, or an observer if the id is above those of the voters. A restarted node keeps its disk. */
-  async start(id: NodeId): Promise<QuorumMember> {
-    const disk = this.members.get(id)?.disk ?? new MemoryDisk()
+  async start(
+    id: NodeId,
+    options: Partial<RaftNodeOptions> = {},
+    disk = this.members.get(id)?.disk ?? new MemoryDisk(),
+  ): Promise<QuorumMember> {
     disk.completion = () => Promise.resolve()
-    const member: QuorumMember = { id, disk, node: this.createNode(id, disk), listener: new RecordingListener(), server: null }
+    const member: QuorumMember = { id, disk, node: this.createNode(id, disk, options), listener: new RecordingListener(), server: null }
     this.members.set(id, member)
-    if (this.isVoter(id)) {
-      const at = { host, port: firstPort + id, listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
-      member.server = await serve(this.ports(disk), at, handlerTable(raftHandlers(member.node)))
+    if (this.isVoter(id) || typeof options.directory === 'string') {
+      const at = { ...this.addressOf(id), ...options.endpoints?.[0], listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
+      const features = { supportedFeatures: [{ name: KRAFT_VERSION, minVersion: 0, maxVersion: 1 }] }
+      const apiVersions = apiVersionsHandler(
+        'controller',
+        () => table,
+        () => features,
+      )
+      const table: HandlerTable = handlerTable({ ...raftHandlers(member.node), ...voterHandlers(member.node), apiVersions })
+      member.server = await serve(this.ports(disk), at, table)
     }
     await member.node.start(member.listener)
     return member
   }
 
-  private createNode(id: NodeId, disk: MemoryDisk): RaftNode {
+  addressOf(id: NodeId): QuorumEndpoint {
+    return { host, port: firstPort + id }
+  }
+
+  private createNode(id: NodeId, disk: MemoryDisk, options: Partial<RaftNodeOptions>): RaftNode {
     return new RaftNode(this.ports(disk), {
       nodeId: id,
       clusterId: 'the-cluster',
@@ -100,6 +117,7 @@ export class QuorumWorld {
       directory: this.isVoter(id) ? `/data/${id}` : null,
       listenerName: 'CONTROLLER',
       ...this.options,
+      ...options,
     })
   }
 

@@ -211,6 +211,22 @@ function quorumProperties(ensemble, isGiven, voters) {
   return isGiven ? {} : { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
 }
 
+/** @param {readonly Address[]} addresses */
+function dynamicQuorumProperties(addresses) {
+  const servers = addresses.map(({ controllerPort }) => `127.0.0.1:${controllerPort}`).join(',')
+  return { 'process.roles': 'broker,controller', 'controller.quorum.bootstrap.servers': servers }
+}
+
+/** The `storage format` flags that make every node a voter. @param {readonly Address[]} addresses */
+function initialVoterFlags(addresses) {
+  if (addresses.length === 1) return ['--standalone']
+  const directoryId = (/** @type {number} */ id) => Buffer.alloc(16, id).toString('base64url')
+  return [
+    '--initial-controllers',
+    addresses.map(({ id, controllerPort }) => `${id}@127.0.0.1:${controllerPort}:${directoryId(id)}`).join(','),
+  ]
+}
+
 /**
  * Formats and starts a cluster and waits until it is ready.
  * @param {object} [options]
@@ -222,10 +238,20 @@ function quorumProperties(ensemble, isGiven, voters) {
  *   returns extra properties for each node
  * @param {keyof typeof import('./node.mjs').programs} [options.kind] overrides CLUSTER
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
+ * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
-export async function startCluster({ nodes: count = 3, dir, properties = {}, perNode, prepare, start = true, kind = underTest } = {}) {
-  const needsEnsemble = kind !== 'kafka' && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
+export async function startCluster({
+  nodes: count = 3,
+  dir,
+  properties = {},
+  perNode,
+  prepare,
+  start = true,
+  dynamicQuorum = false,
+  kind = underTest,
+} = {}) {
+  const needsEnsemble = kind !== 'kafka' && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled; run npm run build')
@@ -239,7 +265,9 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
   const replicas = Math.min(3, count)
   const nodes = ids.map((id) => {
     mkdirSync(join(dataDir, `data-${id}`), { recursive: true })
-    const quorum = quorumProperties(ensemble, 'zookeeper.connect' in properties, voters)
+    const quorum = dynamicQuorum
+      ? dynamicQuorumProperties(addresses)
+      : quorumProperties(ensemble, 'zookeeper.connect' in properties, voters)
     const common = {
       ...quorum,
       'node.id': id,
@@ -263,7 +291,7 @@ export async function startCluster({ nodes: count = 3, dir, properties = {}, per
   })
   const cluster = new Cluster(nodes, dataDir, dir === undefined, ensemble)
   try {
-    await Promise.all(nodes.map((node) => node.format()))
+    await Promise.all(nodes.map((node) => node.format(...(dynamicQuorum ? initialVoterFlags(addresses) : []))))
     for (const node of nodes) prepare?.(node)
     if (!start) return cluster
     for (const node of nodes) node.spawn()

@@ -111,8 +111,9 @@ export class Node {
     return { child, gone }
   }
 
-  async format() {
-    const { child, gone } = this.run(programs[this.kind].format(this.file))
+  /** @param {...string} flags */
+  async format(...flags) {
+    const { child, gone } = this.run([...programs[this.kind].format(this.file), ...flags])
     await gone
     if (child.exitCode !== 0) throw new Error(`storage format of node ${this.id} failed:\n${this.logTail()}`)
   }

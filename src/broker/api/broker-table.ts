@@ -53,6 +53,7 @@ export interface BrokerParts {
   readonly directories: readonly ServedDirectory[]
   readonly longAppends: LongAppendOptions
   readonly moves: ReplicaMoves
+  kraftVersion(): number
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
@@ -75,7 +76,11 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     },
     onDiskError: (partition: HostedPartition, error: DiskError) => parts.onDiskError(partition, error),
   }
-  const others = brokerHandlers(contextOf(parts), () => table)
+  const others = brokerHandlers(
+    contextOf(parts),
+    () => table,
+    () => parts.kraftVersion(),
+  )
   const handlers = parts.gate.guard({ ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) })
   // Produce is decoded in place, except while it has to wait at the gate.
   const table: HandlerTable = handlerTable(handlers, () => !parts.gate.isOpen)
@@ -125,10 +130,10 @@ function contextOf({
 }
 
 /** All broker handlers except Produce and Fetch. `table` lazily returns the complete handler table, which ApiVersions advertises. */
-export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable): Handlers {
+export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number): Handlers {
   const topicCreator = new AutoTopicCreator(broker)
   return {
-    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker)),
+    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion())),
     ...controllerRequests(broker),
     ...groupHandlers(broker, topicCreator),
     metadata: metadataHandler(broker, topicCreator),

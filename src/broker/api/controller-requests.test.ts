@@ -16,8 +16,23 @@ import { ProducerIds } from './producer-ids.ts'
 function setUp() {
   const clock = new ManualClock()
   const broker = new FakeBroker(clock)
-  const table: HandlerTable = handlerTable(brokerHandlers(broker, () => table))
-  return { clock, broker, table, handlers: brokerHandlers(broker, () => table) }
+  const table: HandlerTable = handlerTable(
+    brokerHandlers(
+      broker,
+      () => table,
+      () => 0,
+    ),
+  )
+  return {
+    clock,
+    broker,
+    table,
+    handlers: brokerHandlers(
+      broker,
+      () => table,
+      () => 0,
+    ),
+  }
 }
 
 const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
@@ -61,6 +76,8 @@ describe('requests forwarded to the controller', () => {
       describeQuorum: { topics: [] },
       updateFeatures: { timeoutMs: 1, featureUpdates: [], validateOnly: false },
       unregisterBroker: { brokerId: 1 },
+      addRaftVoter: { clusterId: null, timeoutMs: 1, voterId: 4, voterDirectoryId: NO_UUID, listeners: [], ackWhenCommitted: true },
+      removeRaftVoter: { clusterId: null, voterId: 4, voterDirectoryId: NO_UUID },
     }
     for (const [name, request] of Object.entries(requests)) {
       const api: Api = apis[name as keyof typeof requests]

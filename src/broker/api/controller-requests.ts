@@ -5,12 +5,16 @@ import type { Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../..
 import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
 
+/** Limits the wait for a new voter to catch up. This broker's other requests to the controller queue behind it. */
+const addVoterWaitMsMax = 5_000
+
 /**
  * The APIs that the broker forwards unchanged to the controller: CreateTopics (19), DeleteTopics (20), CreatePartitions (37), ElectLeaders
- * (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeQuorum (55), UpdateFeatures (57) and UnregisterBroker
- * (64). If forwarding fails, each item gets the error, as in Kafka's getErrorResponse.
+ * (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeQuorum (55), UpdateFeatures (57), UnregisterBroker (64),
+ * AddRaftVoter (80) and RemoveRaftVoter (81). If forwarding fails, each item gets the error, as in Kafka's getErrorResponse.
  */
 export function controllerRequests(broker: BrokerContext): Handlers {
+  const addRaftVoter = forwardingHandler(broker, apis.addRaftVoter, (_, errorCode) => topLevelError(errorCode))
   return {
     createTopics: forwardingHandler(broker, apis.createTopics, createTopicsFailed),
     deleteTopics: forwardingHandler(broker, apis.deleteTopics, deleteTopicsFailed),
@@ -21,6 +25,8 @@ export function controllerRequests(broker: BrokerContext): Handlers {
     describeQuorum: forwardingHandler(broker, apis.describeQuorum, (_, errorCode) => topLevelError(errorCode)),
     updateFeatures: forwardingHandler(broker, apis.updateFeatures, (_, errorCode) => topLevelError(errorCode)),
     unregisterBroker: forwardingHandler(broker, apis.unregisterBroker, (_, errorCode) => topLevelError(errorCode)),
+    addRaftVoter: (request, context) => addRaftVoter({ ...request, timeoutMs: Math.min(request.timeoutMs, addVoterWaitMsMax) }, context),
+    removeRaftVoter: forwardingHandler(broker, apis.removeRaftVoter, (_, errorCode) => topLevelError(errorCode)),
   }
 }
 

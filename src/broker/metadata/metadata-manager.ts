@@ -27,12 +27,16 @@ export class MetadataManager {
     const { ports, config, options, view } = context
     const { clusterId } = context.identity
     this.context = context
-    this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, clusterId)
+    this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, context.identity)
     const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
     this.publisher = new MetadataPublisher(ports, view, this.lifecycle, subscribers, options)
+  }
+
+  get kraftVersion(): number {
+    return this.quorum.kraftVersion
   }
 
   /** Until this time, no other broker can have taken over this broker's leaderships. */

@@ -1,5 +1,5 @@
 import { hasEligibleLeaderReplicas, METADATA_VERSION_MIN, metadataVersionName, metadataVersions } from '../../metadata/metadata-version.ts'
-import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
+import { ELR_VERSION, KRAFT_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
@@ -13,7 +13,6 @@ type Update = Request['featureUpdates'][number]
 const UPGRADE = 1
 const SAFE_DOWNGRADE = 2
 const UNSAFE_DOWNGRADE = 3
-const KRAFT_VERSION = 'kraft.version'
 
 /** UpdateFeatures (57) v0–2, FeatureControlManager. The updates of a request are atomic. */
 export function updateFeatures(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
@@ -29,7 +28,8 @@ export function updateFeatures(state: ControllerState, request: Request, context
   const refusal = checkElr(state, request)
   if (isRefused(refusal)) return failed(refusal)
   for (const { feature, maxVersionLevel } of request.validateOnly ? [] : request.featureUpdates) {
-    if (levelOf(state, feature) === maxVersionLevel) continue
+    // The quorum stores kraft.version; this function only validates it.
+    if (feature === KRAFT_VERSION || levelOf(state, feature) === maxVersionLevel) continue
     out.add('featureLevel', { name: feature, featureLevel: maxVersionLevel })
     if (feature === ELR_VERSION) onElrLevelChange(state, maxVersionLevel, out)
   }
@@ -58,7 +58,6 @@ function check(state: ControllerState, { feature, maxVersionLevel: wanted }: Upd
   }
   if (wanted < 0) return invalid('A feature version cannot be less than 0.')
   const current = levelOf(state, feature)
-  if (feature === KRAFT_VERSION && wanted < current) return invalid("Can't downgrade the version of this feature.")
   const unsupported = unsupportedReason(state, feature, wanted)
   if (unsupported !== null) return invalid(unsupported)
   if (wanted < current && upgradeType === UPGRADE) {

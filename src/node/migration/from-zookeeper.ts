@@ -43,6 +43,10 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
   const { config, ensemble, check, acceptUnenforced } = options
   if (config.zookeeper !== null)
     throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration: with process.roles and without zookeeper.connect.')
+  if (config.controllerQuorumVoters.length === 0) {
+    const remedy = 'Set controller.quorum.voters on every node. After the migration, run kafka-features upgrade --feature kraft.version=1.'
+    throw new StartProblem(exitCodes.usage, `The migration creates a static quorum. ${remedy}`)
+  }
   const release = lockExistingDirectories(ports.disk, config)
   try {
     const directories = readNodeDirectories(ports.disk, config)

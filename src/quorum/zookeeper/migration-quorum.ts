@@ -42,7 +42,9 @@ export class MigrationQuorum implements QuorumListener {
     this.config = config
     this.clusterId = identity.clusterId
     this.onReady = onReady
-    this.node = new RaftNode(ports, voterOptions(config, { ...identity, clusterId: identity.clusterId + suffix }))
+    const options = voterOptions(config, { ...identity, clusterId: identity.clusterId + suffix })
+    // The voters of a dynamic quorum stay as they are: no controller joins or reports a new address.
+    this.node = new RaftNode(ports, { ...options, endpoints: [], autoJoin: false })
   }
 
   /** Rejects with NetworkError when a listener cannot be opened, and with DiskError or a corruption error when the log cannot be read. */

@@ -44,6 +44,7 @@ const silentMsMax: Millis = 1_500
  * 3. `sessionUntil` is the earliest local time at which the session could expire. The active controller fences the broker on expiry.
  */
 export class ZooKeeperObserver implements MetadataObserver {
+  readonly kraftVersion = 0
   private readonly ports: FollowerPorts
   private readonly session: EnsembleSession
   private readonly follower: LogFollower

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Timer } from '../../base/ports.ts'
 import { type Epoch, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
-import type { RaftRequest } from '../../raft/messages.ts'
+import type { RaftRequest, VoterChange, VoterChangeResult } from '../../raft/messages.ts'
 import { paths } from '../../znodes/paths.ts'
 import type { ActiveController } from '../../znodes/registration.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
@@ -61,6 +61,7 @@ const partitionsPerTopicMax = 30_000
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
   readonly usesVoting = false
+  readonly kraftVersion = 0
   readonly partitionsPerTopicMax = partitionsPerTopicMax
   readonly brokerSessions: BrokerSessions
   private readonly ports: FollowerPorts
@@ -231,6 +232,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
     return this.server.handleRequest(request, maxBytes)
+  }
+
+  changeVoters({ kind }: VoterChange): Promise<VoterChangeResult> {
+    const error = kind === 'upgrade' ? 'INVALID_UPDATE_VERSION' : 'UNSUPPORTED_VERSION'
+    const message = 'This cluster keeps its metadata in ZooKeeper, so it has no voters and no kraft.version.'
+    return Promise.resolve({ error, message, epoch: this.known.epoch, leaderId: this.known.id })
   }
 
   endpointOf(id: NodeId): QuorumEndpoint | null {

@@ -1,0 +1,46 @@
+import { type Draft, int16, int32, message, type Message, string, struct, structs, uint16, uuid } from '../schema.ts'
+
+export const updateRaftVoterRequest = message(
+  'UpdateRaftVoterRequest',
+  82,
+  { versions: '0', flexible: '0+' },
+  {
+    clusterId: string('0+', { nullable: '0+' }),
+    currentLeaderEpoch: int32('0+'),
+    voterId: int32('0+'),
+    voterDirectoryId: uuid('0+'),
+    listeners: structs('0+', {
+      name: string('0+'),
+      host: string('0+'),
+      port: uint16('0+'),
+    }),
+    kRaftVersionFeature: struct('0+', {
+      minSupportedVersion: int16('0+'),
+      maxSupportedVersion: int16('0+'),
+    }),
+  },
+)
+export type UpdateRaftVoterRequest = Message<typeof updateRaftVoterRequest>
+export type UpdateRaftVoterRequestDraft = Draft<typeof updateRaftVoterRequest>
+
+export const updateRaftVoterResponse = message(
+  'UpdateRaftVoterResponse',
+  82,
+  { versions: '0', flexible: '0+' },
+  {
+    throttleTimeMs: int32('0+'),
+    errorCode: int16('0+'),
+    currentLeader: struct(
+      '0+',
+      {
+        leaderId: int32('0+', { default: -1 }),
+        leaderEpoch: int32('0+', { default: -1 }),
+        host: string('0+'),
+        port: int32('0+'),
+      },
+      { tag: 0 },
+    ),
+  },
+)
+export type UpdateRaftVoterResponse = Message<typeof updateRaftVoterResponse>
+export type UpdateRaftVoterResponseDraft = Draft<typeof updateRaftVoterResponse>
