@@ -11,6 +11,19 @@ const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 const dist = join(root, 'dist')
 const stampFile = join(dist, '.stamp')
 
+// --ignore-scripts keeps npm from running this script again. The next flags override settings inherited from an npm that runs this script.
+const installArguments = [
+  'ci',
+  '--ignore-scripts',
+  '--include=dev',
+  '--global=false',
+  '--dry-run=false',
+  '--no-audit',
+  '--no-fund',
+  '--loglevel=error',
+]
+const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
+
 /** A hash of the path, size and modification time of every source. An unchanged stamp means that nothing needs compiling. */
 function sourceStamp() {
   const hash = createHash('sha1')
@@ -70,7 +83,6 @@ function removeStaleOutput() {
 }
 
 function compile() {
-  const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   const args = [tsc, '-p', 'tsconfig.json', '--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')]
   runOrExit('Compiling', { command: process.execPath, args })
 }
@@ -108,7 +120,7 @@ export function prepare() {
     process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
     process.exit(1)
   }
-  if (!installed()) runOrExit('Installing packages', npmCommand(['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']))
+  if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
   const stamp = sourceStamp()
   if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp) return
   rmSync(stampFile, { force: true })
@@ -118,4 +130,13 @@ export function prepare() {
   writeFileSync(stampFile, stamp)
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) prepare()
+/**
+ * npm runs the `prepare` script after it installs the packages of a clone, which is how an installation from a git URL is compiled. An
+ * installation without development packages has no compiler, and must not get one.
+ */
+function omitsCompiler() {
+  const { npm_config_omit: omit = '', NODE_ENV, _PACOTE_NO_PREPARE_: gitUrls } = process.env
+  return gitUrls === undefined && (omit.includes('dev') || NODE_ENV === 'production') && !existsSync(tsc)
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url) && !(process.argv.includes('--after-install') && omitsCompiler())) prepare()

@@ -6,7 +6,7 @@ import { root } from './prepare.mjs'
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
   /^test\/compat\/(?!javascript-clients|groups-javascript)/,
-  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|log|quorum|storage|wire|zookeeper)\//,
+  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
