@@ -1,7 +1,7 @@
 /** Characters that word processors, web pages and input methods put in place of ASCII. */
 
 const latinByLetter: ReadonlyMap<string, string> = new Map(
-  [...'аеорсухіјѕАВЕКМНОРСТХοΑΒΕΙΚΜΝΟΡΤΧ'].map((letter, i) => [letter, 'aeopcyxijsABEKMHOPCTXoABEIKMNOPTX'.charAt(i)]),
+  Array.from('аеорсухіјѕАВЕКМНОРСТХοΑΒΕΙΚΜΝΟΡΤΧ', (letter, i) => [letter, 'aeopcyxijsABEKMHOPCTXoABEIKMNOPTX'.charAt(i)]),
 )
 const letters = `[${[...latinByLetter.keys()].join('')}]`
 const invisible = /\p{Cf}|(?![\t\n\f\r])\p{Cc}/gu
@@ -26,7 +26,7 @@ export function withoutLookAlikes(text: string): string {
     .replace(dashes, '-')
     .replace(spacesAndFullWidth, (it) => it.normalize('NFKC'))
     .replace(ideographicPunctuation, (it) => (it === '\u3001' ? ',' : '.'))
-    .replace(mixedScript, (run) => [...run].map((it) => latinByLetter.get(it)).join(''))
+    .replace(mixedScript, (run) => Array.from(run, (it) => latinByLetter.get(it)).join(''))
 }
 
 const kinds: readonly (readonly [RegExp, string])[] = [

@@ -84,7 +84,7 @@ describe('encodings', () => {
   })
 
   test('UTF-32, and UTF-16 appended to UTF-8, are named', () => {
-    assert.match(refusal(Buffer.from(Uint32Array.from([...`\ufeff${text}`], (it) => it.charCodeAt(0)).buffer)), /UTF-32/)
+    assert.match(refusal(Buffer.from(Uint32Array.from(`\ufeff${text}`, (it) => it.charCodeAt(0)).buffer)), /UTF-32/)
     assert.match(load(Buffer.concat([Buffer.from(text), utf16('num.partitions=2\n')])).warnings, /:7: .*UTF-16/)
   })
 })
