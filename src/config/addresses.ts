@@ -82,7 +82,14 @@ function readListeners(
 ): readonly ListenerAddress[] {
   const parsed = parseListeners(values.list(name).join(','), protocols)
   if ('problem' in parsed) {
-    report(name, parsed.problem)
+    // Without a protocol map, a controller listener gets its protocol by being named as one.
+    const mayBeController = parsed.problem.includes('no security protocol') && !values.has('listener.security.protocol.map')
+    report(
+      name,
+      mayBeController
+        ? `${parsed.problem} or, if it is the controller listener, put its name in controller.listener.names`
+        : parsed.problem,
+    )
     return []
   }
   for (const listener of parsed.value) {

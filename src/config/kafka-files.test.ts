@@ -71,6 +71,12 @@ test("a dynamic value for one listener leaves the file's general value in effect
   assert.equal(reconfigured(start('log.retention.ms=-1'), new Map(), dynamic).topicDefaults.retentionMs, -1)
 })
 
+test('a listener without a protocol may be a controller listener that is not named as one', () => {
+  const parsed = parse(['controller.listener.names=CONTROLER'])
+  assert.ok('problems' in parsed)
+  assert.match(parsed.problems[0]?.message ?? '', /^CONTROLLER has no security protocol.*controller\.listener\.names$/)
+})
+
 test('near misses of the keys that turn protection on are refused together', () => {
   const lines = ['authoriser.class.name=a.B', 'AUTHORIZER_CLASS_NAME=a.B', 'security.interbroker.protocol=SSL']
   const parsed = parse(lines)

@@ -1,4 +1,5 @@
 import { brokerConfigs } from './broker-configs.ts'
+import { brokerKey } from './layers.ts'
 import { withoutLookAlikes } from './look-alikes.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
 
@@ -71,12 +72,17 @@ const protectiveValues: ReadonlyMap<string, RegExp> = new Map([
 export function adviceFor(name: string, value: string): Advice {
   const known = knownPurpose(name)
   if (known !== undefined) return { harmless: true, message: known }
-  const close = closest(normalized(name))
+  const close = intendedKey(name)
   if (close === undefined) return { harmless: true, message: 'is not a known configuration and is ignored' }
   if (protectiveValues.get(close)?.test(value) === true) {
     return { harmless: false, message: `is not a known configuration, and ignoring it could drop protection; did you mean ${close}?` }
   }
   return { harmless: true, message: `is not a known configuration and is ignored; did you mean ${close}?` }
+}
+
+/** The key that `name` is probably a misspelling of. Undefined for a valid key, and for one that is known from elsewhere. */
+export function intendedKey(name: string): string | undefined {
+  return brokerKey(name) === undefined && knownPurpose(name) === undefined ? closest(normalized(name)) : undefined
 }
 
 function knownPurpose(name: string): string | undefined {

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/ports.ts'
-import { StartProblem } from '../../node/exit-codes.ts'
+import type { ConfigLayer } from '../../config/server-config.ts'
+import { intendedKey } from '../../config/unknown-names.ts'
+import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { formatStorage } from '../../node/storage-format.ts'
@@ -14,8 +16,17 @@ const silentLog: Log = { write: () => {} }
 /** Loads each node's configuration, so that an invalid `--set` is reported once, before any node starts. */
 export function checkProperties(layout: Layout): void {
   orLayoutProblem(() => {
-    for (const place of layout.nodes) loadServerConfig(place.propertiesFile, [], silentLog)
+    for (const place of layout.nodes) rejectMisspelledKeys(loadServerConfig(place.propertiesFile, [], silentLog).staticConfig)
   })
+}
+
+/** A misspelled key in a file is only a warning, as in Kafka. On the command line it is a usage error, like a misspelled flag. */
+function rejectMisspelledKeys(properties: ConfigLayer): void {
+  const lines = [...properties.keys()].flatMap((name) => {
+    const intended = intendedKey(name)
+    return intended === undefined ? [] : [`--set ${name}: not a known configuration; did you mean ${intended}?`]
+  })
+  if (lines.length > 0) throw new StartProblem(exitCodes.usage, lines.join('\n'))
 }
 
 /** Formats the log directories that are not formatted yet. They get the cluster id of the formatted ones, or a new id. */
