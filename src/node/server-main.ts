@@ -53,7 +53,9 @@ async function formatIfImplied(ports: Ports, config: ServerConfig, fromEnv: bool
     zookeeper === null
       ? Promise.resolve(required ?? defaultClusterId)
       : clusterIdOfEnsemble(ports, zookeeper, required ?? ports.entropy.uuid())
-  await formatEmptyDirectories(ports, config, { required, forNewNode })
+  // The clock's timers do not keep the process alive, and between attempts to reach ZooKeeper no socket is open.
+  const keepAlive = setInterval(() => {}, 60_000)
+  await formatEmptyDirectories(ports, config, { required, forNewNode }).finally(() => clearInterval(keepAlive))
 }
 
 function fail(log: LogLines, error: unknown): never {

@@ -1,6 +1,6 @@
 // A node that is configured by environment variables and config providers, as in a container.
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { produceAndConsume, runServer, stockClient } from '../rig/plain-server.mjs'
@@ -42,6 +42,22 @@ test('an environment-only node formats itself, serves a stock client, and keeps 
   await second.started()
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'orders', 'second'), ['first', 'second'])
   assert.equal(await second.stop(), 0)
+})
+
+test('a new node waits for an unreachable ZooKeeper, then exits with the cause and formats nothing', async (t) => {
+  const { cwd, port } = await container(t)
+  const [unused] = await freePorts(1)
+  const env = {
+    KAFKA_BROKER_ID: '1',
+    KAFKA_LISTENERS: `PLAINTEXT://127.0.0.1:${port}`,
+    KAFKA_LOG_DIRS: 'data',
+    KAFKA_ZOOKEEPER_CONNECT: `127.0.0.1:${unused}`,
+    KAFKA_ZOOKEEPER_CONNECTION_TIMEOUT_MS: '500',
+  }
+  const node = runServer(t, [], { cwd, env })
+  assert.equal(await node.exited, 1)
+  assert.match(node.output(), /No ZooKeeper session was established within 500 ms/)
+  assert.equal(existsSync(join(cwd, 'data')), false)
 })
 
 test('providers resolve the static configuration only, and no secret leaves the node', async (t) => {
