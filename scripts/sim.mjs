@@ -1,7 +1,7 @@
 // npm run sim: runs the simulations over more seeds than `npm test` does: the Raft quorum, one partition's replication, a log that loses
 // power, and consumer groups. A failure prints its seed and its event log.
 //   npm run sim -- --seeds 5000 --from 1      (default: 1000 seeds)
-//   npm run sim -- --only groups              (quorum, replication, log or groups)
+//   npm run sim -- --only groups              (quorum, voters, replication, log or groups)
 // Whole clusters with clients:
 //   npm run sim -- --kind cluster --minutes 30 [--jobs 2]            a campaign; it starts after the last recorded seed, or at --from N
 //   … --ledger                                                       append the campaign's results to .build/sim/results-QUORUM.md
@@ -53,6 +53,7 @@ if (only === 'cluster' || seed !== undefined || minutes !== undefined) {
 }
 const load = (...names) => import(pathToFileURL(join(dist, 'sim', ...names)).href)
 const { simulate } = await load('raft-simulation.js')
+const { drawVoterChanges } = await load('raft-simulation-options.js')
 const { simulateGroups } = await load('groups', 'simulate-groups.js')
 const { simulateReplication } = await load('replication', 'simulate-replication.js')
 const { simulateLogCrash } = await load('log-crash.js')
@@ -80,6 +81,7 @@ function bySeed(name, simulateOne) {
 /** @type {Simulation[]} */
 const all = [
   bySeed('quorum', (seed) => simulate(seed)),
+  bySeed('voters', (seed) => simulate(seed, drawVoterChanges(seed))),
   bySeed('replication', (seed) => simulateReplication(seed)),
   bySeed('log', (seed) => simulateLogCrash(seed)),
   bySeed('groups', (seed) => simulateGroups(seed)),

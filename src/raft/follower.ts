@@ -6,7 +6,7 @@ import type { BatchSpan, FetchResponse, FetchSnapshotResponse } from './messages
 import { type Call, earliest, type Follower } from './roles.ts'
 import type { VotersRecord } from './voter-history.ts'
 import { maybeRequestVoterChange } from './voter-requests.ts'
-import { bootstrapServerId } from './voters.ts'
+import { bootstrapServerId, type ReplicaKey } from './voters.ts'
 
 /** The follower: one fetch at a time from the end of its durable log, truncation, and snapshot transfer. */
 
@@ -46,12 +46,20 @@ export function maybeFetch(core: RaftCore, now: Millis, role: Follower): void {
     role.download === null ? sendFetch(core, now, role.leaderId, core.timing.fetchMaxWaitMs) : sendFetchSnapshot(core, now, role)
 }
 
+/**
+ * A controller that knows no voters fetches without its id. It may be a reformatted voter, and a stale leader from before the upgrade to
+ * `kraft.version` 1 would count it by id alone (RAFT-17).
+ */
+function fetchingReplica(core: RaftCore): ReplicaKey {
+  return core.isController && core.knownVoters === null ? { ...core.local, id: NO_NODE } : core.local
+}
+
 function sendFetch(core: RaftCore, now: Millis, to: number, maxWaitMs: Millis): number {
   const fetchOffset = core.writes.persistedOffset
   return core.send(now, to, {
     kind: 'fetch',
     epoch: core.epoch,
-    replica: core.local,
+    replica: fetchingReplica(core),
     fetchOffset,
     lastFetchedEpoch: core.log.epochBefore(fetchOffset),
     highWatermark: core.highWatermark,
@@ -62,7 +70,13 @@ function sendFetch(core: RaftCore, now: Millis, to: number, maxWaitMs: Millis): 
 function sendFetchSnapshot(core: RaftCore, now: Millis, role: Follower): number {
   assert(role.download !== null, 'a snapshot is being fetched')
   const { id, position } = role.download
-  return core.send(now, role.leaderId, { kind: 'fetchSnapshot', epoch: core.epoch, replica: core.local, snapshotId: id, position })
+  return core.send(now, role.leaderId, {
+    kind: 'fetchSnapshot',
+    epoch: core.epoch,
+    replica: fetchingReplica(core),
+    snapshotId: id,
+    position,
+  })
 }
 
 export function onFetchResponse(core: RaftCore, now: Millis, call: Call, response: FetchResponse): void {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { oneFollowerIsolated } from '../sim/raft-simulation-options.ts'
+import { drawVoterChanges, oneFollowerIsolated } from '../sim/raft-simulation-options.ts'
 import { simulate } from '../sim/raft-simulation.ts'
 
 const seeds = 240
@@ -14,6 +14,15 @@ test('quorums keep every invariant under random faults, and recover when the fau
 
 test('when one of two voters repeatedly loses its log, no committed record is lost and the other voter leads', () => {
   for (let seed = 1001; seed <= 1100; seed += 1) simulate(seed, { voters: 2, corruptEveryMs: 700, crashEveryMs: 400 })
+})
+
+test('voter changes, upgrades and replaced disks keep every invariant under random faults', () => {
+  const results = Array.from({ length: 60 }, (_unused, at) => simulate(at + 1, drawVoterChanges(at + 1)))
+  assert.ok(results.filter((result) => result.voterSets > 2 && result.wipedDisks > 0).length >= 10, 'voters and disks were replaced')
+  assert.ok(
+    results.some((result) => result.options.quorum === 'upgraded' && result.voterSets > 1),
+    'an upgraded quorum changed its voters',
+  )
 })
 
 test('the same seed produces the same run', () => {

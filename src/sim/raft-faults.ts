@@ -16,7 +16,7 @@ export class RaftFaults {
 
   propose(): void {
     if (!this.proposing) return
-    const leaders = this.world.voters.filter((node) => node.machine?.role === 'leader' && node.pausedUntil <= this.world.now)
+    const leaders = this.world.controllers.filter((node) => node.machine?.role === 'leader' && node.pausedUntil <= this.world.now)
     for (const node of leaders) {
       const epoch = node.machine?.leaderEpoch() ?? null
       if (epoch !== null) this.world.step(node, { kind: 'propose', epoch, count: this.world.random.between(1, 3) })
@@ -25,14 +25,15 @@ export class RaftFaults {
 
   crashOne(): void {
     if (!this.world.faulty) return
-    const leader = this.world.voters.find((node) => node.machine?.role === 'leader')
+    const leader = this.world.controllers.find((node) => node.machine?.role === 'leader')
     this.world.crash(leader !== undefined && this.world.random.chance(0.5) ? leader : this.world.random.pick(this.world.nodes))
   }
 
   /** Corrupts one voter at a time, so the others still have the records that it acknowledged. */
   corruptOne(): void {
-    if (!this.world.faulty || this.world.voters.some((voter) => voter.loss !== null)) return
-    const node = this.world.random.pick(this.world.voters)
+    if (!this.world.faulty || this.world.controllers.some((voter) => voter.loss !== null)) return
+    const node = this.world.random.pick(this.world.controllers)
+    if (this.world.options.quorum !== 'static' && !this.world.survivesLossOf(node)) return
     this.world.crash(node)
     if (node.machine !== null) return
     node.corrupt()
@@ -63,9 +64,9 @@ export class RaftFaults {
 
   isolateFollower(): void {
     this.world.blockedLinks.clear()
-    const leader = this.world.voters.find((node) => node.machine?.role === 'leader')
+    const leader = this.world.controllers.find((node) => node.machine?.role === 'leader')
     if (!this.world.faulty || leader === undefined || this.world.now < startupMs || this.world.random.chance(0.3)) return
-    const follower = this.world.random.pick(this.world.voters.filter((node) => node !== leader))
+    const follower = this.world.random.pick(this.world.controllers.filter((node) => node !== leader))
     const others = this.world.random.chance(0.5) ? [leader] : this.world.nodes
     for (const other of others) {
       this.world.blockedLinks.add(`${follower.id}>${other.id}`)
@@ -82,11 +83,12 @@ export class RaftFaults {
   }
 
   snapshotOne(): void {
-    const node = this.world.random.pick(this.world.voters)
+    const node = this.world.random.pick(this.world.controllers)
     const { machine, applied } = node
     if (machine === null || applied.offset === 0 || applied.offset <= (node.written.snapshots.at(-1)?.id.offset ?? 0)) return
     if (applied.offset > node.durable.endOffset) return
-    const snapshot: Snapshot = { id: { offset: applied.offset, epoch: machine.epochBefore(applied.offset) }, hash: applied.hash }
+    const id = { offset: applied.offset, epoch: machine.epochBefore(applied.offset) }
+    const snapshot: Snapshot = { id, hash: applied.hash, voters: machine.votersAt(applied.offset) }
     for (const store of [node.written, node.durable]) store.snapshots.push(snapshot)
     this.world.record(`${node.name} creates a snapshot at ${applied.offset}`)
     this.world.step(node, { kind: 'snapshotCreated', snapshotId: snapshot.id })
@@ -94,7 +96,7 @@ export class RaftFaults {
 
   resignOne(): void {
     if (!this.world.faulty) return
-    const leader = this.world.voters.find((node) => node.machine?.role === 'leader' && node.pausedUntil <= this.world.now)
+    const leader = this.world.controllers.find((node) => node.machine?.role === 'leader' && node.pausedUntil <= this.world.now)
     const epoch = leader?.machine?.leaderEpoch() ?? null
     if (leader === undefined || epoch === null) return
     const leaves = this.world.random.chance(0.5)

@@ -1,8 +1,10 @@
 import { assert } from '../base/assert.ts'
-import type { Epoch, NodeId, Offset } from '../base/units.ts'
-import { type Entry, mixHash, type SimulatedNode } from './raft-simulated-node.ts'
+import { type Epoch, NO_UUID, type NodeId, type Offset } from '../base/units.ts'
+import type { VotersRecord } from '../raft/voter-history.ts'
+import type { ReplicaKey, VoterSet } from '../raft/voters.ts'
+import { type Directory, type Entry, mixHash, type SimulatedNode, type Snapshot } from './raft-simulated-node.ts'
 
-/** Checks the invariants RAFT-1 to RAFT-16 with a global view of all nodes. Each assertion names its invariant. */
+/** Checks the invariants RAFT-1 to RAFT-17 with a global view of all nodes. Each assertion names its invariant. */
 export class Oracle {
   readonly committed: Entry[] = []
   /** hashes[n] is the hash of the first n committed entries. */
@@ -11,15 +13,27 @@ export class Oracle {
   private readonly votes = new Map<string, NodeId>()
   /** By epoch and offset: the entry's value and the previous entry's epoch. All logs must agree on both (RAFT-5). */
   private readonly appended = new Map<string, { readonly value: number; readonly before: Epoch }>()
-  private readonly voters: () => readonly SimulatedNode[]
+  /** Every vote that was written, including those that a crash lost before they were sent. */
+  private readonly writtenVotes = new Set<string>()
+  /** Ordered by id, which starts at 1. */
+  private readonly nodes: readonly SimulatedNode[]
+  /** The last committed VotersRecord. */
+  committedVoters: VotersRecord | null = null
   elections = 0
 
-  constructor(voters: () => readonly SimulatedNode[]) {
-    this.voters = voters
+  constructor(nodes: readonly SimulatedNode[]) {
+    this.nodes = nodes
   }
 
-  private get majority(): number {
-    return Math.floor(this.voters().length / 2) + 1
+  /** A static voter stands for the current directory of its node. */
+  replicaName({ id, directoryId }: ReplicaKey): string {
+    return `${id}/${directoryId === NO_UUID ? this.nodes[id - 1]?.directoryId : directoryId}`
+  }
+
+  private directoryOf({ id, directoryId }: ReplicaKey): Directory {
+    const node = this.nodes[id - 1]
+    assert(node !== undefined, `node ${id} exists`)
+    return node.formerDirectories.get(directoryId) ?? node
   }
 
   onLeader(node: SimulatedNode, epoch: Epoch): void {
@@ -30,6 +44,9 @@ export class Oracle {
     const offset = this.lastCommittedBefore(epoch)
     const complete = node.written.start.offset > offset || node.written.at(offset)?.epoch === this.committed[offset]?.epoch
     assert(complete, `RAFT-6: leader ${node.id} of epoch ${epoch} lacks committed offset ${offset}`)
+    const { voters } = votersOf(node)
+    const votes = voters.filter((voter) => this.writtenVotes.has(`${this.replicaName(voter)}@${epoch}>${node.id}`))
+    assert(2 * votes.length > voters.length, `RAFT-17: only ${votes.length} directories of its voter set elected ${node.name}`)
   }
 
   /** A paused candidate may win an epoch that is long past, so it need not have the commits of later epochs. */
@@ -39,10 +56,31 @@ export class Oracle {
     return offset
   }
 
-  onVote(node: NodeId, epoch: Epoch, candidate: NodeId): void {
-    const key = `${node}@${epoch}`
+  onVoteWritten(node: SimulatedNode, epoch: Epoch, candidate: NodeId): void {
+    this.writtenVotes.add(`${this.replicaName(node.key)}@${epoch}>${candidate}`)
+  }
+
+  /** Called before the leader appends the VotersRecord. */
+  onVoterChange(leader: SimulatedNode, epoch: Epoch, next: VoterSet): void {
+    const previousOffset = leader.votersRecords().at(-1)?.offset ?? -1
+    assert(previousOffset < leader.applied.offset, `RAFT-11: ${leader.name} changes the voters before the previous change is committed`)
+    assert(
+      leader.written.epochBefore(leader.applied.offset) === epoch,
+      `RAFT-11: ${leader.name} changes the voters before it has committed a record in its epoch`,
+    )
+    const names = [...votersOf(leader).voters, ...next.voters].map((voter) => this.replicaName(voter))
+    const changed = names.filter((name) => names.indexOf(name) === names.lastIndexOf(name))
+    assert(changed.length <= 1, `RAFT-11: ${leader.name} changes several voters at once: ${changed.join(', ')}`)
+  }
+
+  checkVoters(node: SimulatedNode): void {
+    assert(node.machine?.voters === node.voters, `RAFT-11: the voter set of ${node.name} is not the last one in its log`)
+  }
+
+  onVote(node: SimulatedNode, epoch: Epoch, candidate: NodeId): void {
+    const key = `${this.replicaName(node.key)}@${epoch}`
     const other = this.votes.get(key)
-    assert(other === undefined || other === candidate, `RAFT-3: ${node} voted for ${other} and ${candidate} in epoch ${epoch}`)
+    assert(other === undefined || other === candidate, `RAFT-3: ${node.name} voted for ${other} and ${candidate} in epoch ${epoch}`)
     this.votes.set(key, candidate)
   }
 
@@ -67,7 +105,9 @@ export class Oracle {
     }
   }
 
-  onSnapshotInstalled(node: SimulatedNode, offset: Offset, hash: number): void {
+  onSnapshotInstalled(node: SimulatedNode, { id: { offset }, hash, voters }: Snapshot): void {
+    const expected = this.committed.slice(0, offset).findLast((entry) => entry.voters !== undefined)?.voters ?? null
+    assert(voters === expected, `RAFT-10: the snapshot at ${offset} has the voters of another offset`)
     assert(node.machine?.role !== 'leader', `RAFT-10: leader ${node.id} loads a snapshot`)
     assert(this.hashes[offset] === hash, `RAFT-10: the snapshot at ${offset} is not the state at ${offset}`)
   }
@@ -98,18 +138,20 @@ export class Oracle {
     const before = this.committed.at(-1)?.epoch ?? 0
     assert(entry.epoch >= before, `RAFT-16: a record of epoch ${entry.epoch} is applied after one of ${before}`)
     this.committed.push(entry)
+    if (entry.voters !== undefined) this.committedVoters = { offset, voters: entry.voters }
     this.hashes.push(mixHash(mixHash(this.hashes.at(-1) ?? 0, entry.epoch), entry.value))
   }
 
   private checkDurable(leader: SimulatedNode, offset: Offset): void {
     const epoch = leader.written.epochBefore(offset)
-    const holders = this.voters().filter((voter) => {
-      const { durable, loss } = voter
+    const { voters } = votersOf(leader)
+    const holders = voters.filter((voter) => {
+      const { durable, loss } = this.directoryOf(voter)
       // This voter acknowledged the records before it lost them, and does not vote until it has recovered them.
       if (loss !== null && loss.endOffset >= offset) return true
       return durable.start.offset >= offset || (durable.endOffset >= offset && durable.epochBefore(offset) === epoch)
     })
-    assert(holders.length >= this.majority, `RAFT-8: high watermark ${offset} is durable on only ${holders.length} voters`)
+    assert(2 * holders.length > voters.length, `RAFT-8: high watermark ${offset} is durable on only ${holders.length} voters`)
   }
 
   /** After recovery, every node must have applied exactly the committed entries. */
@@ -126,4 +168,10 @@ export class Oracle {
       }
     }
   }
+}
+
+export function votersOf(leader: SimulatedNode): VoterSet {
+  const { voters } = leader
+  assert(voters !== null, `${leader.name} knows the voters`)
+  return voters
 }

@@ -1,20 +1,27 @@
 import { assert } from '../base/assert.ts'
-import type { Epoch, NodeId, Offset } from '../base/units.ts'
+import { type Epoch, NO_UUID, type NodeId, type Offset, type Uuid } from '../base/units.ts'
 import { type EpochStart, type LogOutline, type OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, WriteId } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
+import { bootstrapOffset, type VotersRecord } from '../raft/voter-history.ts'
+import type { ReplicaKey, VoterEndpoint, VoterSet } from '../raft/voters.ts'
 
 /** A simulated Raft replica: its state machine, its clock, and its log both as written and as durable. */
 
 export interface Entry {
   readonly epoch: Epoch
   readonly value: number
+  /** Set on a VotersRecord. */
+  readonly voters?: VoterSet
+  /** Set if the next entry is in the same control batch, which a fetch does not split. */
+  readonly batchContinues?: true
 }
 
 /** A snapshot's content is the hash of all entries below its offset. */
 export interface Snapshot {
   readonly id: OffsetAndEpoch
   readonly hash: number
+  readonly voters: VoterSet | null
 }
 
 /** The disk's content, either as written or as durable. */
@@ -66,6 +73,14 @@ export class Store {
     return { start: this.start, endOffset: this.endOffset, epochs, latestSnapshot: this.snapshots.at(-1)?.id ?? null }
   }
 
+  /** The voter set of the latest snapshot, and the VotersRecords after it. */
+  votersRecords(): VotersRecord[] {
+    const snapshot = this.snapshots.at(-1)
+    const from = snapshot?.id.offset ?? 0
+    const records = snapshot?.voters ? [{ offset: from - 1, voters: snapshot.voters }] : []
+    return [...records, ...votersRecordsOf(this.slice(from, this.endOffset), from)]
+  }
+
   copy(): Store {
     const copy = new Store()
     copy.state = this.state
@@ -74,6 +89,18 @@ export class Store {
     copy.snapshots = [...this.snapshots]
     return copy
   }
+}
+
+export function votersRecordsOf(entries: readonly Entry[], baseOffset: Offset): VotersRecord[] {
+  const records: VotersRecord[] = []
+  for (const [at, { voters }] of entries.entries()) if (voters !== undefined) records.push({ offset: baseOffset + at, voters })
+  return records
+}
+
+/** The durable state of one directory. */
+export interface Directory {
+  readonly durable: Store
+  readonly loss: LogLoss | null
 }
 
 export type StoreChange = (store: Store) => void
@@ -86,7 +113,7 @@ export interface PendingWrite {
 
 export class SimulatedNode {
   readonly id: NodeId
-  readonly isVoter: boolean
+  readonly isController: boolean
   /** The speed of the local clock relative to simulated time. `clockOffset` is its value at time 0. */
   readonly clockRate: number
   readonly clockOffset: number
@@ -104,10 +131,17 @@ export class SimulatedNode {
   receiving: Snapshot | null = null
   /** Set from the corruption of the log until the node has recovered its records. */
   loss: LogLoss | null = null
+  directoryId: Uuid = NO_UUID
+  /** The directories that were replaced, as they were at that time. Their acknowledgements still count. */
+  readonly formerDirectories = new Map<Uuid, Directory>()
+  port = 9093
+  staticVoters: VoterSet | null = null
+  /** The voter set of the bootstrap checkpoint. */
+  initialVoters: VoterSet | null = null
 
-  constructor(id: NodeId, isVoter: boolean, clockRate: number, clockOffset: number) {
+  constructor(id: NodeId, isController: boolean, clockRate: number, clockOffset: number) {
     this.id = id
-    this.isVoter = isVoter
+    this.isController = isController
     this.clockRate = clockRate
     this.clockOffset = clockOffset
   }
@@ -121,7 +155,43 @@ export class SimulatedNode {
   }
 
   get name(): string {
-    return `${this.isVoter ? 'voter' : 'observer'} ${this.id}`
+    return `${this.isController ? 'controller' : 'broker'} ${this.id}`
+  }
+
+  get key(): ReplicaKey {
+    return { id: this.id, directoryId: this.directoryId }
+  }
+
+  get endpoints(): readonly VoterEndpoint[] {
+    return this.isController ? [{ name: 'CONTROLLER', host: `controller-${this.id}`, port: this.port }] : []
+  }
+
+  votersRecords(): VotersRecord[] {
+    const { initialVoters: voters, written } = this
+    const initial = voters === null || written.snapshots.length > 0 ? [] : [{ offset: bootstrapOffset, voters }]
+    return [...initial, ...written.votersRecords()]
+  }
+
+  /** The voter set according to the log, independent of the machine. */
+  get voters(): VoterSet | null {
+    return this.votersRecords().at(-1)?.voters ?? this.staticVoters
+  }
+
+  /** Gives the directory a new id. */
+  format(): void {
+    this.directoryId = `directory-${this.id}-${this.formerDirectories.size}`
+  }
+
+  /** Replaces the disk of a stopped node, and formats it without initial voters. */
+  wipe(): void {
+    this.formerDirectories.set(this.directoryId, { durable: this.durable, loss: this.loss })
+    this.format()
+    this.durable = new Store()
+    this.loss = null
+    this.staticVoters = null
+    this.initialVoters = null
+    this.highestSentEpoch = 0
+    this.crash(0)
   }
 
   /** Corrupts the log of a stopped node: all entries are lost, but the vote survives. */
@@ -137,10 +207,10 @@ export class SimulatedNode {
     this.applied = { offset: 0, hash: 0 }
   }
 
-  /** Loses all memory. The first `kept` pending writes have reached the disk. An observer has no disk. */
+  /** Loses all memory. The first `kept` pending writes have reached the disk. A broker has no disk. */
   crash(kept: number): void {
     for (const pending of this.pending.slice(0, kept)) pending.change(this.durable)
-    if (!this.isVoter) this.durable = new Store()
+    if (!this.isController) this.durable = new Store()
     this.pending = []
     this.machine = null
     this.receiving = null

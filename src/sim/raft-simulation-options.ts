@@ -5,6 +5,14 @@ export interface SimulationOptions {
   readonly seed: number
   readonly voters: number
   readonly observers: number
+  /** `upgraded` starts as a static quorum. */
+  readonly quorum: 'static' | 'dynamic' | 'upgraded'
+  /** Controllers that are not among the initial voters. */
+  readonly spareControllers: number
+  readonly autoJoin: boolean
+  readonly changeVotersEveryMs: number
+  readonly wipeEveryMs: number
+  readonly moveEveryMs: number
   readonly faultsMs: number
   readonly lossChance: number
   readonly duplicateChance: number
@@ -31,6 +39,12 @@ export function drawOptions(seed: number): SimulationOptions {
     seed,
     voters: random.chance(0.7) ? 3 : 5,
     observers: random.below(3),
+    quorum: 'static',
+    spareControllers: 0,
+    autoJoin: false,
+    changeVotersEveryMs: 0,
+    wipeEveryMs: 0,
+    moveEveryMs: 0,
     faultsMs: random.between(3000, 8000),
     lossChance: maybe(() => random.fraction() ** 2 * 0.3),
     duplicateChance: maybe(() => random.fraction() * 0.3),
@@ -53,6 +67,21 @@ export function drawOptions(seed: number): SimulationOptions {
 function drawCorruptionInterval(seed: number): number {
   const random = new Prng(seed ^ 0x707)
   return random.chance(0.7) ? 0 : random.between(300, 3000)
+}
+
+/** The options that add voter changes and replaced disks to a seed's other faults (RAFT-11, RAFT-17). */
+export function drawVoterChanges(seed: number): Partial<SimulationOptions> {
+  const random = new Prng(seed ^ 0x853)
+  return {
+    quorum: random.chance(0.7) ? 'dynamic' : 'upgraded',
+    voters: random.pick([1, 2, 3, 3, 3, 4, 5]),
+    observers: random.below(2),
+    spareControllers: random.between(1, 2),
+    autoJoin: random.chance(0.4),
+    changeVotersEveryMs: random.between(20, 600),
+    wipeEveryMs: random.chance(0.25) ? 0 : random.between(100, 1500),
+    moveEveryMs: random.chance(0.7) ? 0 : random.between(1000, 4000),
+  }
 }
 
 /** The only fault is one follower at a time that is isolated and returns. It must not depose the leader (RAFT-13). */

@@ -2,6 +2,7 @@ import { assert } from '../base/assert.ts'
 import { RaftFaults, startupMs } from './raft-faults.ts'
 import type { SimulatedNode } from './raft-simulated-node.ts'
 import { drawOptions, type SimulationOptions } from './raft-simulation-options.ts'
+import { RaftOperator } from './raft-operator.ts'
 import { RaftWorld } from './raft-world.ts'
 
 /**
@@ -16,6 +17,9 @@ export interface SimulationResult {
   /** Elections after the initial start-up period. */
   readonly lateElections: number
   readonly committed: number
+  /** Committed VotersRecords. */
+  readonly voterSets: number
+  readonly wipedDisks: number
   /** Time from the end of the faults until a leader has committed a record in its epoch. */
   readonly healedLeaderMs: number
   /** Same seed, same digest. */
@@ -61,6 +65,10 @@ class Simulation {
     this.world.every(options.isolateFollowerEveryMs, () => this.faults.isolateFollower())
     this.world.every(options.snapshotEveryMs, () => this.faults.snapshotOne())
     this.world.every(options.resignEveryMs, () => this.faults.resignOne())
+    const operator = new RaftOperator(this.world)
+    this.world.every(options.changeVotersEveryMs, () => operator.changeVoters())
+    this.world.every(options.wipeEveryMs, () => operator.wipeOne())
+    this.world.every(options.moveEveryMs, () => operator.moveOne())
     this.world.runUntil(startupMs, () => false)
     const early = this.world.oracle.elections
     this.world.runUntil(options.faultsMs, () => false)
@@ -76,6 +84,8 @@ class Simulation {
       elections: this.world.oracle.elections,
       lateElections: this.world.oracle.elections - early,
       committed: this.world.oracle.committed.length,
+      voterSets: this.world.oracle.committed.filter((entry) => entry.voters !== undefined).length,
+      wipedDisks: this.world.controllers.reduce((sum, node) => sum + node.formerDirectories.size, 0),
       healedLeaderMs,
       digest: this.world.digest,
     }
@@ -94,13 +104,15 @@ class Simulation {
 
   private isConverged(node: SimulatedNode): boolean {
     const { machine } = node
+    const listed = this.world.oracle.committedVoters?.voters.get(node.id)
+    if (listed?.directoryId === node.directoryId && listed.endpoints[0]?.port !== node.port) return false
     return (
       machine !== null && machine.highWatermark === this.world.oracle.committed.length && machine.logEndOffset === machine.highWatermark
     )
   }
 
   private establishedLeader(): SimulatedNode | null {
-    const leaders = this.world.voters.filter((node) => node.machine?.role === 'leader')
+    const leaders = this.world.controllers.filter((node) => node.machine?.role === 'leader')
     const newest = leaders.sort((a, b) => (b.machine?.epoch ?? 0) - (a.machine?.epoch ?? 0))[0]
     return newest !== undefined && newest.machine?.epochBefore(newest.machine.highWatermark) === newest.machine?.epoch ? newest : null
   }

@@ -2,12 +2,21 @@ import { assert } from '../base/assert.ts'
 import { Heap } from '../base/heap.ts'
 import { Prng } from '../base/prng.ts'
 import { NO_UUID, type NodeId } from '../base/units.ts'
-import type { FetchReply, FetchSnapshotReply, RaftEffect, RaftInput, RaftReply, RaftRequest, RaftResponse } from '../raft/messages.ts'
+import type {
+  FetchReply,
+  FetchSnapshotReply,
+  RaftEffect,
+  RaftInput,
+  RaftReply,
+  RaftRequest,
+  RaftResponse,
+  VoterChange,
+} from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
 import { defaultTiming } from '../raft/roles.ts'
-import { VoterSet } from '../raft/voters.ts'
-import { Oracle } from './raft-oracle.ts'
-import { SimulatedNode, type Snapshot, type StoreChange } from './raft-simulated-node.ts'
+import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, VoterSet } from '../raft/voters.ts'
+import { Oracle, votersOf } from './raft-oracle.ts'
+import { type Entry, SimulatedNode, type Snapshot, type StoreChange, votersRecordsOf } from './raft-simulated-node.ts'
 import type { SimulationOptions } from './raft-simulation-options.ts'
 
 interface Event {
@@ -29,12 +38,12 @@ export class RaftWorld {
   events = 0
   digest = 1
   readonly nodes: SimulatedNode[] = []
-  readonly voters: SimulatedNode[] = []
+  readonly controllers: SimulatedNode[] = []
   readonly oracle: Oracle
-  private readonly voterSet: VoterSet
   /** The blocked directed links, as `from>to`. */
   readonly blockedLinks = new Set<string>()
   private readonly tickets = new Map<number, { readonly from: SimulatedNode; readonly incarnation: number; readonly call: number }>()
+  private readonly voterChanges = new Map<number, { readonly node: SimulatedNode; readonly onResult: (accepted: boolean) => void }>()
   private lastTicket = 0
   /** True until the faults end. */
   faulty = true
@@ -45,13 +54,29 @@ export class RaftWorld {
   constructor(options: SimulationOptions) {
     this.options = options
     this.random = new Prng(options.seed)
-    for (let id = 1; id <= options.voters + options.observers; id += 1) {
+    const controllers = options.voters + options.spareControllers
+    for (let id = 1; id <= controllers + options.observers; id += 1) {
       const rate = 1 + (this.random.fraction() * 2 - 1) * options.clockDrift
-      this.nodes.push(new SimulatedNode(id, id <= options.voters, rate, this.random.below(1_000_000)))
+      this.nodes.push(new SimulatedNode(id, id <= controllers, rate, this.random.below(1_000_000)))
     }
-    this.voters = this.nodes.filter((node) => node.isVoter)
-    this.voterSet = new VoterSet(this.voters.map((node) => ({ id: node.id, directoryId: NO_UUID })))
-    this.oracle = new Oracle(() => this.voters)
+    this.controllers = this.nodes.filter((node) => node.isController)
+    this.oracle = new Oracle(this.nodes)
+    this.format()
+  }
+
+  private format(): void {
+    const { quorum } = this.options
+    if (quorum !== 'static') for (const node of this.nodes) node.format()
+    const voters = this.controllers.slice(0, this.options.voters)
+    if (quorum === 'dynamic') {
+      const initial = new VoterSet(
+        voters.map((node) => ({ ...node.key, endpoints: node.endpoints, kraftVersions: supportedKraftVersions })),
+      )
+      for (const node of voters) node.initialVoters = initial
+    } else {
+      const configured = new VoterSet(voters.map((node) => ({ id: node.id, directoryId: NO_UUID })))
+      for (const node of this.nodes) if (voters.includes(node) || !node.isController) node.staticVoters = configured
+    }
   }
 
   // --- scheduler ---
@@ -107,10 +132,13 @@ export class RaftWorld {
   start(node: SimulatedNode): void {
     if (node.machine !== null) return
     node.incarnation += 1
+    const bootstrapServers = node.isController || node.staticVoters === null ? this.controllers.length : 0
+    const dynamic = { records: node.votersRecords(), bootstrapServers, endpoints: node.endpoints, autoJoin: this.options.autoJoin }
     node.machine = new Raft({
-      local: { id: node.id, directoryId: NO_UUID },
-      voters: this.voterSet,
-      observer: !node.isVoter,
+      local: node.key,
+      voters: node.staticVoters,
+      ...(this.options.quorum === 'static' ? {} : { dynamic }),
+      observer: !node.isController,
       timing: { ...defaultTiming, parkedFetchesMax: 4 },
       state: node.written.state,
       log: node.written.outline(),
@@ -132,6 +160,7 @@ export class RaftWorld {
   afterEvent(node: SimulatedNode): void {
     const { machine } = node
     if (machine === null) return
+    if (this.options.quorum !== 'static') this.oracle.checkVoters(node)
     if (machine.role === 'leader' && machine.wakeAt() > node.localTime(this.now)) this.checkQuorum(node)
     node.wakeSequence += 1
     const sequence = node.wakeSequence
@@ -153,10 +182,13 @@ export class RaftWorld {
   /** RAFT-14: a leader resigns if a majority has not fetched from it for 1.5 fetch timeouts. */
   private checkQuorum(node: SimulatedNode): void {
     const epoch = node.machine?.epoch ?? 0
-    const since = this.voters.map((voter) =>
-      voter === node ? this.now : (this.lastFetches.get(`${node.id}/${epoch}/${voter.id}`) ?? this.leaderSince(node)),
+    const { voters, majority } = votersOf(node)
+    const since = voters.map((voter) =>
+      voter.id === node.id
+        ? this.now
+        : (this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? this.leaderSince(node)),
     )
-    const lastMajorityFetchAt = since.sort((a, b) => b - a)[this.voterSet.majority - 1] ?? 0
+    const lastMajorityFetchAt = since.sort((a, b) => b - a)[majority - 1] ?? 0
     const limitMs = (1.5 * defaultTiming.fetchTimeoutMs) / node.clockRate + 5
     assert(
       this.now - lastMajorityFetchAt <= limitMs || this.now - node.pausedUntil < 5,
@@ -174,7 +206,62 @@ export class RaftWorld {
     this.note(node.id, 3)
     node.crash(this.random.chance(0.5) ? 0 : this.random.below(node.pending.length + 1))
     node.incarnation += 1
+    for (const [ticket, change] of this.voterChanges) if (change.node === node) this.voterChanges.delete(ticket)
     this.after(this.random.chance(0.5) ? this.random.below(10) : this.random.between(50, 3000), () => this.start(node))
+  }
+
+  // --- voter changes ---
+
+  /** Drops a change that would leave no majority of intact voters, because no protocol recovers from that. */
+  changeVoters(node: SimulatedNode, change: VoterChange, onResult: (accepted: boolean) => void): void {
+    const members = membersAfter(node.voters?.voters ?? [], change)
+    if (node.machine === null || (members !== null && !this.hasIntactMajority(members, null))) return
+    this.lastTicket += 1
+    this.voterChanges.set(this.lastTicket, { node, onResult })
+    this.record(`${node.name} is asked to ${change.kind} ${'voter' in change ? change.voter.directoryId : ''}`)
+    this.step(node, { kind: 'changeVoters', ticket: this.lastTicket, change })
+  }
+
+  /** Whether every voter set that is, or may come to be, in effect keeps a majority without this node's log. */
+  survivesLossOf(lost: SimulatedNode): boolean {
+    const committed = this.oracle.committedVoters
+    if (committed === null || this.voterChanges.size > 0) return false
+    const later = this.nodes.flatMap((node) => node.votersRecords()).filter((record) => record.offset >= committed.offset)
+    return [committed, ...later].every((record) => this.hasIntactMajority(record.voters.voters, lost))
+  }
+
+  private hasIntactMajority(voters: readonly ReplicaKey[], lost: SimulatedNode | null): boolean {
+    const intact = voters.filter(({ id, directoryId }) => {
+      const node = this.nodes[id - 1]
+      return node !== lost && node?.loss === null && !node.formerDirectories.has(directoryId)
+    })
+    return 2 * intact.length > voters.length
+  }
+
+  private onVoterChangeResult(ticket: number, error: string): void {
+    const change = this.voterChanges.get(ticket)
+    assert(change !== undefined, `voter change ${ticket} gets exactly one result`)
+    this.voterChanges.delete(ticket)
+    this.record(`${change.node.name} responds to a voter change: ${error}`)
+    change.onResult(error === 'NONE')
+  }
+
+  private probeVoter(leader: SimulatedNode, ticket: number, id: NodeId): void {
+    if (!this.arrives(leader.id, id)) return
+    const kraftVersions = this.nodes[id - 1]?.machine ? supportedKraftVersions : null
+    this.deliver(leader, leader.incarnation, 2 * this.delay(), () => this.step(leader, { kind: 'voterProbed', ticket, kraftVersions }))
+  }
+
+  private sendVoterChange(node: SimulatedNode, call: number, to: NodeId, change: VoterChange): void {
+    const peer = this.nodes[to - 1]
+    assert(peer !== undefined, `node ${to} exists`)
+    if (!this.arrives(node.id, to)) return
+    const { incarnation } = node
+    const onResult = (accepted: boolean): void => {
+      if (!this.arrives(to, node.id)) return
+      this.deliver(node, incarnation, this.delay(), () => this.step(node, { kind: 'voterChangeResponse', call, accepted }))
+    }
+    this.deliver(peer, peer.incarnation, this.delay(), () => this.changeVoters(peer, change, onResult))
   }
 
   // --- effects ---
@@ -190,13 +277,25 @@ export class RaftWorld {
       case 'reply':
         return this.reply(node, effect.ticket, effect.reply)
       case 'persistState':
+        if (effect.state.voted !== null) this.oracle.onVoteWritten(node, effect.state.epoch, effect.state.voted.id)
         return this.write(node, effect.write, (store) => {
           store.state = effect.state
         })
       case 'appendLeaderChange':
         this.oracle.onLeader(node, effect.epoch)
         this.lastFetches.set(`${node.id}/${effect.epoch}`, this.now)
-        return this.append(node, effect.write, [{ epoch: effect.epoch, value: this.nextValue++ }])
+        return this.appendControl(node, effect, effect.bootstrapVoters === null ? 1 : 3, effect.bootstrapVoters)
+      case 'appendVoters':
+        this.oracle.onVoterChange(node, effect.epoch, effect.voters)
+        return this.appendControl(node, effect, effect.withVersion ? 2 : 1, effect.voters)
+      case 'votersChanged':
+        return this.record(`${node.name} has the voters ${effect.voters?.voters.map((voter) => voter.directoryId).join(' ')}`)
+      case 'voterChangeResult':
+        return this.onVoterChangeResult(effect.ticket, effect.result.error)
+      case 'probeVoter':
+        return this.probeVoter(node, effect.ticket, effect.id)
+      case 'sendVoterChange':
+        return this.sendVoterChange(node, effect.call, effect.to, effect.change)
       case 'append': {
         const count = effect.endOffset - effect.baseOffset
         return this.append(
@@ -233,7 +332,22 @@ export class RaftWorld {
     }
   }
 
-  private append(node: SimulatedNode, write: number, entries: readonly { readonly epoch: number; readonly value: number }[]): void {
+  /** Appends `count` control records, of which the last is a VotersRecord if `voters` is set. */
+  private appendControl(
+    node: SimulatedNode,
+    { write, epoch }: { write: number; epoch: number },
+    count: number,
+    voters: VoterSet | null,
+  ): void {
+    const entries = Array.from({ length: count }, (_unused, at): Entry => {
+      const entry = { epoch, value: this.nextValue++ }
+      if (at < count - 1) return { ...entry, batchContinues: true }
+      return voters === null ? entry : { ...entry, voters }
+    })
+    this.append(node, write, entries)
+  }
+
+  private append(node: SimulatedNode, write: number, entries: readonly Entry[]): void {
     const added = [...entries]
     for (const entry of added) {
       this.oracle.onAppend(node, node.written.endOffset, entry)
@@ -247,7 +361,7 @@ export class RaftWorld {
   private install(node: SimulatedNode, write: number): void {
     const snapshot = node.receiving
     assert(snapshot !== null, 'the whole snapshot was fetched')
-    this.oracle.onSnapshotInstalled(node, snapshot.id.offset, snapshot.hash)
+    this.oracle.onSnapshotInstalled(node, snapshot)
     node.applied = { offset: snapshot.id.offset, hash: snapshot.hash }
     this.record(`${node.name} installs the snapshot at ${snapshot.id.offset}`)
     this.write(node, write, (store) => store.replaceWith(snapshot))
@@ -297,9 +411,11 @@ export class RaftWorld {
     return !(this.faulty && this.random.chance(this.options.lossChance))
   }
 
-  private send(node: SimulatedNode, call: number, to: NodeId, request: RaftRequest): void {
-    if (node.isVoter) this.oracle.onEpochSent(node, request.epoch)
-    if (request.kind === 'vote' && !request.preVote) this.oracle.onVote(node.id, request.epoch, node.id)
+  private send(node: SimulatedNode, call: number, address: NodeId, request: RaftRequest): void {
+    // The bootstrap servers are all controllers.
+    const to = address < 0 ? bootstrapServerId(address) + 1 : address
+    if (node.isController) this.oracle.onEpochSent(node, request.epoch)
+    if (request.kind === 'vote' && !request.preVote) this.oracle.onVote(node, request.epoch, node.id)
     const peer = this.nodes[to - 1]
     assert(peer !== undefined, `node ${to} exists`)
     const { incarnation } = node
@@ -321,7 +437,7 @@ export class RaftWorld {
     this.lastTicket += 1
     this.tickets.set(this.lastTicket, sender)
     if (request.kind === 'fetch' || request.kind === 'fetchSnapshot')
-      this.lastFetches.set(`${node.id}/${request.epoch}/${sender.from.id}`, this.now)
+      this.lastFetches.set(`${node.id}/${request.epoch}/${this.oracle.replicaName(request.replica)}`, this.now)
     this.step(node, { kind: 'request', ticket: this.lastTicket, request })
   }
 
@@ -329,7 +445,7 @@ export class RaftWorld {
     const requester = this.tickets.get(ticket)
     assert(requester !== undefined, `ticket ${ticket} gets exactly one response`)
     this.tickets.delete(ticket)
-    if (node.isVoter) this.oracle.onEpochSent(node, reply.epoch)
+    if (node.isController) this.oracle.onEpochSent(node, reply.epoch)
     if (reply.kind === 'vote' && reply.granted) this.onGranted(node, reply.epoch, requester)
     const response = this.respond(node, reply)
     // A crash right after a vote is the most likely to expose a vote that was not persisted.
@@ -345,10 +461,10 @@ export class RaftWorld {
   /** Pre-votes are not binding. A grant is a real vote only if the voter has stored it for this epoch. */
   private onGranted(node: SimulatedNode, epoch: number, requester: { from: SimulatedNode }): void {
     if (node.written.state.voted?.id === requester.from.id && node.written.state.epoch === epoch)
-      this.oracle.onVote(node.id, epoch, requester.from.id)
+      this.oracle.onVote(node, epoch, requester.from.id)
   }
 
-  private fetched: { readonly from: number; readonly entries: readonly { readonly epoch: number; readonly value: number }[] } | null = null
+  private fetched: Response['fetched'] = null
   private chunk: Snapshot | null = null
 
   private onResponse(node: SimulatedNode, call: number, delivered: Response): void {
@@ -368,16 +484,22 @@ export class RaftWorld {
   private respondFetch(node: SimulatedNode, reply: FetchReply): Response {
     const { range, ...rest } = reply
     const limit = this.random.between(1, this.options.recordsPerFetchMax)
-    const entries = range === null ? [] : node.written.slice(range.from, Math.min(range.to, range.from + limit))
     const from = range?.from ?? 0
+    let to = Math.min(range?.to ?? 0, from + limit)
+    while (node.written.at(to - 1)?.batchContinues) to += 1
+    const entries = range === null ? [] : node.written.slice(from, to)
     const batches = entries.map((entry, at) => ({ epoch: entry.epoch, baseOffset: from + at, endOffset: from + at + 1 }))
-    return { response: { ...rest, batches }, fetched: { from, entries: [...entries] }, chunk: null }
+    return {
+      response: { ...rest, batches, votersRecords: votersRecordsOf(entries, from) },
+      fetched: { from, entries: [...entries] },
+      chunk: null,
+    }
   }
 }
 
 interface Response {
   readonly response: RaftResponse
-  readonly fetched: { readonly from: number; readonly entries: readonly { readonly epoch: number; readonly value: number }[] } | null
+  readonly fetched: { readonly from: number; readonly entries: readonly Entry[] } | null
   readonly chunk: Snapshot | null
 }
 
@@ -389,5 +511,13 @@ function respondSnapshot(node: SimulatedNode, reply: FetchSnapshotReply): Respon
     (snapshot) => snapshot.id.offset === snapshotId.offset && snapshot.id.epoch === snapshotId.epoch,
   )
   if (found === undefined) return { response: { ...reply, ...nothing, error: 'SNAPSHOT_NOT_FOUND' }, fetched: null, chunk: null }
-  return { response: { ...reply, size: chunksPerSnapshot, length: 1 }, fetched: null, chunk: found }
+  const voters = reply.position === 0 && found.voters !== null ? { voters: found.voters } : {}
+  return { response: { ...reply, ...voters, size: chunksPerSnapshot, length: 1 }, fetched: null, chunk: found }
+}
+
+/** The voters after a change, or null if the change leaves the members as they are. */
+function membersAfter(voters: readonly ReplicaKey[], change: VoterChange): readonly ReplicaKey[] | null {
+  if (change.kind === 'addVoter') return [...voters, change.voter]
+  if (change.kind !== 'removeVoter' || voters.length === 1) return null
+  return voters.filter((voter) => voter.id !== change.voter.id)
 }

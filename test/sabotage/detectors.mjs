@@ -5,7 +5,7 @@ import { drawOptions as drawGroups } from '../../src/sim/groups/options.ts'
 import { runSeed } from '../../src/sim/campaign/run-seed.ts'
 import { simulateLogCrash } from '../../src/sim/log-crash.ts'
 import { simulateQuorumPowerLoss } from '../../src/sim/quorum-power-loss.ts'
-import { oneFollowerIsolated } from '../../src/sim/raft-simulation-options.ts'
+import { drawVoterChanges, oneFollowerIsolated } from '../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../src/sim/raft-simulation.ts'
 import { simulateReplication } from '../../src/sim/replication/simulate-replication.ts'
 
@@ -40,6 +40,7 @@ const simulations = {
     const { lateElections } = simulate(seed, { ...oneFollowerIsolated, ...overrides })
     return lateElections === 0 ? null : { rule: 'RAFT-13', line: `${lateElections} elections while a majority was connected` }
   },
+  'quorum with voter changes': (seed, overrides) => void simulate(seed, { ...drawVoterChanges(seed), ...overrides }),
   /** Quorum nodes with their files, under power loss. */
   'quorum nodes': (seed) => simulateQuorumPowerLoss(seed),
   replication: (seed, overrides) => void simulateReplication(seed, overrides),

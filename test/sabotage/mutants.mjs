@@ -44,8 +44,4 @@ export const notApplicable = [
   { name: 'a marker of an old coordinator epoch is accepted', why: noTransactions },
   { name: 'the last stable offset ignores a pending transaction', why: noTransactions },
   { name: "a transaction's offsets are visible before it commits", why: noTransactions },
-  {
-    name: 'a voter that lost its disk votes twice in one epoch (RAFT-17)',
-    why: 'Voters are static (`kraft.version` 0). As in Kafka, a voter without its directory does not start until an operator formats it, and nothing guards against that.',
-  },
 ]

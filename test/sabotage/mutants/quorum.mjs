@@ -1,6 +1,8 @@
 // Bugs in the metadata quorum.
 const quorum = (seeds, overrides) => ({ simulation: 'quorum', seeds, ...(overrides === undefined ? {} : { overrides }) })
 const nodes = (seeds) => ({ simulation: 'quorum nodes', seeds })
+const voterChanges = (seeds) => ({ simulation: 'quorum with voter changes', seeds })
+const voterTests = { test: 'raft/voter-changes.test.ts' }
 const stableMajority = { simulation: 'quorum with a stable majority', seeds: 30 }
 
 const core = 'raft/core.ts'
@@ -211,6 +213,83 @@ export const quorumMutants = [
       },
     ],
     detectors: [quorum(100)],
+  },
+  {
+    name: 'a reformatted voter votes for its former directory',
+    history: 'KIP-853: a voter that lost its disk votes twice in one epoch, and for a log that lacks committed records',
+    rule: 'RAFT-17',
+    edits: [
+      { file: election, find: '(recipient.id !== core.local.id || !isLocal(core, recipient))', replace: 'recipient.id !== core.local.id' },
+    ],
+    detectors: [voterChanges(500)],
+  },
+  {
+    name: 'the fetches of a reformatted voter count towards the high watermark',
+    history: 'KIP-853: the old and the new directory of a node both count',
+    rule: 'RAFT-17',
+    edits: [{ file: leader, find: 'if (core.voters.has(replica)) return role', replace: 'if (core.voters.hasId(replica.id)) return role' }],
+    detectors: [voterChanges(200)],
+  },
+  {
+    name: 'a reformatted voter fetches as a static voter',
+    history: 'A stale leader from before the upgrade of kraft.version counts voters by id alone',
+    rule: 'RAFT-17',
+    edits: [{ file: follower, find: 'core.isController && core.knownVoters === null ?', replace: 'core.isController && core.epoch < 0 ?' }],
+    detectors: [voterTests],
+  },
+  {
+    name: 'a reformatted voter votes as a static voter',
+    history: 'A candidate that missed the upgrade of kraft.version counts voters by id alone',
+    rule: 'RAFT-17',
+    edits: [{ file: election, find: 'if (!core.isVoter || !core.voters.hasId(request.candidate.id)) return false', replace: '' }],
+    detectors: [voterTests],
+  },
+  {
+    name: 'a voter change starts before the previous one is committed',
+    history: 'Ongaro \u00a74.1: two changes together can create disjoint majorities',
+    rule: 'RAFT-11',
+    edits: [
+      {
+        file: 'raft/voter-changes.ts',
+        find: 'role.change !== null || !core.history.isCommitted(core.highWatermark)',
+        replace: 'role.change !== null',
+      },
+    ],
+    detectors: [voterChanges(300)],
+  },
+  {
+    name: 'a leader changes the voters before it commits in its epoch',
+    history: 'raft-dev 2015: changes of two leaders compete, and one overwrites committed records',
+    rule: 'RAFT-11',
+    edits: [{ file: 'raft/voter-changes.ts', find: 'if (!role.established) return {', replace: 'if (role.epoch < 0) return {' }],
+    detectors: [voterChanges(300)],
+  },
+  {
+    name: 'truncation keeps an uncommitted voter set',
+    history: 'Ongaro \u00a74.1: a node must fall back to the previous set in its log',
+    rule: 'RAFT-11',
+    edits: [{ file: follower, find: 'core.changeHistory((history) => history.truncate(to))', replace: '' }],
+    detectors: [voterChanges(500)],
+  },
+  {
+    name: 'a fetched snapshot does not replace the voter set',
+    history: 'KIP-853: the VotersRecords before a snapshot exist only in the snapshot',
+    rule: 'RAFT-11',
+    edits: [{ file: follower, find: 'core.changeHistory((history) => history.replaceWith(snapshotId.offset, voters))', replace: '' }],
+    detectors: [voterChanges(100)],
+  },
+  {
+    name: 'a voter is not electable while its removal is uncommitted',
+    history: 'Ongaro \u00a74.2.2: the only log with the removal cannot win, and denies its vote to the others',
+    rule: 'RAFT-15',
+    edits: [
+      {
+        file: core,
+        find: 'return this.isController && !this.history.isCommitted(this.highWatermark) && this.history.previous.has(this.local)',
+        replace: 'return false',
+      },
+    ],
+    detectors: [voterChanges(300), voterTests],
   },
   {
     name: 'quorum-state is renamed without an fsync of its directory',
