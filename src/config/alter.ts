@@ -149,8 +149,9 @@ export const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener
  * Validates the full dynamic config of one broker or, if `perBroker` is false, the cluster-wide default
  * (DynamicBrokerConfig.validateConfigs). Returns null, or the message for INVALID_REQUEST.
  */
-export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean): string | null {
-  const names = [...configs.keys()]
+export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean, usesZooKeeper = false): string | null {
+  // Kafka 4 does not know the ZooKeeper keys, so it stores them like any unknown key.
+  const names = [...configs.keys()].filter((name) => usesZooKeeper || !name.startsWith('zookeeper.'))
   const readOnly = names.filter((name) => brokerConfigs.get(name)?.mode === 'read-only' || boundAtStart.has(name))
   if (readOnly.length > 0) return `Cannot update these configs dynamically: ${formatNames(readOnly)}`
   const unprefixed = names.filter((name) => perListenerOnly.has(name))

@@ -40,7 +40,9 @@ export function configRules(staticConfig: ConfigLayer) {
         case ResourceType.TOPIC:
           return name === '' ? invalidRequest('Default topic resources are not allowed.') : invalidConfig(validateTopicConfigs(values))
         case ResourceType.BROKER:
-          return invalidRequest(brokerNameProblem(name) ?? validateBrokerConfigs(values, name !== ''))
+          return invalidRequest(
+            brokerNameProblem(name) ?? validateBrokerConfigs(values, name !== '', staticConfig.has('zookeeper.connect')),
+          )
         case ResourceType.CLIENT_METRICS:
           return name === '' ? invalidRequest("Subscription name can't be empty") : invalidConfig(validateClientMetricsConfigs(values))
         case ResourceType.GROUP:

@@ -8,6 +8,8 @@ import { programs } from '../rig/node.mjs'
 import { produceAndConsume, runServer, stockClient } from '../rig/plain-server.mjs'
 import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
+const brokerResource = 4
+
 test("an ISO-8859-1 file with unknown keys, a policy class and Kafka's heartbeat interval serves a client", async (t) => {
   const cwd = temporaryDirectory('kafka-file')
   const [port, controllerPort] = await freePorts(2)
@@ -38,5 +40,15 @@ test("an ISO-8859-1 file with unknown keys, a policy class and Kafka's heartbeat
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'orders', 'first'), ['first'])
   assert.match(node.output(), /server\.properties:7: num\.partitons .*did you mean num\.partitions\?/)
   assert.match(node.output(), /server\.properties:8: .*the policy is not enforced/)
+
+  const admin = stockClient([port]).admin()
+  await admin.connect()
+  try {
+    const alter = (name) => admin.alterConfigs({ resources: [{ type: brokerResource, name: '3', configEntries: [{ name, value: '1' }] }] })
+    await alter('com.example.tool.setting')
+    await assert.rejects(alter('num.partitions'), { type: 'INVALID_REQUEST' })
+  } finally {
+    await admin.disconnect()
+  }
   assert.equal(await node.stop(), 0, node.output())
 })
