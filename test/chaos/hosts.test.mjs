@@ -139,7 +139,7 @@ describe('virtual hosts', { skip: needsHosts() ?? false }, () => {
     const other = await Lan.open(1)
     const dialling = [1, 2].map(() => other.dial('10.77.0.77', 1, echoTimeoutMs))
     other.stop()
-    for (const it of [...dialling, other.dial('10.77.0.77', 1, echoTimeoutMs)]) await assert.rejects(it, /gone|EHOSTUNREACH/)
+    for (const it of [...dialling, other.dial('10.77.0.77', 1, echoTimeoutMs)]) await assert.rejects(it, /hosts have stopped|EHOSTUNREACH/)
   })
 
   test('hosts exit when the process that created them is killed', async () => {
