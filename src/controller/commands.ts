@@ -29,6 +29,8 @@ export type ControllerApi =
 export interface RequestContext {
   /** The request's API version. Some rules differ between versions. */
   readonly version: number
+  /** A broker validated and forwarded the request. */
+  readonly isForwarded?: boolean
 }
 
 export type ControllerRequest<K extends ControllerApi> = Message<(typeof apis)[K]['request']>

@@ -235,9 +235,9 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
     case 'createPartitions':
       return { api, response: createPartitions(state, command.request, out) }
     case 'alterConfigs':
-      return { api, response: alterConfigs(state, command.request, out) }
+      return { api, response: alterConfigs(state, command.request, command.context, out) }
     case 'incrementalAlterConfigs':
-      return { api, response: incrementalAlterConfigs(state, command.request, out) }
+      return { api, response: incrementalAlterConfigs(state, command.request, command.context, out) }
     case 'electLeaders':
       return { api, response: electLeaders(state, command.request, command.context, out) }
     case 'alterPartitionReassignments':

@@ -101,7 +101,7 @@ function submitCommand<K extends ControllerApi>(
 
 function stateMachineHandler<K extends ControllerApi>(deps: ControllerHandlerDeps, api: K): Handler<K> {
   return (request, context) => {
-    const command = { api, request, context: { version: context.apiVersion } }
+    const command = { api, request, context: { version: context.apiVersion, isForwarded: context.isForwarded === true } }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
   }
 }
@@ -139,6 +139,7 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
       apiVersion: header.requestApiVersion,
       correlationId: header.correlationId,
       clientId: header.clientId ?? '',
+      isForwarded: true,
     })
     // A leader that removes itself resigns as soon as the removal is committed. A retry would fail with VOTER_NOT_FOUND.
     const isFinal = header.requestApiKey === apis.removeRaftVoter.key

@@ -50,6 +50,8 @@ export interface RequestContext {
   readonly clientId: string
   /** On the monotonic clock. */
   readonly receivedAt: Millis
+  /** A broker forwarded the request in an Envelope. */
+  readonly isForwarded?: boolean
 }
 
 /** A handler returns this for a request that has no response (Produce with acks=0). */

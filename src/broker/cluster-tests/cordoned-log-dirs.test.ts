@@ -121,3 +121,17 @@ test('a dynamic value must name directories of that broker, and cannot be a clus
   const legacy = await ask(world, 1, apis.alterConfigs, cordonRequest('1', '/c'))
   assert.match(legacy.responses[0]?.errorMessage ?? '', /Missing entries: \/c/)
 })
+
+test('a request sent directly to the controller can uncordon directories, but not cordon them', async () => {
+  const world = await cluster(1)
+  const peer = world.controllerPeer(1)
+  const direct = async (value: string | null) => {
+    const { responses } = await world.run(peer.request(apis.incrementalAlterConfigs, 1, cordonRequest('1', value), { timeoutMs: 1_000 }))
+    return responses[0]?.errorCode
+  }
+  await cordon(world, 1, '/a,/b')
+  assert.deepEqual(
+    [await direct('/b'), await direct('/a,/b'), await direct(null), await direct('/b')],
+    [ErrorCode.NONE, ErrorCode.INVALID_CONFIG, ErrorCode.NONE, ErrorCode.INVALID_CONFIG],
+  )
+})

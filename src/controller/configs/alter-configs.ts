@@ -1,5 +1,5 @@
 import { type ConfigResource, ResourceType } from '../../metadata/configs-image.ts'
-import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -16,17 +16,22 @@ const OPERATIONS: ReadonlySet<number> = new Set([0, 1, 2, 3])
 const SET = 0
 
 /** IncrementalAlterConfigs (44) v0–1, ConfigurationControlManager. The changes to each resource are atomic. */
-export function incrementalAlterConfigs(state: ControllerState, request: IncrementalRequest, out: RecordBatch): IncrementalResponse {
+export function incrementalAlterConfigs(
+  state: ControllerState,
+  request: IncrementalRequest,
+  context: RequestContext,
+  out: RecordBatch,
+): IncrementalResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, out),
+    alter(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, context, out),
   )
   return { throttleTimeMs: 0, responses }
 }
 
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
-export function alterConfigs(state: ControllerState, request: LegacyRequest, out: RecordBatch): LegacyResponse {
+export function alterConfigs(state: ControllerState, request: LegacyRequest, context: RequestContext, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, () => replaceAll(configs), request.validateOnly, out),
+    alter(state, resource, () => replaceAll(configs), request.validateOnly, context, out),
   )
   return { throttleTimeMs: 0, responses }
 }
@@ -64,6 +69,7 @@ function alter(
   resource: ConfigResource,
   next: (before: Values) => Values | Outcome,
   validateOnly: boolean,
+  context: RequestContext,
   out: RecordBatch,
 ): Outcome {
   const missing = checkExists(state, resource)
@@ -76,7 +82,7 @@ function alter(
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name))
   for (const name of changed) {
     const value = after.get(name) ?? null
-    const refusal = [minIsrRefusal(state, resource, name, value), cordonRefusal(state, resource, name, value)].find(isRefused)
+    const refusal = [minIsrRefusal(state, resource, name, value), cordonRefusal(state, resource, name, value, context)].find(isRefused)
     if (refusal !== undefined) return refusal
   }
   if (out.size + changed.length > recordsPerRequestMax)
