@@ -10,7 +10,10 @@ const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.
  */
 export function takesEffect(resource: { readonly type: number; readonly name: string }, name: string): boolean {
   const { type } = resource
-  if (!isResourceType(type) || configKeyOf(type, name)?.acted !== true) return false
+  const key = isResourceType(type) ? configKeyOf(type, name) : undefined
+  if (key?.acted !== true) return false
   if (type !== ResourceType.BROKER) return true
+  // Only the node's own file may name config providers.
+  if (key.mode === 'read-only' || name === 'config.providers') return false
   return listenerOverride(name) === undefined && (resource.name === '' || !ignoredPerBroker.has(name))
 }
