@@ -116,6 +116,7 @@ test('a standalone controller keeps its voter set in snapshots, and writes quoru
   assert.deepEqual([node.kraftVersion, listener.values, disk.exists(bootstrapCheckpoint)], [1, ['a', 'b', 'c'], false])
   const state = JSON.parse(disk.readSmall(`${directory}/quorum-state`).toString()) as Record<string, unknown>
   assert.deepEqual([state['data_version'], state['votedDirectoryId']], [1, quorum.keyOf(1).directoryId])
+  assert.equal(state['currentVoters'], undefined, 'Kafka does not start with this field in version 1')
 })
 
 test('a broker follows the quorum to controllers that are not among its bootstrap servers', async () => {

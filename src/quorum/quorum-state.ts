@@ -47,14 +47,12 @@ function parse(path: string, text: string): StoredQuorumState {
   // Kafka writes -1 for "no epoch yet"; our epochs start at 0.
   const epoch = Math.max(0, int('leaderEpoch'))
   const voted = votedId < 0 ? null : { id: votedId, directoryId }
-  return { state: { epoch, leaderId: int('leaderId'), voted }, dynamicVoters: version === 0 ? null : voterIds(state['currentVoters']) }
+  return { state: { epoch, leaderId: int('leaderId'), voted }, dynamicVoters: version === 0 ? null : voterIds(state['odradekVoters']) }
 }
 
 function voterIds(list: unknown): readonly NodeId[] {
   const entries: readonly unknown[] = Array.isArray(list) ? list : []
-  return entries.flatMap((it) =>
-    typeof it === 'object' && it !== null && 'voterId' in it && typeof it.voterId === 'number' ? [it.voterId] : [],
-  )
+  return entries.filter((it) => typeof it === 'number')
 }
 
 function parseObject(path: string, text: string): Record<string, unknown> {
@@ -68,18 +66,17 @@ function parseObject(path: string, text: string): Record<string, unknown> {
 }
 
 /**
- * Writes version 0 for a static quorum and version 1 for a dynamic one. Kafka's version 1 has no `currentVoters` and ignores them. They
- * show whether another voter has the records when the log, which holds the voter set, is corrupt.
+ * Writes version 0 for a static quorum and version 1 for a dynamic one. Kafka rejects `currentVoters` in version 1, but ignores the unknown
+ * field `odradekVoters`. It shows whether another voter has the records when the log, which holds the voter set, is corrupt.
  */
 export function formatQuorumState(state: DurableState, voters: { readonly ids: readonly NodeId[]; readonly isDynamic: boolean }): string {
-  const currentVoters = voters.ids.map((voterId) => ({ voterId }))
   if (voters.isDynamic) {
     return JSON.stringify({
       leaderId: state.leaderId,
       leaderEpoch: state.epoch,
       votedId: state.voted?.id ?? NO_NODE,
       votedDirectoryId: state.voted?.directoryId ?? NO_UUID,
-      currentVoters,
+      odradekVoters: voters.ids,
       data_version: 1,
     })
   }
@@ -89,7 +86,7 @@ export function formatQuorumState(state: DurableState, voters: { readonly ids: r
     leaderEpoch: state.epoch,
     votedId: state.voted?.id ?? NO_NODE,
     appliedOffset: 0,
-    currentVoters,
+    currentVoters: voters.ids.map((voterId) => ({ voterId })),
     data_version: 0,
   })
 }

@@ -59,7 +59,7 @@ const shutdownTimeoutsMax = 2
 const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INCONSISTENT_CLUSTER_ID]:
     'its log directories belong to a different cluster than the controllers, or are newer than the metadata. Check log.dirs, ' +
-    'controller.quorum.voters or zookeeper.connect, and whether the metadata was reset or restored from an old backup. To accept the current metadata anyway, remove ' +
+    'the controller.quorum settings or zookeeper.connect, and whether the metadata was reset or restored from an old backup. To accept the current metadata anyway, remove ' +
     '.kafka_cleanshutdown and .odradek_running from the log directories; the broker then removes all topics that the metadata does not contain',
   [ErrorCode.UNSUPPORTED_VERSION]:
     "the cluster has finalized a feature level that this release does not support. Start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
@@ -161,7 +161,7 @@ export class BrokerLifecycle {
         )
       if (this.ports.clock.mono() >= deadline) {
         throw new RegistrationRefusedError(
-          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers in controller.quorum.voters is running.`,
+          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them.`,
         )
       }
       if (!logged)
