@@ -86,6 +86,17 @@ export async function freePorts(count) {
   return found
 }
 
+/** Like `freePorts`, for ports that follow each other. @param {number} count */
+export async function consecutivePorts(count) {
+  for (;;) {
+    const [first = 0] = await freePorts(1)
+    const others = Array.from({ length: count - 1 }, (_, at) => first + at + 1)
+    if (others.some((port) => allocated.has(port))) continue
+    for (const port of others) allocated.add(port)
+    if ((await Promise.all(others.map(isFree))).every(Boolean)) return [first, ...others]
+  }
+}
+
 /**
  * Polls `probe` until it returns a value other than undefined or false, and returns that value.
  * @template T

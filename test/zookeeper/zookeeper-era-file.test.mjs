@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { produceAndConsume, runServer, stockClient } from '../rig/plain-server.mjs'
-import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
+import { consecutivePorts, freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 import { startEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 describe('a ZooKeeper-era server.properties', { skip: withoutZooKeeper() }, () => {
@@ -45,8 +45,8 @@ describe('a ZooKeeper-era server.properties', { skip: withoutZooKeeper() }, () =
     }
   })
 
-  test('three nodes that start at once on one host form one cluster, which survives the loss of its controller', async (t) => {
-    const ports = await freePorts(3)
+  test('three nodes that start at once on consecutive ports form one cluster, which survives the loss of its controller', async (t) => {
+    const ports = await consecutivePorts(3)
     const more = ['default.replication.factor=3', 'group.initial.rebalance.delay.ms=0']
     const nodes = ports.map((port, id) => start(t, 'three', id, port, more))
     await Promise.all(nodes.map((it) => it.started()))
