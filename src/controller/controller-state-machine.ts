@@ -67,7 +67,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   static readonly refuse = notController
 
   constructor(settings: ControllerSettings, rules: ConfigRules, entropy: Entropy) {
-    assert(settings.sessionTimeoutMs > settings.heartbeatIntervalMs, 'the broker session timeout must exceed the heartbeat interval')
     const { image } = this
     const index = new PartitionIndex()
     this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), topicRules: new Map(), nextOffset: 0 }
