@@ -102,7 +102,9 @@ export class QuorumStorage {
 
   /** Records the voters of a dynamic quorum in `quorum-state`, together with the write that changed them. */
   onDynamicVoters({ voters }: VoterSet): void {
-    const ids = voters.map(({ id }) => id)
+    // A log that is being fetched again replays old voter sets, which may name only this node. It must not pass for the sole voter then.
+    const kept = this.loss === null ? [] : (this.dynamicVoters ?? [])
+    const ids = [...new Set([...kept, ...voters.map(({ id }) => id)])]
     if (this.directory === null || ids.join() === this.dynamicVoters?.join()) return
     this.dynamicVoters = ids
     this.unwrittenState ??= this.state
