@@ -6,9 +6,11 @@ import { Peer } from '../client/peer.ts'
 import { type Api, apis } from '../protocol/apis.ts'
 import { errorName } from '../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
+import { VoterSet } from '../raft/voters.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { type QuorumMember, QuorumWorld } from '../sim/quorum-world.ts'
 import { bootstrapSnapshotName, encodeBootstrapSnapshot } from './bootstrap-snapshot.ts'
+import { readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
 
 const directory = '/data/__cluster_metadata-0'
@@ -231,4 +233,17 @@ test('a corrupt log is fetched again only if the latest voter set has another vo
   await quorum.commit('c', leader.id)
   corrupt(quorum, leader.id)
   await assert.rejects(quorum.start(leader.id), /This is the only voter/)
+})
+
+test('a voter that is fetching its log again keeps the other voters in quorum-state', async () => {
+  const quorum = new Quorum()
+  await quorum.create(1, 2, 3)
+  await quorum.commit('a', 1, 2, 3)
+  corrupt(quorum, 1)
+  for (const id of [2, 3]) quorum.world.kill(id)
+  const { disk, node } = await quorum.start(1)
+  // The log of a cluster that grew from one controller begins with this voter set.
+  node['storage'].onDynamicVoters(new VoterSet([quorum.keyOf(1)]))
+  await quorum.world.clock.advance(100)
+  assert.deepEqual(readQuorumState(disk, directory).dynamicVoters, [1, 2, 3])
 })
