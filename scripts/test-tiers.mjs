@@ -10,14 +10,21 @@ const integration = [
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
+  /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
-  /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/quorum\/zookeeper\/server-settings\./,
   /^dist\/sim\/campaign\/campaign\./,
 ]
 
 /** Too slow for CI, or tests the project's tools instead of the product. */
-const full = [/^test\/(bench|sabotage)\//, /^test\/storage\/power-cut\./, /^dist\/log\/crash-points\/enumeration\./]
+const full = [
+  /^test\/(bench|sabotage)\//,
+  /^test\/quorum\/stalled-appends\./,
+  /^test\/storage\/corruption\./,
+  /^test\/storage\/power-cut\./,
+  /^dist\/log\/crash-points\/directory-move\./,
+  /^dist\/log\/crash-points\/enumeration\./,
+]
 
 /** Runs in every tier, with the sizes in that tier's `env`. */
 const everyTier = [/^test\/simulation\/campaign\./]
@@ -27,7 +34,7 @@ const againInFull = [/^test\/chaos\/chaos\./, /^dist\/quorum\/zookeeper\/simulat
 
 /** `env` holds defaults: a variable that is already set wins. */
 export const tiers = {
-  quick: { env: { ODRADEK_CLUSTERS: '10' } },
+  quick: { env: { ODRADEK_CLUSTERS: '5' } },
   integration: { env: { ODRADEK_CLUSTERS: '100', ODRADEK_SCENARIOS: '5' } },
   full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEEDS: '200' } },
 }
