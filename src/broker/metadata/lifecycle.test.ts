@@ -256,3 +256,13 @@ test('without a controller, a broker keeps sending heartbeats, warns once, and r
   assert.ok(controller.lines.some((line) => line.includes('heartbeat-answered')))
   lifecycle.stop()
 })
+
+test('a deposed controller that rejects the previous epoch does not stop the broker; a lasting rejection does', async () => {
+  let rejections = 20
+  const stale = await setUp({ register: () => (rejections-- > 0 ? [ErrorCode.INCONSISTENT_CLUSTER_ID, -1] : [ErrorCode.NONE, 50]) })
+  await stale.controller.run(stale.lifecycle.start(33))
+  assert.deepEqual([stale.lifecycle.state, stale.lifecycle.brokerEpoch], ['running', 50])
+
+  const lasting = await setUp({ register: () => [ErrorCode.INCONSISTENT_CLUSTER_ID, -1] })
+  await assert.rejects(lasting.controller.run(lasting.lifecycle.start(33)), /different cluster.*Check log\.dirs/)
+})

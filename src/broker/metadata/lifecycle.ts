@@ -47,6 +47,11 @@ export class RegistrationRefusedError extends Error {
 
 /** Backoff between registration attempts, for example while the previous incarnation still has a session. */
 const registrationRetryMs: Millis = 50
+/**
+ * A deposed controller that has not resigned yet may not know this broker's previous epoch, and rejects it as newer than the metadata. With
+ * the default timeouts such a controller resigns within this time, so the rejection is final only if it lasts longer.
+ */
+const staleControllerMsMax: Millis = 5_000
 /** Heartbeat interval during a controlled shutdown. */
 const shutdownPollMs: Millis = 10
 
@@ -151,15 +156,19 @@ export class BrokerLifecycle {
   }
 
   private async register(previousBrokerEpoch: number, deadline: Millis): Promise<void> {
+    let epochRejectedAt: Millis | null = null
     for (let logged = false; ; logged = true) {
       const error = await this.tryToRegister(previousBrokerEpoch)
       if (error === null || this.state === 'stopped') return
-      const fatal = fatalRegistrationErrors[error]
+      const now = this.ports.clock.mono()
+      epochRejectedAt = error === ErrorCode.INCONSISTENT_CLUSTER_ID && previousBrokerEpoch >= 0 ? (epochRejectedAt ?? now) : null
+      const mayBeStale = epochRejectedAt !== null && now < Math.min(epochRejectedAt + staleControllerMsMax, deadline)
+      const fatal = mayBeStale ? undefined : fatalRegistrationErrors[error]
       if (fatal !== undefined)
         throw new RegistrationRefusedError(
           `The controller rejected the registration of broker ${this.options.brokerId} (${errorName(error)}): ${fatal}.`,
         )
-      if (this.ports.clock.mono() >= deadline) {
+      if (now >= deadline) {
         throw new RegistrationRefusedError(
           `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them.`,
         )
