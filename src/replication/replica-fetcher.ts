@@ -139,7 +139,7 @@ export class ReplicaFetcher {
     this.count -= 1
   }
 
-  /** The earliest time at which `nextRequest` can return a request: -Infinity for now, NEVER while the fetcher waits for the driver. */
+  /** The earliest time at which `nextRequest` can return a request: -Infinity if at once, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
     if (this.busy > 0 || !this.session.canSend) return NEVER
     let at: Millis = this.wantsRequest() ? -Infinity : NEVER

@@ -58,25 +58,25 @@ export class Scrubber {
 
   private async round(): Promise<void> {
     const began = this.clock.mono()
-    let [bytes, logs, rotten] = [0, 0, 0]
+    let [bytes, logs, corrupt] = [0, 0, 0]
     for (const partition of [...this.hosted.all()]) {
       if (this.stopped) return
       if (partition.directory.failure !== null || this.failures.isBackingOff(partition)) continue
       const found = await this.scrub(partition)
       bytes += found.bytes
       logs += 1
-      if (found.isCorrupt) rotten += 1
+      if (found.isCorrupt) corrupt += 1
     }
     const ms = Math.round(this.clock.mono() - began)
     this.log.write(
-      rotten === 0 ? 'debug' : 'warn',
+      corrupt === 0 ? 'debug' : 'warn',
       'logs-scrubbed',
-      `Scrubbed ${logs} logs (${bytes} bytes) in ${ms} ms: ${rotten} corrupt`,
+      `Scrubbed ${logs} logs (${bytes} bytes) in ${ms} ms: ${corrupt} corrupt`,
       {
         logs,
         bytes,
         ms,
-        rotten,
+        rotten: corrupt,
       },
     )
     this.beginAfter(Math.max(waitMsMax, this.options.intervalMs - ms))

@@ -1,3 +1,4 @@
+import { transientFailureMsMax } from '../../base/lasting-failure.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -47,11 +48,6 @@ export class RegistrationRefusedError extends Error {
 
 /** Backoff between registration attempts, for example while the previous incarnation still has a session. */
 const registrationRetryMs: Millis = 50
-/**
- * A deposed controller that has not resigned yet may not know this broker's previous epoch, and rejects it as newer than the metadata. With
- * the default timeouts such a controller resigns within this time, so the rejection is final only if it lasts longer.
- */
-const staleControllerMsMax: Millis = 5_000
 /** Heartbeat interval during a controlled shutdown. */
 const shutdownPollMs: Millis = 10
 
@@ -161,8 +157,10 @@ export class BrokerLifecycle {
       const error = await this.tryToRegister(previousBrokerEpoch)
       if (error === null || this.state === 'stopped') return
       const now = this.ports.clock.mono()
+      // A deposed controller that has not resigned yet may not know this broker's previous epoch, and rejects it as newer than the metadata.
+      // The rejection is final only if it outlasts a controller failover.
       epochRejectedAt = error === ErrorCode.INCONSISTENT_CLUSTER_ID && previousBrokerEpoch >= 0 ? (epochRejectedAt ?? now) : null
-      const mayBeStale = epochRejectedAt !== null && now < Math.min(epochRejectedAt + staleControllerMsMax, deadline)
+      const mayBeStale = epochRejectedAt !== null && now < Math.min(epochRejectedAt + transientFailureMsMax, deadline)
       const fatal = mayBeStale ? undefined : fatalRegistrationErrors[error]
       if (fatal !== undefined)
         throw new RegistrationRefusedError(
