@@ -147,7 +147,7 @@ export class BrokerNode {
   }
 
   private createHandlers(): HandlerTable {
-    const { ports, identity, directories, view, settings, wakeQueue } = this.context
+    const { ports, options, identity, directories, view, settings, wakeQueue } = this.context
     const { hosted, sessions, moves, longAppends } = this.replicas
     const { channel, lifecycle } = this.metadataManager
     return brokerTable({
@@ -165,6 +165,7 @@ export class BrokerNode {
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
       gate: this.listeners.gate,
+      wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
     })

@@ -1,6 +1,7 @@
 import type { OnBurst } from '../base/burst.ts'
 import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-observer.ts'
 import type { QuorumEndpoint } from '../quorum/metadata-quorum.ts'
+import type { Handlers } from '../server/handlers.ts'
 import type { LongAppendOptions } from './api/produce/long-appends.ts'
 
 /** Broker options that come from the embedding process rather than from the configuration. */
@@ -19,4 +20,6 @@ export interface BrokerNodeOptions {
   readonly openFilesMax?: () => number
   /** Maximum total size of buffered responses (see `MemoryBudget`). */
   readonly responseBytesMax?: number
+  /** Replaces the request handlers. The new handlers may keep the bytes of every request, including Produce. A server never sets it. */
+  readonly wrapHandlers?: (handlers: Handlers) => Handlers
 }

@@ -4,6 +4,7 @@ import type { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
 import { describeConfigsHandler } from '../../server/describe-configs.ts'
 import { type Handlers, type HandlerTable, handlerTable } from '../../server/handlers.ts'
+import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
@@ -53,13 +54,14 @@ export interface BrokerParts {
   readonly directories: readonly ServedDirectory[]
   readonly longAppends: LongAppendOptions
   readonly moves: ReplicaMoves
+  readonly wrapHandlers: BrokerNodeOptions['wrapHandlers']
   kraftVersion(): number
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
 /** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
 export function brokerTable(parts: BrokerParts): HandlerTable {
-  const { ports, view, hosted, sessions, settings, wakeQueue } = parts
+  const { ports, view, hosted, sessions, settings, wakeQueue, gate, wrapHandlers } = parts
   const shared = {
     clock: ports.clock,
     log: ports.log,
@@ -81,9 +83,10 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     () => table,
     () => parts.kraftVersion(),
   )
-  const handlers = parts.gate.guard({ ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) })
-  // Produce is decoded in place, except while it has to wait at the gate.
-  const table: HandlerTable = handlerTable(handlers, () => !parts.gate.isOpen)
+  const handlers = { ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) }
+  // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
+  const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
+  const table: HandlerTable = handlerTable(gate.guard(wrapHandlers?.(handlers) ?? handlers), copiesProduce)
   return table
 }
 
