@@ -72,14 +72,17 @@ export class NodeRun {
   }
 
   private async stopGracefully(): Promise<boolean> {
-    const late = new Promise<boolean>((resolve) => void setTimeout(() => resolve(false), stopMsMax))
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise<boolean>((resolve) => {
+      timer = setTimeout(() => resolve(false), stopMsMax)
+    })
     const orderly = async (): Promise<boolean> => {
       await this.broker?.stop()
       await this.controller?.stop()
       this.ports.disk.releaseEarlyLocks()
       return true
     }
-    return Promise.race([orderly(), late])
+    return Promise.race([orderly(), late]).finally(() => clearTimeout(timer))
   }
 
   private async startController(identities: Identities): Promise<void> {

@@ -53,6 +53,18 @@ test('a single node gets replication factor 1, and --set overrides the generated
   layout.release()
 })
 
+test('the initial rebalance delay is zero, also in an existing data directory, unless --set gives one', (t) => {
+  const data = directory(t)
+  const file = join(data, 'node-1', 'server.properties')
+  const delays = (set: readonly string[]): readonly string[] => {
+    layOut(options(data, { set })).release()
+    return readFileSync(file, 'utf8').match(/(?<=^group\.initial\.rebalance\.delay\.ms=).*/gm) ?? []
+  }
+  assert.deepEqual(delays([]), ['0'])
+  assert.deepEqual(delays(['group.initial.rebalance.delay.ms=3000']), ['3000'])
+  assert.deepEqual(delays([]), ['0'])
+})
+
 test('--set rejects the properties that dev manages', (t) => {
   const data = directory(t)
   assert.throws(() => layOut(options(data, { set: ['log.dirs=/elsewhere'] })), { name: 'LayoutProblem', exitCode: exitCodes.usage })

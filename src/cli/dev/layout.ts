@@ -253,6 +253,7 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     `default.replication.factor=${replicas}`,
     `offsets.topic.replication.factor=${replicas}`,
     `min.insync.replicas=${Math.max(1, replicas - 1)}`,
+    'group.initial.rebalance.delay.ms=0',
   ]
   const given = new Set(options.set.map(nameOf))
   return `${[...lines.filter((line) => !given.has(nameOf(line))), ...options.set].join('\n')}\n`
