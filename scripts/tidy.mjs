@@ -30,6 +30,7 @@ const DIRECTORIES = {
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },
+  testing: { layer: 6, ioClass: 'shell' },
 }
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
@@ -55,7 +56,7 @@ const PURE_ONLY = [
   ],
 ]
 /** The files of base/ that serve ported code, and so may use promises. */
-const PORTS = new Set(['base/ports.ts', 'base/time-slices.ts'])
+const PORTS = new Set(['base/ports.ts', 'base/simulated-process.ts', 'base/time-slices.ts'])
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),
@@ -125,7 +126,13 @@ for (const file of sources) {
 }
 
 // Unused files. Entry points are started by name, so nothing imports them.
-const ENTRIES = new Set(['cli/main.ts', 'node/server-main.ts', 'node/controller-thread.ts', 'client/cluster-client.ts'])
+const ENTRIES = new Set([
+  'testing/host/cluster-host.ts',
+  'cli/main.ts',
+  'node/server-main.ts',
+  'node/controller-thread.ts',
+  'client/cluster-client.ts',
+])
 for (const file of sources) {
   const name = relative(src, file).replaceAll(sep, '/')
   if (file.endsWith('.test.ts') || ENTRIES.has(name) || name.startsWith('sim/') || imported.has(file)) continue

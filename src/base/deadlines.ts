@@ -84,6 +84,11 @@ export class Deadlines<T> {
     this.move((at) => Math.max(at, time))
   }
 
+  /** Moves all deadlines `by` earlier, but not before `now`, so that they do not look like the result of a stall. */
+  bringForward(by: Millis, now: Millis): void {
+    this.move((at) => Math.max(now, at - by))
+  }
+
   private move(to: (at: Millis) => Millis): void {
     while (this.heap.pop() !== undefined);
     for (const [key, deadline] of this.byKey) {

@@ -1,6 +1,6 @@
 import { ContainedErrors } from '../base/containment.ts'
 import type { Ports } from '../base/ports.ts'
-import type { Offset } from '../base/units.ts'
+import type { Millis, Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
@@ -97,6 +97,15 @@ export class BrokerNode {
     await this.metadataManager.stop()
     this.context.wakeQueue.stop()
     await this.logDirs.close(highWatermarks, this.metadataManager.lifecycle.brokerEpoch)
+  }
+
+  /**
+   * For a test cluster whose wall clock has jumped forward by `ms`. Moves the deadlines of groups by the same amount, and runs the periodic
+   * work that depends on time. Broker sessions, replication and request timeouts are not affected.
+   */
+  async skipTime(ms: Millis): Promise<void> {
+    await this.groups.skipTime(ms)
+    await this.logDirs.runTimedTasks()
   }
 
   /** The replicas on this broker, for tests and simulation checkers. */

@@ -62,7 +62,13 @@ export interface PostponeCommand {
   readonly byMs: Millis
 }
 
-export type InternalCommand = PostponeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand
+/** Moves all deadlines as if `ms` had passed without a request. Only test clusters submit it. */
+export interface SkipTimeCommand {
+  readonly api: 'skipTime'
+  readonly ms: Millis
+}
+
+export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand
 export type GroupCommand = ApiCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {

@@ -90,6 +90,9 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'postpone':
         state.deadlines.deferUntil(now + Math.min(command.byMs, postponeMaxMs))
         break
+      case 'skipTime':
+        state.deadlines.bringForward(command.ms, now)
+        break
       case 'expire':
         expireOffsets(state, result, command.wallTime)
         break

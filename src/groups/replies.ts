@@ -7,6 +7,7 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
     case 'activate':
     case 'topicsChanged':
     case 'postpone':
+    case 'skipTime':
     case 'expire':
       return { api: command.api, response: null }
     default:

@@ -38,6 +38,8 @@ export interface ControllerNodeOptions {
   readonly quorum?: ControllerQuorum
   /** The most records to process per event-loop iteration. Defaults to 1,000 on the active controller and 100 on a standby. */
   readonly recordsPerSlice?: number
+  /** Called after each committed batch. */
+  readonly onCommitted?: () => void
 }
 
 const stopGraceMs = 1_000
@@ -243,6 +245,7 @@ export class ControllerNode {
     this.eventLog.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
+    this.options.onCommitted?.()
   }
 
   private onSnapshot(snapshot: MetadataSnapshot): void {

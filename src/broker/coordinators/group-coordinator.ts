@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
@@ -38,7 +39,7 @@ type Names = ReadonlySet<GroupCommand['api']>
 /** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
 const leasedReads: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
 /** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
-const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged'])
+const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged', 'skipTime'])
 
 /**
  * The group coordinator: one state machine for each partition of `__consumer_offsets` that this broker leads. The hash of a group's id
@@ -184,6 +185,22 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.nextExpiry = now + config.offsetsRetentionCheckIntervalMs
     for (const { coordinated } of this.entries.values()) {
       if (coordinated.isActive) coordinated.submit({ api: 'expire', wallTime: clock.wall() }, () => {})
+    }
+  }
+
+  /**
+   * Expires offsets, and then the deadlines of the next `ms`. In this order, a live member that misses its session timeout because of the
+   * jump keeps its offsets.
+   */
+  async skipTime(ms: Millis): Promise<void> {
+    const { clock } = this.options
+    const run = async (coordinated: Coordinated, command: GroupCommand): Promise<void> => {
+      await new Promise((resolve) => coordinated.submit(command, resolve))
+      while (coordinated.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
+    }
+    for (const { coordinated } of [...this.entries.values()]) {
+      await run(coordinated, { api: 'expire', wallTime: clock.wall() })
+      await run(coordinated, { api: 'skipTime', ms })
     }
   }
 

@@ -70,11 +70,9 @@ export class BackgroundTasks {
 
   start(): void {
     this.every('checkpoints', this.options.checkpointIntervalMs, () => this.writeCheckpoints())
-    this.every('retention', this.options.retentionIntervalMs, () => this.eachPartition('retention', (it) => this.retain(it)))
+    this.every('retention', this.options.retentionIntervalMs, () => this.applyRetention())
     this.every('quarantine', this.options.retentionIntervalMs, () => this.expireQuarantined())
-    this.every('producers', this.options.producerExpiryIntervalMs, () =>
-      this.eachPartition('producers', (it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs())),
-    )
+    this.every('producers', this.options.producerExpiryIntervalMs, () => this.expireProducers())
     this.every('flush', flushCheckIntervalMs, () => this.flushDueLogs())
     for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
   }
@@ -83,6 +81,14 @@ export class BackgroundTasks {
     this.stopped = true
     for (const timer of this.timers.values()) timer.cancel()
     this.timers.clear()
+  }
+
+  applyRetention(): Promise<void> {
+    return this.eachPartition('retention', (it) => this.retain(it))
+  }
+
+  expireProducers(): Promise<void> {
+    return this.eachPartition('producers', (it) => it.log.expireProducers(this.clock.wall(), this.options.producerExpirationMs()))
   }
 
   /** The high watermark to checkpoint for a log; null if the log is not a hosted replica yet. */

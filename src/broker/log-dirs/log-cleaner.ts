@@ -66,6 +66,12 @@ export class LogCleaner {
     await Promise.all(this.running.values())
   }
 
+  /** Searches without waiting for the backoff. Resolves when no cleaning is running. */
+  async cleanNow(): Promise<void> {
+    if (this.settings().logCleanerEnable) this.cleanDirtyLogs()
+    while (this.running.size > 0) await Promise.all(this.running.values())
+  }
+
   private scheduleCleaning(waitedMs: Millis = 0): void {
     this.timer?.cancel()
     if (this.stopped) return

@@ -94,6 +94,13 @@ export class LogDirManager {
     this.scrubber.start()
   }
 
+  /** Runs retention, producer id expiry and compaction once, ahead of their schedule. */
+  async runTimedTasks(): Promise<void> {
+    await this.tasks.applyRetention()
+    await this.tasks.expireProducers()
+    await this.cleaner.cleanNow()
+  }
+
   /** Stops the monitors and background tasks. The logs stay open until `close`. */
   async stop(): Promise<void> {
     this.tasks.stop()

@@ -25,12 +25,12 @@ export class LogLines implements Log {
   }
 
   write(level: LogLevel, event: string, message: string, fields: Fields = {}): void {
-    if (order[level] < order[this.options.level]) return
+    if (!isAtLeast(level, this.options.level)) return
     const now = new Date().toISOString()
     const line =
       this.options.format === 'json'
         ? JSON.stringify({ time: now, level, event, message, ...fields })
-        : `[${now.slice(0, 10)} ${now.slice(11, 23)}] ${level.toUpperCase()} ${oneLine(message)} (${event})`
+        : textLine(now, level, event, message)
     if (process.stdout.writable) process.stdout.write(`${line}\n`)
     if (this.options.toParent && order[level] >= order.info) this.sendToParent(level, { level, event, message, fields })
   }
@@ -41,6 +41,15 @@ export class LogLines implements Log {
     const taken = process.send(message, undefined, undefined, () => (this.parentIsBehind = false))
     this.parentIsBehind = !taken
   }
+}
+
+export function isAtLeast(level: LogLevel, threshold: LogLevel): boolean {
+  return order[level] >= order[threshold]
+}
+
+/** `time` is in ISO 8601 format. */
+export function textLine(time: string, level: LogLevel, event: string, message: string): string {
+  return `[${time.slice(0, 10)} ${time.slice(11, 23)}] ${level.toUpperCase()} ${oneLine(message)} (${event})`
 }
 
 /** Escapes control characters, which text from clients may contain. Tabs and line feeds stay, for stack traces. */

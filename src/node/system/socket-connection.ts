@@ -104,4 +104,10 @@ export abstract class SocketConnection implements Connection {
   destroy(): void {
     this.socket.destroy()
   }
+
+  /** Closes with a TCP reset. libuv refuses to reset a socket that is shutting down, so that one is only closed. */
+  reset(): void {
+    if (this.socket.writable) this.socket.resetAndDestroy()
+    else this.socket.destroy()
+  }
 }

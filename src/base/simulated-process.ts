@@ -1,6 +1,6 @@
-import { copyBytes } from '../base/borrowed.ts'
-import type { Clock, Connection, ConnectionEvents, Disk, Entropy, Listener, Log, Network, Ports, Timer } from '../base/ports.ts'
-import type { Millis } from '../base/units.ts'
+import { copyBytes } from './borrowed.ts'
+import type { Clock, Connection, ConnectionEvents, Disk, Entropy, Listener, Log, Network, Ports, Timer } from './ports.ts'
+import type { Millis } from './units.ts'
 
 export interface SimulatedWorld {
   readonly clock: Clock

@@ -1,0 +1,103 @@
+import { join } from 'node:path'
+import { isPluginConfig, listenerOverride } from '../../config/broker-configs.ts'
+import { intMax } from '../../config/config-key.ts'
+import { brokerKey } from '../../config/layers.ts'
+import { printable } from '../../config/look-alikes.ts'
+import { parseServerConfig } from '../../config/parse-server-config.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import { adviceFor } from '../../config/unknown-names.ts'
+import { isZooKeeperKey } from '../../config/zookeeper-configs.ts'
+import { loopback, type NodeNetwork } from './node-network.ts'
+import type { NodeLayout } from './layout.ts'
+import { UsageError } from './usage-error.ts'
+
+export type ConfigOverrides = Readonly<Record<string, string | number | boolean>>
+
+export interface BoundNode extends NodeLayout {
+  readonly network: Pick<NodeNetwork, 'portOf'>
+}
+
+const addresses = 'the cluster chooses its own plaintext listeners; read them from bootstrapServers'
+const ids = "brokers have the ids 1 to the 'brokers' option"
+const directories = "use the 'dataDir' option"
+const quorum = "the cluster runs its own KRaft controllers; see the 'combined' option"
+
+/** The properties that the cluster sets itself, each with the alternative. */
+const reserved: ReadonlyMap<string, string> = new Map([
+  ['listeners', addresses],
+  ['advertised.listeners', addresses],
+  ['listener.security.protocol.map', addresses],
+  ['inter.broker.listener.name', addresses],
+  ['security.inter.broker.protocol', addresses],
+  ['node.id', ids],
+  ['broker.id', ids],
+  ['log.dir', directories],
+  ['log.dirs', directories],
+  ['metadata.log.dir', directories],
+  ['process.roles', quorum],
+  ['controller.listener.names', quorum],
+  ['controller.quorum.voters', quorum],
+  ['controller.quorum.bootstrap.servers', quorum],
+  ['controller.quorum.auto.join.enable', quorum],
+])
+
+/** The defaults that differ from those of a production node. */
+function testDefaults(brokers: number): ConfigOverrides {
+  const replicas = Math.min(3, brokers)
+  return {
+    'default.replication.factor': replicas,
+    'offsets.topic.num.partitions': 1,
+    'offsets.topic.replication.factor': replicas,
+    'transaction.state.log.num.partitions': 1,
+    'transaction.state.log.replication.factor': replicas,
+    'transaction.state.log.min.isr': 1,
+    'group.initial.rebalance.delay.ms': 0,
+    'group.min.session.timeout.ms': 100,
+    'group.consumer.assignment.interval.ms': 0,
+    'group.consumer.heartbeat.interval.ms': 500,
+    'group.consumer.min.heartbeat.interval.ms': 100,
+    'group.consumer.min.session.timeout.ms': 1000,
+    'log.cleaner.backoff.ms': 250,
+    // A restarted broker waits for as long as the test keeps the controllers down.
+    'initial.broker.registration.timeout.ms': intMax,
+    // A nearly full or busy disk is normal on a build machine, and must not move leaders.
+    'odradek.log.dir.low.space.bytes': 0,
+    'odradek.log.dir.slow.sync.ms': 0,
+    'odradek.log.scrub.bytes.per.second': 0,
+    'odradek.metadata.ballast.bytes': 0,
+  }
+}
+
+/** The configuration of `node`, one of `nodes`. Throws an error that lists every problem in `overrides`. */
+export function nodeConfig(node: BoundNode, nodes: readonly BoundNode[], root: string, overrides: ConfigOverrides): ServerConfig {
+  const refused = Object.keys(overrides).flatMap((name) => nameProblem(name) ?? [])
+  if (refused.length > 0) throw invalidConfig(refused)
+  const voters = nodes.filter((it) => it.roles.includes('controller'))
+  const properties: ConfigOverrides = {
+    ...testDefaults(nodes.filter((it) => it.roles.includes('broker')).length),
+    ...overrides,
+    'node.id': node.id,
+    'process.roles': node.roles.join(),
+    listeners: node.roles
+      .map((role) => `${role === 'broker' ? 'PLAINTEXT' : 'CONTROLLER'}://${loopback}:${node.network.portOf(role)}`)
+      .join(),
+    'controller.listener.names': 'CONTROLLER',
+    'controller.quorum.voters': voters.map((it) => `${it.id}@${loopback}:${it.network.portOf('controller')}`).join(),
+    'log.dirs': join(root, node.directoryName),
+  }
+  const parsed = parseServerConfig(Object.entries(properties).map(([name, value]) => ({ name, value: String(value), line: 0 })))
+  if ('config' in parsed) return parsed.config
+  throw invalidConfig(parsed.problems.map(({ name, message }) => `${name} ${message}`))
+}
+
+/** A production node only warns about an unknown name. A test cluster is silent, so the mistake would go unnoticed. */
+function nameProblem(name: string): string | null {
+  const alternative = isZooKeeperKey(name) ? quorum : reserved.get(name)
+  if (alternative !== undefined) return `${name} cannot be set: ${alternative}`
+  if (brokerKey(name) !== undefined || isPluginConfig(name) || listenerOverride(name) !== undefined) return null
+  return `${name} ${adviceFor(name, '').message.replace(' and is ignored', '')}`
+}
+
+function invalidConfig(problems: readonly string[]): Error {
+  return new UsageError(['Invalid broker configuration:', ...problems.map((it) => `  ${printable(it)}`)].join('\n'))
+}
