@@ -54,6 +54,8 @@ export class ClusterHost {
   private readonly networks = new Set<NodeNetwork>()
   private readonly metadataListeners = new Set<() => void>()
   private readonly failureListeners = new Set<(failure: NodeFailure) => void>()
+  /** The nodes that were down or starting during a clock jump. */
+  private readonly missedJump = new Set<HostedNode>()
   private nodes: readonly HostedNode[] = []
   private storage: ClusterStorage | null = null
   private id = ''
@@ -153,6 +155,7 @@ export class ClusterHost {
     await node.stop()
     await node.start()
     await this.untilServing([node])
+    await this.runMissedWork()
   }
 
   /** Like SIGSTOP: the broker's port still accepts connections, but the broker does nothing. */
@@ -183,14 +186,13 @@ export class ClusterHost {
     await this.endFaults()
     await Promise.all(this.nodes.map((it) => it.start()))
     await this.untilServing(this.nodes)
+    await this.runMissedWork()
   }
 
   /** Moves the wall clock and the deadlines of groups. Resolves when the running brokers have done the work that became due. */
   async advanceClock(ms: Millis): Promise<void> {
     this.clock.advance(ms)
-    const busy = new Set(this.nodes)
-    for (const node of this.nodes) void Promise.resolve(node.incarnation?.skipTime(ms)).then(() => busy.delete(node))
-    while ([...busy].some((it) => it.state === 'running')) await sleep(pollMs)
+    await this.skipTime(this.nodes, ms)
   }
 
   /** Ends all nodes: with a controlled shutdown if their data is on disk, and at once otherwise. Idempotent. */
@@ -273,6 +275,23 @@ export class ClusterHost {
       const seen = this.brokerImage(other)?.brokers.byId(id)
       return !this.broker(other).isReachable || (seen?.fenced === false && seen.epoch === epoch)
     })
+  }
+
+  /** Does not wait for a paused broker. */
+  private async skipTime(nodes: readonly HostedNode[], ms: Millis): Promise<void> {
+    const busy = new Set<HostedNode>()
+    for (const node of nodes) {
+      if (node.incarnation?.phase === 'running') {
+        this.missedJump.delete(node)
+        busy.add(node)
+        void node.incarnation.skipTime(ms).then(() => busy.delete(node))
+      } else this.missedJump.add(node)
+    }
+    while ([...busy].some((it) => it.state === 'running')) await sleep(pollMs)
+  }
+
+  private runMissedWork(): Promise<void> {
+    return this.skipTime([...this.missedJump], 0)
   }
 
   private hasQuorum(): boolean {

@@ -10,6 +10,7 @@ import { ControllerNode } from '../../quorum/controller-node.ts'
 import type { Handlers } from '../../server/handlers.ts'
 import type { NodeNetwork } from './node-network.ts'
 import { ProcessDisk } from './process-disk.ts'
+import { ScopedClock } from './scoped-clock.ts'
 
 export interface NodeDeps {
   readonly config: ServerConfig
@@ -34,6 +35,7 @@ export class Incarnation {
   /** Resolves when the process has exited, and its files and locks are released. */
   readonly exited: Promise<void>
   private readonly deps: NodeDeps
+  private readonly clock: ScopedClock
   private readonly process: SimulatedProcess
   private readonly disk: ProcessDisk
   private onExit: () => void = () => {}
@@ -41,7 +43,8 @@ export class Incarnation {
   /** Starts the node. Its ports must be bound. */
   constructor(deps: NodeDeps) {
     this.deps = deps
-    this.process = new SimulatedProcess(deps, (error) => this.fail(error))
+    this.clock = new ScopedClock(deps.clock)
+    this.process = new SimulatedProcess({ clock: this.clock, network: deps.network }, (error) => this.fail(error))
     this.disk = new ProcessDisk(deps.createDisk(), this.process)
     this.exited = new Promise<void>((resolve) => (this.onExit = resolve)).then(() => this.disk.release())
     this.start().catch((error: unknown) => this.fail(error))
@@ -87,7 +90,7 @@ export class Incarnation {
   /** Resolves when the broker has run the work that is due after a clock jump, or has exited. A paused broker runs it when it resumes. */
   skipTime(ms: Millis): Promise<void> {
     const { broker } = this
-    if (broker === null || this.phase !== 'running') return Promise.resolve()
+    if (broker === null) return Promise.resolve()
     const done = new Promise<void>((resolve) =>
       this.process.dispatch(() => void broker.skipTime(ms).then(resolve, (error: unknown) => this.fail(error))),
     )
@@ -135,6 +138,7 @@ export class Incarnation {
     this.phase = phase
     this.deps.network.reset()
     this.process.kill()
+    this.clock.cancelAll()
     this.broker = null
     this.controller = null
     this.onExit()
