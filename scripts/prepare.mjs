@@ -1,7 +1,7 @@
 // Prepares a checkout: installs the locked packages and compiles. Each step is skipped if its output is up to date.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -92,21 +92,37 @@ function compile() {
  * profiles use the unbundled modules, and so does everything else on a platform where esbuild does not run.
  */
 function bundle() {
+  const app = join(dist, 'app')
+  mkdirSync(app)
+  copyFileSync(join(dist, 'testing', 'index.d.ts'), join(app, 'testing.d.cts'))
+  // The `require` entry of odradek/testing, unless esbuild replaces it below.
+  writeFileSync(join(app, 'testing.cjs'), "module.exports = require('../testing/index.js')\n")
   try {
-    createRequire(import.meta.url)('esbuild').buildSync({
-      absWorkingDir: root,
-      entryPoints: ['cli/main.js', 'node/controller-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'].map((name) =>
-        join(dist, name),
-      ),
-      bundle: true,
+    const { buildSync } = createRequire(import.meta.url)('esbuild')
+    const build = (entries, options) =>
+      buildSync({
+        absWorkingDir: root,
+        entryPoints: entries.map((name) => join(dist, name)),
+        bundle: true,
+        packages: 'external',
+        format: 'esm',
+        platform: 'node',
+        target: 'node20',
+        logLevel: 'silent',
+        ...options,
+      })
+    build(['cli/main.js', 'node/controller-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'], {
       splitting: true,
-      packages: 'external',
-      format: 'esm',
-      platform: 'node',
-      target: 'node20',
       entryNames: '[name]',
-      outdir: join(dist, 'app'),
-      logLevel: 'silent',
+      outdir: app,
+    })
+    build(['testing/cluster-thread.js'], { outfile: join(app, 'cluster-thread.js') })
+    // Jest's loader cannot require an ES module, so the facade is also compiled to CommonJS.
+    build(['testing/index.js'], {
+      format: 'cjs',
+      define: { 'import.meta.url': 'moduleUrl' },
+      banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
+      outfile: join(app, 'testing.cjs'),
     })
   } catch (error) {
     process.stderr.write(

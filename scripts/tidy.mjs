@@ -127,11 +127,11 @@ for (const file of sources) {
 
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
-  'testing/host/cluster-host.ts',
+  'testing/index.ts',
+  'testing/cluster-thread.ts',
   'cli/main.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',
-  'client/cluster-client.ts',
 ])
 for (const file of sources) {
   const name = relative(src, file).replaceAll(sep, '/')

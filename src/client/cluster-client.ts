@@ -46,11 +46,15 @@ export interface Fetched {
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   readonly records: readonly DecodedRecord[]
+  /** The offset for the next fetch. It also passes control batches and batches that compaction has emptied. */
+  readonly nextOffset: Offset
 }
 
 /** Versions 13 and later identify topics only by id. */
 const produceByNameMax = 12
 const fetchByNameMax = 12
+/** Version 10 identifies topics only by id. */
+const offsetFetchByNameMax = 9
 const retryBackoffMs: Millis = 50
 /** The timeout of one attempt, after which the request is retried on the same broker or another. */
 const attemptMsMax: Millis = 5_000
@@ -136,9 +140,11 @@ export class ClusterClient {
       const found = response.responses[0]?.partitions[0]
       check(response.errorCode, 'fetch')
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch from ${partitionName(topic, partition)}`)
-      const bytes = found?.records ?? null
-      const decoded = bytes === null ? [] : dataRecords(bytes).filter((record) => record.offset >= offset)
-      return { highWatermark: found?.highWatermark ?? -1, logStartOffset: found?.logStartOffset ?? -1, records: decoded }
+      return {
+        highWatermark: found?.highWatermark ?? -1,
+        logStartOffset: found?.logStartOffset ?? -1,
+        ...dataRecords(found?.records ?? null, offset),
+      }
     })
   }
 
@@ -150,6 +156,21 @@ export class ClusterClient {
       const found = (await this.sendToLeader(at, apis.listOffsets, body, left)).topics[0]?.partitions[0]
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `list offsets of ${partitionName(topic, partition)}`)
       return found?.offset ?? -1
+    })
+  }
+
+  /** The group's committed offset, or -1 if it has none. Like any FindCoordinator request, it may auto-create `__consumer_offsets`. */
+  async committedOffset(groupId: string, at: TopicPartition, options: RequestOptions): Promise<Offset> {
+    const body = { groups: [{ groupId, topics: [{ name: at.topic, partitionIndexes: [at.partition] }] }] }
+    return this.retrying(options, async (left) => {
+      const [coordinator] = (await this.sendToAny(apis.findCoordinator, { coordinatorKeys: [groupId] }, left)).coordinators
+      if (coordinator?.errorCode !== ErrorCode.NONE)
+        throw new ApiError(coordinator?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `find the coordinator of group ${groupId}`)
+      const [group] = (await this.send(coordinator, apis.offsetFetch, body, left, offsetFetchByNameMax)).groups
+      const found = group?.topics[0]?.partitions[0]
+      check(group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch the offsets of group ${groupId}`)
+      check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch the offset of ${partitionName(at.topic, at.partition)}`)
+      return found?.committedOffset ?? -1
     })
   }
 
@@ -284,7 +305,7 @@ export class ClusterClient {
   }
 }
 
-function isRetriableError(error: unknown): boolean {
+export function isRetriableError(error: unknown): boolean {
   if (error instanceof ApiError) return isRetriable(ErrorCode[error.error])
   return error instanceof PeerError && error.code !== 'ESHUTDOWN' && error.code !== 'EUNSUPPORTED'
 }
@@ -293,9 +314,14 @@ function check(code: number, action: string, detail: string | null = null): void
   if (code !== ErrorCode.NONE) throw new ApiError(code, action, detail)
 }
 
-/** The data records of all complete batches. Skips control batches, and a truncated last batch. */
-function dataRecords(bytes: Buffer): readonly DecodedRecord[] {
+/** The data records from `offset` on. Skips control batches, and a truncated last batch. */
+function dataRecords(bytes: Buffer | null, offset: Offset): Pick<Fetched, 'records' | 'nextOffset'> {
   const records: DecodedRecord[] = []
-  for (const { at, header } of batchHeaders(bytes)) if (!header.isControl) records.push(...decodeRecords(bytes, at))
-  return records
+  let nextOffset = offset
+  if (bytes === null) return { records, nextOffset }
+  for (const { at, header } of batchHeaders(bytes)) {
+    nextOffset = Math.max(nextOffset, header.lastOffset + 1)
+    if (!header.isControl) for (const record of decodeRecords(bytes, at)) if (record.offset >= offset) records.push(record)
+  }
+  return { records, nextOffset }
 }

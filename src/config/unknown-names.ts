@@ -1,3 +1,4 @@
+import { closestName } from '../base/spelling.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { brokerKey } from './layers.ts'
 import { withoutLookAlikes } from './look-alikes.ts'
@@ -82,7 +83,7 @@ export function adviceFor(name: string, value: string): Advice {
 
 /** The key that `name` is probably a misspelling of. Undefined for a valid key, and for one that is known from elsewhere. */
 export function intendedKey(name: string): string | undefined {
-  return brokerKey(name) === undefined && knownPurpose(name) === undefined ? closest(normalized(name)) : undefined
+  return brokerKey(name) === undefined && knownPurpose(name) === undefined ? closestName(normalized(name), brokerConfigs.keys()) : undefined
 }
 
 function knownPurpose(name: string): string | undefined {
@@ -107,36 +108,4 @@ function normalized(name: string): string {
     .replace(/[_-]/g, '.')
     .replace(/^[\s"'.]+|[\s"']+$/g, '')
     .replace(/^kafka\.(?:cfg\.)?(?!metrics)/, '')
-}
-
-function closest(name: string): string | undefined {
-  const farthest = Math.max(2, Math.floor(name.length / 6))
-  let best: string | undefined
-  let bestDistance = farthest + 1
-  for (const known of brokerConfigs.keys()) {
-    if (Math.abs(known.length - name.length) >= bestDistance) continue
-    const distance = editDistance(name, known)
-    if (distance < bestDistance) {
-      best = known
-      bestDistance = distance
-    }
-  }
-  return best
-}
-
-const nameLengthMax = 200
-
-/** Levenshtein distance, computed row by row. */
-function editDistance(a: string, b: string): number {
-  if (a.length > nameLengthMax) return a.length
-  let previous = Array.from({ length: b.length + 1 }, (_, i) => i)
-  for (let i = 1; i <= a.length; i += 1) {
-    const row = [i]
-    for (let j = 1; j <= b.length; j += 1) {
-      const change = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1)
-      row.push(Math.min(change, (previous[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1))
-    }
-    previous = row
-  }
-  return previous[b.length] ?? 0
 }

@@ -1,0 +1,110 @@
+import type { TopicPartition } from '../../base/units.ts'
+import { ClusterError } from '../cluster-error.ts'
+import type { Broker, Cluster, ClusterEvents } from '../index.ts'
+import type { Started } from '../messages.ts'
+import {
+  checkInteger,
+  checkMillis,
+  checkOptions,
+  checkString,
+  checkTimeout,
+  int32Max,
+  invalid,
+  optional,
+  timeoutMsDefault,
+} from './checks.ts'
+import { ClusterWorker } from './cluster-worker.ts'
+import { EventHistory } from './event-history.ts'
+import { checkClusterOptions, checkTopic } from './options.ts'
+
+/** 100 years. */
+const advanceMsMax = 100 * 365 * 24 * 3_600_000
+
+/** Node 20 defines the symbol only in the main context. Babel and esbuild compile `await using` to the same fallback. */
+const asyncDispose: typeof Symbol.asyncDispose =
+  (Symbol as Partial<SymbolConstructor>).asyncDispose ?? (Symbol.for('Symbol.asyncDispose') as typeof Symbol.asyncDispose)
+
+export async function openCluster(options: unknown, entryUrl: string): Promise<Cluster> {
+  const checked = checkClusterOptions(options)
+  const history = new EventHistory()
+  const worker = new ClusterWorker(entryUrl, history)
+  try {
+    return createCluster(worker, await worker.call('start', checked), history.publicView(worker))
+  } catch (error) {
+    await worker.end()
+    throw error
+  }
+}
+
+/** The methods are closures, so that `afterAll(cluster.stop)` works. They are `async`, so that a failed check rejects. */
+function createCluster(worker: ClusterWorker, started: Started, events: ClusterEvents): Cluster {
+  const brokers = started.brokers.map(({ id, address }) => createBroker(worker, id, address))
+  const broker = (id: unknown): Broker => {
+    if (typeof id !== 'number') throw invalid('The broker id', 'a number', id)
+    const found = brokers.find((it) => it.id === id)
+    if (found !== undefined) return found
+    throw new ClusterError('UNKNOWN_BROKER', `There is no broker ${id}. The broker ids are ${brokers.map((it) => it.id).join(', ')}.`)
+  }
+  const stop = (): Promise<void> => worker.stop()
+  return {
+    bootstrapServers: brokers.map((it) => it.address),
+    brokerIds: brokers.map((it) => it.id),
+    clusterId: started.clusterId,
+    events,
+    broker,
+    createTopic: async (name, options) => worker.call('createTopic', checkTopic(name, options, brokers.length), timeoutMsDefault),
+    describeTopic: async (name) => worker.call('describeTopic', checkString('topic', name)),
+    leaderOf: async (topic, partition) => worker.call('waitForLeader', checkPartition(topic, partition), undefined, timeoutMsDefault),
+    records: async (topic, options) => {
+      const { partition } = checkOptions('the options of records', options, ['partition'])
+      return worker.call('records', checkString('topic', topic), optional(partition, checkPartitionIndex), timeoutMsDefault)
+    },
+    waitForLeader: async (topic, partition, options) => {
+      const { not, timeoutMs } = checkOptions('the options of waitForLeader', options, ['not', 'timeoutMs'])
+      return worker.call('waitForLeader', checkPartition(topic, partition), optional(not, broker)?.id, checkTimeout(timeoutMs))
+    },
+    waitForIsr: async (topic, partition, size, options) => {
+      const at = checkPartition(topic, partition)
+      return worker.call('waitForIsr', at, checkInteger('size', size, 0, brokers.length), timeoutOf('waitForIsr', options))
+    },
+    waitForCommittedOffset: async (group, topic, partition, offset, options) =>
+      worker.call(
+        'waitForCommittedOffset',
+        checkString('group', group),
+        checkPartition(topic, partition),
+        checkInteger('offset', offset, 0, Number.MAX_SAFE_INTEGER),
+        timeoutOf('waitForCommittedOffset', options),
+      ),
+    advanceClock: async (ms) => worker.call('advanceClock', checkMillis('ms', ms, advanceMsMax)),
+    heal: async (options) => worker.call('heal', timeoutOf('heal', options)),
+    stop,
+    [asyncDispose]: stop,
+  }
+}
+
+function createBroker(worker: ClusterWorker, id: number, address: string): Broker {
+  return {
+    id,
+    address,
+    kill: () => worker.call('fault', id, 'kill'),
+    stop: () => worker.call('fault', id, 'stop'),
+    restart: () => worker.call('fault', id, 'restart'),
+    pause: () => worker.call('fault', id, 'pause'),
+    resume: () => worker.call('fault', id, 'resume'),
+    isolate: () => worker.call('fault', id, 'isolate'),
+    reconnect: () => worker.call('fault', id, 'reconnect'),
+    setLatency: async (ms) => worker.call('setLatency', id, checkMillis('ms', ms)),
+  }
+}
+
+function checkPartition(topic: unknown, partition: unknown): TopicPartition {
+  return { topic: checkString('topic', topic), partition: checkPartitionIndex(partition) }
+}
+
+function checkPartitionIndex(partition: unknown): number {
+  return checkInteger('partition', partition, 0, int32Max)
+}
+
+function timeoutOf(method: string, options: unknown): number {
+  return checkTimeout(checkOptions(`the options of ${method}`, options, ['timeoutMs']).timeoutMs)
+}

@@ -1,0 +1,76 @@
+// The messages between the facade and the cluster's worker thread. They arrive in order, so an event precedes the result that follows it.
+import type { Millis, NodeId, Offset, TopicPartition } from '../base/units.ts'
+import type {
+  ClusterErrorCode,
+  ClusterEvent,
+  ClusterEventType,
+  ClusterOptions,
+  TopicDescription,
+  TopicOptions,
+  TopicRecord,
+} from './index.ts'
+
+export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'reconnect'
+
+export interface StartOptions extends Omit<ClusterOptions, 'topics'> {
+  readonly brokers: number
+  readonly topics: readonly NamedTopic[]
+  readonly timeoutMs: Millis
+}
+
+export interface NamedTopic extends TopicOptions {
+  readonly name: string
+}
+
+export interface Started {
+  readonly clusterId: string
+  readonly brokers: readonly { readonly id: NodeId; readonly address: string }[]
+}
+
+/** The operations of a started cluster. The facade has checked the types of all arguments, and the broker ids. */
+export interface Operations {
+  fault(id: NodeId, fault: Fault): Promise<void>
+  setLatency(id: NodeId, ms: Millis): void
+  advanceClock(ms: Millis): Promise<void>
+  heal(timeoutMs: Millis): Promise<void>
+  createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
+  describeTopic(name: string): TopicDescription
+  records(topic: string, partition: number | undefined, timeoutMs: Millis): Promise<TopicRecord[]>
+  waitForLeader(at: TopicPartition, not: NodeId | undefined, timeoutMs: Millis): Promise<NodeId>
+  waitForIsr(at: TopicPartition, size: number, timeoutMs: Millis): Promise<NodeId[]>
+  waitForCommittedOffset(group: string, at: TopicPartition, offset: Offset, timeoutMs: Millis): Promise<Offset>
+  /** Waits for an event of this type that is not among the first `received` events. */
+  waitForEvent(type: ClusterEventType, received: number, timeoutMs: Millis): Promise<void>
+}
+
+export interface Calls extends Operations {
+  start(options: StartOptions): Promise<Started>
+  /** Releases the resources that would outlive the thread, such as directory locks. */
+  close(): Promise<void>
+}
+
+export interface ToWorker {
+  readonly id: number
+  readonly method: keyof Calls
+  readonly args: readonly unknown[]
+}
+
+/** Structured cloning drops the `code` of an error, so errors travel as plain data. */
+export interface ErrorData {
+  readonly code: ClusterErrorCode
+  readonly message: string
+  readonly cause?: { readonly message: string; readonly stack: string }
+}
+
+export type FromWorker =
+  | { readonly type: 'result'; readonly id: number; readonly value: unknown }
+  | { readonly type: 'error'; readonly id: number; readonly error: ErrorData }
+  | { readonly type: 'events'; readonly events: readonly ClusterEvent[] }
+  | { readonly type: 'log'; readonly line: string }
+  | { readonly type: 'failed'; readonly error: ErrorData }
+
+/** Describes a failure that is not the caller's fault. `error` may belong to another realm, so `instanceof` would not recognize it. */
+export function failureData(subject: string, error: unknown): ErrorData {
+  const { message = String(error), stack = message } = Object(error) as Partial<Error>
+  return { code: 'CLUSTER_FAILED', message: `${subject} failed: ${message}`, cause: { message, stack } }
+}
