@@ -150,9 +150,13 @@ export class Admission {
   }
 }
 
+export function isNodeClientId(clientId: string): boolean {
+  return nodeClientId.test(clientId)
+}
+
 /** In every version of the request header, the client id is a string with an int16 length. */
 function isFromNode(frame: BorrowedBytes): boolean {
   const start = clientIdAt + 2
   const length = frame.length < start ? -1 : frame.readInt16BE(clientIdAt)
-  return length > 0 && length <= nodeClientIdBytesMax && nodeClientId.test(frame.toString('latin1', start, start + length))
+  return length > 0 && length <= nodeClientIdBytesMax && isNodeClientId(frame.toString('latin1', start, start + length))
 }

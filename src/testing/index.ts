@@ -81,9 +81,22 @@ export interface Cluster {
    */
   waitForCommittedOffset(group: string, topic: string, partition: number, offset: number, options?: WaitOptions): Promise<number>
 
+  /**
+   * Responds to the next matching request with a Kafka error, without executing it. With `topic`, only that topic or partition fails, and
+   * the rest of the request is executed. A Produce request with acks=0 has no response, so its connection is closed, as in Kafka.
+   *
+   * @example
+   * await cluster.failNext('Produce', { topic: 'orders', error: 'NOT_ENOUGH_REPLICAS', times: 2 })
+   */
+  failNext(api: KafkaApiName, options: RequestFilter & { readonly error: KafkaErrorName }): Promise<Injection>
+  /** Executes the next matching request `ms` later. Later requests on its connection wait behind it. */
+  delayNext(api: KafkaApiName, options: RequestFilter & { readonly ms: number }): Promise<Injection>
+  /** Executes the next matching request, waits for its result, and then closes the connection instead of responding. */
+  dropNextResponse(api: KafkaApiName, options?: RequestFilter): Promise<Injection>
+
   /** Moves the clock of all nodes forward, for retention and expiry. The clocks of clients do not move. */
   advanceClock(ms: number): Promise<void>
-  /** Undoes all faults. Resolves when every partition has a leader and a full ISR. */
+  /** Undoes all faults and cancels all injections. Resolves when every partition has a leader and a full ISR. */
   heal(options?: WaitOptions): Promise<void>
   /**
    * Stops all nodes and the worker thread, and rejects pending calls with `CLUSTER_STOPPED`. Idempotent. If a node has failed, it still
@@ -115,6 +128,32 @@ export interface Broker {
   reconnect(): Promise<void>
   /** Delays everything that the broker sends to clients and other brokers. 0 removes the latency. */
   setLatency(ms: number): Promise<void>
+}
+
+/**
+ * Selects among the client requests that arrive after the call. Replication and the methods of {@link Cluster} are never affected. If several
+ * injections match a request, the oldest one takes it.
+ */
+export interface RequestFilter {
+  /** The number of requests, or Infinity. Default: 1. */
+  readonly times?: number | undefined
+  /** Only for APIs whose response has a result per topic. */
+  readonly topic?: string | undefined
+  /** Requires `topic`. */
+  readonly partition?: number | undefined
+  /** The id of the broker that receives the request. */
+  readonly broker?: number | undefined
+  readonly clientId?: string | undefined
+}
+
+/** A rule of `failNext`, `delayNext` or `dropNextResponse`. It survives broker restarts. */
+export interface Injection {
+  /** A request counts when it fails, when its delay starts, or when its connection is closed. */
+  timesFired(): Promise<number>
+  /** Waits until the rule has fired `times` times. Default: until it is used up, or until it has fired once if it has no limit. */
+  waitUntilFired(options?: WaitOptions & { readonly times?: number | undefined }): Promise<void>
+  /** Removes the rule, and ends its running delays. Idempotent. */
+  cancel(): Promise<void>
 }
 
 export interface TopicDescription {
@@ -209,3 +248,184 @@ export interface ClusterError extends Error {
   readonly code: ClusterErrorCode
   readonly cause?: unknown
 }
+
+/** The APIs that brokers serve to clients. */
+export type KafkaApiName =
+  | 'Produce'
+  | 'Fetch'
+  | 'ListOffsets'
+  | 'Metadata'
+  | 'OffsetCommit'
+  | 'OffsetFetch'
+  | 'FindCoordinator'
+  | 'JoinGroup'
+  | 'Heartbeat'
+  | 'LeaveGroup'
+  | 'SyncGroup'
+  | 'DescribeGroups'
+  | 'ListGroups'
+  | 'ApiVersions'
+  | 'CreateTopics'
+  | 'DeleteTopics'
+  | 'DeleteRecords'
+  | 'InitProducerId'
+  | 'OffsetForLeaderEpoch'
+  | 'DescribeConfigs'
+  | 'AlterConfigs'
+  | 'AlterReplicaLogDirs'
+  | 'DescribeLogDirs'
+  | 'CreatePartitions'
+  | 'DeleteGroups'
+  | 'ElectLeaders'
+  | 'IncrementalAlterConfigs'
+  | 'AlterPartitionReassignments'
+  | 'ListPartitionReassignments'
+  | 'OffsetDelete'
+  | 'DescribeQuorum'
+  | 'UpdateFeatures'
+  | 'DescribeCluster'
+  | 'DescribeProducers'
+  | 'UnregisterBroker'
+  | 'ConsumerGroupHeartbeat'
+  | 'ConsumerGroupDescribe'
+  | 'ListConfigResources'
+  | 'DescribeTopicPartitions'
+  | 'AddRaftVoter'
+  | 'RemoveRaftVoter'
+
+/** The errors of Kafka's protocol. */
+export type KafkaErrorName =
+  | 'UNKNOWN_SERVER_ERROR'
+  | 'OFFSET_OUT_OF_RANGE'
+  | 'CORRUPT_MESSAGE'
+  | 'UNKNOWN_TOPIC_OR_PARTITION'
+  | 'INVALID_FETCH_SIZE'
+  | 'LEADER_NOT_AVAILABLE'
+  | 'NOT_LEADER_OR_FOLLOWER'
+  | 'REQUEST_TIMED_OUT'
+  | 'BROKER_NOT_AVAILABLE'
+  | 'REPLICA_NOT_AVAILABLE'
+  | 'MESSAGE_TOO_LARGE'
+  | 'STALE_CONTROLLER_EPOCH'
+  | 'OFFSET_METADATA_TOO_LARGE'
+  | 'NETWORK_EXCEPTION'
+  | 'COORDINATOR_LOAD_IN_PROGRESS'
+  | 'COORDINATOR_NOT_AVAILABLE'
+  | 'NOT_COORDINATOR'
+  | 'INVALID_TOPIC_EXCEPTION'
+  | 'RECORD_LIST_TOO_LARGE'
+  | 'NOT_ENOUGH_REPLICAS'
+  | 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
+  | 'INVALID_REQUIRED_ACKS'
+  | 'ILLEGAL_GENERATION'
+  | 'INCONSISTENT_GROUP_PROTOCOL'
+  | 'INVALID_GROUP_ID'
+  | 'UNKNOWN_MEMBER_ID'
+  | 'INVALID_SESSION_TIMEOUT'
+  | 'REBALANCE_IN_PROGRESS'
+  | 'INVALID_COMMIT_OFFSET_SIZE'
+  | 'TOPIC_AUTHORIZATION_FAILED'
+  | 'GROUP_AUTHORIZATION_FAILED'
+  | 'CLUSTER_AUTHORIZATION_FAILED'
+  | 'INVALID_TIMESTAMP'
+  | 'UNSUPPORTED_SASL_MECHANISM'
+  | 'ILLEGAL_SASL_STATE'
+  | 'UNSUPPORTED_VERSION'
+  | 'TOPIC_ALREADY_EXISTS'
+  | 'INVALID_PARTITIONS'
+  | 'INVALID_REPLICATION_FACTOR'
+  | 'INVALID_REPLICA_ASSIGNMENT'
+  | 'INVALID_CONFIG'
+  | 'NOT_CONTROLLER'
+  | 'INVALID_REQUEST'
+  | 'UNSUPPORTED_FOR_MESSAGE_FORMAT'
+  | 'POLICY_VIOLATION'
+  | 'OUT_OF_ORDER_SEQUENCE_NUMBER'
+  | 'DUPLICATE_SEQUENCE_NUMBER'
+  | 'INVALID_PRODUCER_EPOCH'
+  | 'INVALID_TXN_STATE'
+  | 'INVALID_PRODUCER_ID_MAPPING'
+  | 'INVALID_TRANSACTION_TIMEOUT'
+  | 'CONCURRENT_TRANSACTIONS'
+  | 'TRANSACTION_COORDINATOR_FENCED'
+  | 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'
+  | 'SECURITY_DISABLED'
+  | 'OPERATION_NOT_ATTEMPTED'
+  | 'KAFKA_STORAGE_ERROR'
+  | 'LOG_DIR_NOT_FOUND'
+  | 'SASL_AUTHENTICATION_FAILED'
+  | 'UNKNOWN_PRODUCER_ID'
+  | 'REASSIGNMENT_IN_PROGRESS'
+  | 'DELEGATION_TOKEN_AUTH_DISABLED'
+  | 'DELEGATION_TOKEN_NOT_FOUND'
+  | 'DELEGATION_TOKEN_OWNER_MISMATCH'
+  | 'DELEGATION_TOKEN_REQUEST_NOT_ALLOWED'
+  | 'DELEGATION_TOKEN_AUTHORIZATION_FAILED'
+  | 'DELEGATION_TOKEN_EXPIRED'
+  | 'INVALID_PRINCIPAL_TYPE'
+  | 'NON_EMPTY_GROUP'
+  | 'GROUP_ID_NOT_FOUND'
+  | 'FETCH_SESSION_ID_NOT_FOUND'
+  | 'INVALID_FETCH_SESSION_EPOCH'
+  | 'LISTENER_NOT_FOUND'
+  | 'TOPIC_DELETION_DISABLED'
+  | 'FENCED_LEADER_EPOCH'
+  | 'UNKNOWN_LEADER_EPOCH'
+  | 'UNSUPPORTED_COMPRESSION_TYPE'
+  | 'STALE_BROKER_EPOCH'
+  | 'OFFSET_NOT_AVAILABLE'
+  | 'MEMBER_ID_REQUIRED'
+  | 'PREFERRED_LEADER_NOT_AVAILABLE'
+  | 'GROUP_MAX_SIZE_REACHED'
+  | 'FENCED_INSTANCE_ID'
+  | 'ELIGIBLE_LEADERS_NOT_AVAILABLE'
+  | 'ELECTION_NOT_NEEDED'
+  | 'NO_REASSIGNMENT_IN_PROGRESS'
+  | 'GROUP_SUBSCRIBED_TO_TOPIC'
+  | 'INVALID_RECORD'
+  | 'UNSTABLE_OFFSET_COMMIT'
+  | 'THROTTLING_QUOTA_EXCEEDED'
+  | 'PRODUCER_FENCED'
+  | 'RESOURCE_NOT_FOUND'
+  | 'DUPLICATE_RESOURCE'
+  | 'UNACCEPTABLE_CREDENTIAL'
+  | 'INCONSISTENT_VOTER_SET'
+  | 'INVALID_UPDATE_VERSION'
+  | 'FEATURE_UPDATE_FAILED'
+  | 'PRINCIPAL_DESERIALIZATION_FAILURE'
+  | 'SNAPSHOT_NOT_FOUND'
+  | 'POSITION_OUT_OF_RANGE'
+  | 'UNKNOWN_TOPIC_ID'
+  | 'DUPLICATE_BROKER_REGISTRATION'
+  | 'BROKER_ID_NOT_REGISTERED'
+  | 'INCONSISTENT_TOPIC_ID'
+  | 'INCONSISTENT_CLUSTER_ID'
+  | 'TRANSACTIONAL_ID_NOT_FOUND'
+  | 'FETCH_SESSION_TOPIC_ID_ERROR'
+  | 'INELIGIBLE_REPLICA'
+  | 'NEW_LEADER_ELECTED'
+  | 'OFFSET_MOVED_TO_TIERED_STORAGE'
+  | 'FENCED_MEMBER_EPOCH'
+  | 'UNRELEASED_INSTANCE_ID'
+  | 'UNSUPPORTED_ASSIGNOR'
+  | 'STALE_MEMBER_EPOCH'
+  | 'MISMATCHED_ENDPOINT_TYPE'
+  | 'UNSUPPORTED_ENDPOINT_TYPE'
+  | 'UNKNOWN_CONTROLLER_ID'
+  | 'UNKNOWN_SUBSCRIPTION_ID'
+  | 'TELEMETRY_TOO_LARGE'
+  | 'INVALID_REGISTRATION'
+  | 'TRANSACTION_ABORTABLE'
+  | 'INVALID_RECORD_STATE'
+  | 'SHARE_SESSION_NOT_FOUND'
+  | 'INVALID_SHARE_SESSION_EPOCH'
+  | 'FENCED_STATE_EPOCH'
+  | 'INVALID_VOTER_KEY'
+  | 'DUPLICATE_VOTER'
+  | 'VOTER_NOT_FOUND'
+  | 'INVALID_REGULAR_EXPRESSION'
+  | 'REBOOTSTRAP_REQUIRED'
+  | 'STREAMS_INVALID_TOPOLOGY'
+  | 'STREAMS_INVALID_TOPOLOGY_EPOCH'
+  | 'STREAMS_TOPOLOGY_FENCED'
+  | 'SHARE_SESSION_LIMIT_REACHED'

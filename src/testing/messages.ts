@@ -5,6 +5,7 @@ import type {
   ClusterEvent,
   ClusterEventType,
   ClusterOptions,
+  RequestFilter,
   TopicDescription,
   TopicOptions,
   TopicRecord,
@@ -22,6 +23,14 @@ export interface NamedTopic extends TopicOptions {
   readonly name: string
 }
 
+/** A call of failNext, delayNext or dropNextResponse. The names of the API and the error are unchecked. */
+export interface InjectionRequest extends RequestFilter {
+  readonly api: string
+  readonly action:
+    { readonly kind: 'fail'; readonly error: string } | { readonly kind: 'delay'; readonly ms: Millis } | { readonly kind: 'drop' }
+  readonly times: number
+}
+
 export interface Started {
   readonly clusterId: string
   readonly brokers: readonly { readonly id: NodeId; readonly address: string }[]
@@ -32,6 +41,11 @@ export interface Operations {
   fault(id: NodeId, fault: Fault): Promise<void>
   setLatency(id: NodeId, ms: Millis): void
   advanceClock(ms: Millis): Promise<void>
+  /** Returns the id of the injection. */
+  inject(request: InjectionRequest): number
+  timesFired(id: number): number
+  waitUntilFired(id: number, times: number | undefined, timeoutMs: Millis): Promise<void>
+  cancelInjection(id: number): void
   heal(timeoutMs: Millis): Promise<void>
   createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
   describeTopic(name: string): TopicDescription

@@ -15,6 +15,7 @@ import {
 } from './checks.ts'
 import { ClusterWorker } from './cluster-worker.ts'
 import { EventHistory } from './event-history.ts'
+import { injectionMethods } from './injection.ts'
 import { checkClusterOptions, checkTopic } from './options.ts'
 
 /** 100 years. */
@@ -75,6 +76,7 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
         checkInteger('offset', offset, 0, Number.MAX_SAFE_INTEGER),
         timeoutOf('waitForCommittedOffset', options),
       ),
+    ...injectionMethods(worker, broker),
     advanceClock: async (ms) => worker.call('advanceClock', checkMillis('ms', ms, advanceMsMax)),
     heal: async (options) => worker.call('heal', timeoutOf('heal', options)),
     stop,

@@ -4,31 +4,50 @@ import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'
 import type { ClusterEventType, TopicDescription, TopicRecord } from '../index.ts'
-import { failureData, type Fault, type FromWorker, type NamedTopic, type Operations, type Started, type StartOptions } from '../messages.ts'
+import {
+  failureData,
+  type Fault,
+  type InjectionRequest,
+  type FromWorker,
+  type NamedTopic,
+  type Operations,
+  type Started,
+  type StartOptions,
+} from '../messages.ts'
 import { ClusterAdmin, internalClientId } from './cluster-admin.ts'
 import { ClusterView, describePartition } from './cluster-view.ts'
 import { Deadline, Pending } from './deadline.ts'
 import { EventSource } from './event-source.ts'
+import { Injections } from './injections.ts'
 
 type Post = (message: FromWorker) => void
 
 /** Executes the facade's calls on a `ClusterHost`. */
 export class RunningCluster implements Operations {
   private readonly host: ClusterHost
+  private readonly injections: Injections
   private readonly post: Post
   /** Null until the cluster is ready, so that the history holds only the changes during the test. */
   private events: EventSource | null = null
 
   static async create(options: StartOptions, post: Post): Promise<RunningCluster> {
+    let host: ClusterHost | undefined
+    const injections = new Injections((id) => host?.brokerImage(id)?.topics)
     try {
-      return new RunningCluster(await ClusterHost.start({ ...options, writeLine: (line) => post({ type: 'log', line }) }), post)
+      host = await ClusterHost.start({
+        ...options,
+        writeLine: (line) => post({ type: 'log', line }),
+        wrapHandlers: (id, handlers, clock) => injections.injector.wrap(id, handlers, clock),
+      })
+      return new RunningCluster(host, injections, post)
     } catch (error) {
       throw new ClusterError(error instanceof UsageError ? 'INVALID_ARGUMENT' : 'START_FAILED', messageOf(error))
     }
   }
 
-  private constructor(host: ClusterHost, post: Post) {
+  private constructor(host: ClusterHost, injections: Injections, post: Post) {
     this.host = host
+    this.injections = injections
     this.post = post
     host.onFailure(({ nodeId, error }) => post({ type: 'failed', error: failureData(`Node ${nodeId}`, error) }))
     host.onMetadata(() => this.sendEvents())
@@ -73,7 +92,24 @@ export class RunningCluster implements Operations {
     return this.host.advanceClock(ms)
   }
 
+  inject(request: InjectionRequest): number {
+    return this.injections.add(request)
+  }
+
+  timesFired(id: number): number {
+    return this.injections.rule(id).fired
+  }
+
+  waitUntilFired(id: number, times: number | undefined, timeoutMs: Millis): Promise<void> {
+    return this.injections.waitUntilFired(id, times, (goal) => this.deadline(timeoutMs, goal))
+  }
+
+  cancelInjection(id: number): void {
+    this.injections.rule(id).cancel()
+  }
+
   async heal(timeoutMs: Millis): Promise<void> {
+    this.injections.injector.clear()
     const deadline = this.deadline(timeoutMs, 'the cluster to heal')
     await deadline.race(this.host.heal(), () => this.view().health()?.seen ?? 'a fault is being undone')
     await deadline.until(() => this.view().health())

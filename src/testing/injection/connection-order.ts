@@ -1,0 +1,45 @@
+import type { ConnectionContext } from '../../server/handlers.ts'
+
+/** Keeps the requests of one connection in order while a rule holds one of them back. */
+export class ConnectionOrder {
+  private readonly connection: ConnectionContext
+  private readonly responses = new Set<Promise<unknown>>()
+  /** Requests that were dispatched before the connection was held, which happens when a starting broker releases them all at once. */
+  private readonly queued: (() => void)[] = []
+  private isHeld = false
+
+  constructor(connection: ConnectionContext) {
+    this.connection = connection
+  }
+
+  /** Runs `handle` once no earlier request holds the connection. */
+  enter<Result>(handle: () => Result | Promise<Result>): Result | Promise<Result> {
+    if (!this.isHeld) return this.track(handle())
+    return new Promise((resolve) => this.queued.push(() => resolve((async () => this.track(handle()))())))
+  }
+
+  /** Blocks later requests until the returned function is called. */
+  hold(): () => void {
+    const resumeRequests = this.connection.holdRequests()
+    this.isHeld = true
+    return () => {
+      this.isHeld = false
+      while (!this.isHeld && this.queued.length > 0) this.queued.shift()?.()
+      resumeRequests()
+    }
+  }
+
+  /** Resolves when the requests that have entered so far have their responses. */
+  async earlierResponses(): Promise<void> {
+    await Promise.allSettled(this.responses)
+  }
+
+  private track<Result>(response: Result | Promise<Result>): Result | Promise<Result> {
+    if (response instanceof Promise) {
+      const forget = (): void => void this.responses.delete(response)
+      this.responses.add(response)
+      response.then(forget, forget)
+    }
+    return response
+  }
+}
