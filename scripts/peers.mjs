@@ -1,7 +1,9 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
 // (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
 //   node scripts/peers.mjs
+import { existsSync } from 'node:fs'
 import {
+  classArchive,
   fetchJars,
   fetchZkDataJars,
   franzBinary,
@@ -14,15 +16,16 @@ import {
   without,
   zkDataJarsComplete,
 } from '../test/rig/peers.mjs'
+import { prepare } from './prepare.mjs'
 
 delete process.env.ODRADEK_REQUIRE_PEERS
 let failed = 0
 
 /** @param {string} what @param {() => unknown} run */
-function step(what, run) {
+async function step(what, run) {
   const started = Date.now()
   try {
-    run()
+    await run()
     process.stdout.write(`ok   ${what} ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
   } catch (error) {
     failed += 1
@@ -30,24 +33,31 @@ function step(what, run) {
   }
 }
 
-step("Kafka's jars", () => {
+await step("Kafka's jars", () => {
   if (!jarsComplete()) fetchJars()
 })
-step("Kafka 3.9's jars, for its znode decoders", () => {
+await step("Kafka 3.9's jars, for its znode decoders", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
-step('Java programs of test/java', () => javaClassPath())
-step('franz-go program of test/go', () => franzBinary())
-step('Python packages of test/python', () => {
+await step('Java programs of test/java', () => javaClassPath())
+await step("class data sharing archive of Kafka's jars", async () => {
+  if (existsSync(classArchive)) return
+  // The cluster harness loads the compiled project.
+  prepare()
+  const { buildClassArchive } = await import('../test/rig/class-archive.mjs')
+  await buildClassArchive()
+})
+await step('franz-go program of test/go', () => franzBinary())
+await step('Python packages of test/python', () => {
   if (python() === undefined) createPythonEnvironment()
 })
-step('kafka-python 2.0.2', () => {
+await step('kafka-python 2.0.2', () => {
   if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
 })
-step('kcat', () => {
+await step('kcat', () => {
   if (onPath('kcat') === undefined) throw new Error(String(without('kcat')))
 })
-step('ZooKeeper', () => {
+await step('ZooKeeper', () => {
   const reason = without('zookeeper')
   if (reason !== false) throw new Error(reason)
 })

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { dumpLogSegments } from '../rig/java.mjs'
+import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { ClassicMember, ConsumerMember, coordinatorOf, readOffsets } from '../rig/raw-groups.mjs'
 
@@ -13,6 +14,7 @@ const topic = 'work'
 const partitions = [0, 1, 2]
 const offsetsDirectory = '__consumer_offsets-0'
 const properties = {
+  ...shortBrokerSession,
   'offsets.topic.num.partitions': 1,
   'group.initial.rebalance.delay.ms': 0,
   'transaction.state.log.replication.factor': 1,

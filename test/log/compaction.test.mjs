@@ -12,6 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { batchHeader, buildBatch, dist, ErrorCode } from '../rig/build.mjs'
 import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { dumpLogSegments } from '../rig/java.mjs'
+import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { removeDirectory } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
@@ -188,6 +189,7 @@ function dumpLog(directory) {
 /** Prepares a stopped Kafka broker with a compacted topic whose only partition is a copy of `source`. @param {string} source */
 async function kafkaWith(source) {
   const properties = {
+    ...shortBrokerSession,
     'log.cleaner.backoff.ms': 100,
     'log.cleaner.dedupe.buffer.size': 2_097_152,
     'log.cleaner.min.cleanable.ratio': 0.0001,

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { spawnBound } from './processes.mjs'
-import { jarsDirectory, javaClassPath, log4j } from './peers.mjs'
+import { classArchiveFlags, jarsDirectory, javaClassPath, log4j } from './peers.mjs'
 
 /** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
@@ -28,14 +28,14 @@ const tools = {
   'dump-log': 'org.apache.kafka.tools.DumpLogSegments',
 }
 
-const jvm = ['java', '-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.awt.headless=true']
+const jvm = ['java', '-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.awt.headless=true', ...classArchiveFlags]
 
 function commandLine(classPath = javaClassPath()) {
   return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath]
 }
 
-/** The command line that runs a program of test/java. @param {string} name the main class */
-export const javaProgram = (name) => [...commandLine(), name]
+/** The command line that runs a program of test/java. @param {string} name the main class @param {string[]} [flags] for the JVM */
+export const javaProgram = (name, flags = []) => [...commandLine(), ...flags, name]
 
 /**
  * Runs one of Kafka's tools in its own process. Needed for tools that finish their work in a JVM shutdown hook.
@@ -73,8 +73,9 @@ export function startTool(name, ...args) {
 }
 
 export class Java {
-  constructor() {
-    this.child = spawnBound(javaProgram('odradek.peer.Peer'), { stdio: ['pipe', 'pipe', 'pipe'] })
+  /** @param {string[]} [flags] for the JVM */
+  constructor(flags) {
+    this.child = spawnBound(javaProgram('odradek.peer.Peer', flags), { stdio: ['pipe', 'pipe', 'pipe'] })
     this.number = 0
     /**
      * Pending commands. `failure` is created at the call site, so that its stack shows the caller.

@@ -4,13 +4,16 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
-import { jarsDirectory, log4j } from './peers.mjs'
+import { classArchiveFlags, jarsDirectory, log4j } from './peers.mjs'
 import { spawnBound, until } from './processes.mjs'
 import { connect } from './wire.mjs'
 
 export const clusterId = 'b2RyYWRlazEyMzQ1Njc4OQ'
 const startTimeoutMs = 60_000
 const stopTimeoutMs = 20_000
+
+/** After SIGKILL, a Kafka broker cannot register until its previous session has expired. These properties shorten that wait from 9 s. */
+export const shortBrokerSession = { 'broker.session.timeout.ms': 3000, 'broker.heartbeat.interval.ms': 250 }
 
 /** The command lines of each kind of node. */
 export const programs = {
@@ -42,7 +45,7 @@ function odradek(directory) {
 const javaTuning =
   process.env.NODE_TEST_CONTEXT === undefined
     ? ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
-    : ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
+    : ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', ...classArchiveFlags]
 
 function java(heap, logging) {
   return [

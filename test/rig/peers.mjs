@@ -32,7 +32,7 @@ export function jarsDirectory() {
 export const jarsComplete = () => process.env.KAFKA_JARS !== undefined || existsSync(join(jarsDirectory(), '.complete'))
 
 /** @param {string} command @param {string[]} args @param {import('node:child_process').SpawnSyncOptions} [options] */
-function runOrThrow(command, args, options = {}) {
+export function runOrThrow(command, args, options = {}) {
   const { status, error, stdout, stderr } = spawnSync(command, args, { encoding: 'utf8', ...options })
   if (status !== 0) {
     const why = error?.message ?? `exit ${status}\n${String(stdout ?? '')}${String(stderr ?? '')}`
@@ -100,13 +100,23 @@ function buildOnce(name, files, build) {
   return target
 }
 
+/** The class data sharing archive of Kafka's jars, which scripts/peers.mjs builds. */
+export const classArchive = join(builds, `kafka-${kafkaVersion}.jsa`)
+
+/**
+ * JVM flags that load Kafka's classes from the archive, in tests but not in measurements. The class path must start with Kafka's jars. The
+ * JVM ignores an archive from another JDK or other jars; its warning is turned off, because tests parse the standard output.
+ */
+export const classArchiveFlags =
+  process.env.NODE_TEST_CONTEXT !== undefined && existsSync(classArchive) ? [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off'] : []
+
 /** The class path of the programs in test/java/src. Recompiles them if their sources changed. */
 export function javaClassPath() {
   const sources = filesBelow(join(javaDirectory, 'src'), '.java')
   const classes = buildOnce('java', sources, (out) =>
     runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsDirectory(), '*'), ...sources]),
   )
-  return [classes, join(jarsDirectory(), '*')].join(delimiter)
+  return [join(jarsDirectory(), '*'), classes].join(delimiter)
 }
 
 /** Builds the franz-go program in test/go if needed, and returns its path. */

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { startCluster } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
+import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { lowerFeatures, assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
 
@@ -28,7 +29,7 @@ async function restartAs(cluster, kind, signal) {
  * @param {{ from: Kind, to: Kind, signal: 'SIGTERM' | 'SIGKILL', nodes: number }} options
  */
 async function alternate({ from, to, signal, nodes }) {
-  const cluster = await startCluster({ kind: from, nodes, properties: sampleProperties })
+  const cluster = await startCluster({ kind: from, nodes, properties: { ...sampleProperties, ...shortBrokerSession } })
   const java = new Java()
   const other = signal === 'SIGKILL' ? 'SIGTERM' : 'SIGKILL'
   const sample = new SampleData(cluster, java)
@@ -65,7 +66,7 @@ const cases = /** @type {const} */ ([
   { from: 'odradek', to: 'kafka', signal: 'SIGKILL', nodes: 1 },
   { from: 'kafka', to: 'odradek', signal: 'SIGTERM', nodes: 1 },
 ])
-/** Run with BOTH_WAYS=all; these take another five minutes. */
+/** Run with BOTH_WAYS=all; these take several more minutes. */
 const moreCases = /** @type {const} */ ([
   { from: 'odradek', to: 'kafka', signal: 'SIGTERM', nodes: 1 },
   { from: 'kafka', to: 'odradek', signal: 'SIGKILL', nodes: 1 },

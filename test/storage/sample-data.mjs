@@ -28,6 +28,8 @@ const checkpointMs = 400
 export const sampleProperties = {
   'log.cleaner.backoff.ms': 200,
   'log.flush.start.offset.checkpoint.interval.ms': checkpointMs,
+  // Odradek writes all checkpoint files at this interval.
+  'replica.high.watermark.checkpoint.interval.ms': checkpointMs,
   'log.initial.task.delay.ms': 500,
   'group.initial.rebalance.delay.ms': 0,
   'offsets.topic.num.partitions': 3,

@@ -1,6 +1,7 @@
 package odradek.peer;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -47,6 +48,17 @@ final class Records {
     props.put(ConsumerConfig.VALUE_DESERIALIZER_CLASS_CONFIG, StringDeserializer.class.getName());
     props.putAll(Admins.strings(c.get("props")));
     return new KafkaConsumer<>(props);
+  }
+
+  /**
+   * A consumer for records that already exist. At the log end it has a fetch in flight, which delays its next request and its close by
+   * fetch.max.wait.ms, so that setting is short unless {@code props} has it.
+   */
+  static KafkaConsumer<String, String> reader(JsonNode c) {
+    ObjectNode command = c.deepCopy();
+    ObjectNode props = command.putObject("props").put(ConsumerConfig.FETCH_MAX_WAIT_MS_CONFIG, "20");
+    Admins.strings(c.get("props")).forEach(props::put);
+    return consumer(command);
   }
 
   private static String orNull(JsonNode node) {
@@ -117,7 +129,7 @@ final class Records {
   }
 
   static Object read(JsonNode c) {
-    try (var consumer = consumer(c)) {
+    try (var consumer = reader(c)) {
       return readWith(consumer, c);
     }
   }
@@ -151,7 +163,7 @@ final class Records {
     Map<String, Integer> values = new HashMap<>();
     long[] state = {0, 0};
     Map<Integer, Long> next = new HashMap<>();
-    try (var consumer = consumer(c)) {
+    try (var consumer = reader(c)) {
       readAll(consumer, c, r -> {
         state[0]++;
         if (next.getOrDefault(r.partition(), r.offset()) != r.offset()) state[1]++;
@@ -163,7 +175,7 @@ final class Records {
   }
 
   static Object offsets(JsonNode c) {
-    try (var consumer = consumer(c)) {
+    try (var consumer = reader(c)) {
       return offsetsWith(consumer, c);
     }
   }

@@ -23,7 +23,7 @@ final class Telling {
   /** {@code topics}: one object per topic, with the fields that the {@code offsets} and {@code read} commands take. */
   static Object topics(JsonNode c) throws Exception {
     Map<String, Object> snapshots = new LinkedHashMap<>();
-    try (AdminClient admin = Admins.open(c); var consumer = Records.consumer(c)) {
+    try (AdminClient admin = Admins.open(c); var consumer = Records.reader(c)) {
       for (JsonNode one : c.get("topics")) {
         ObjectNode query = one.deepCopy();
         snapshots.put(query.get("topic").asText(), topic(admin, consumer, query));
