@@ -3,9 +3,12 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './prepare.mjs'
 
+/** Tests of stock clients use about half a core each, and a failed one is retried alone, so they run three at a time. */
+const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript)/
+
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
-  /^test\/compat\/(?!javascript-clients|groups-javascript)/,
+  stockClients,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
@@ -30,13 +33,32 @@ const full = [
 const everyTier = [/^test\/simulation\/campaign\./]
 
 /** Runs again in the full tier, with more seeds or scenarios. */
-const againInFull = [/^test\/chaos\/chaos\./, /^dist\/quorum\/zookeeper\/simulation\./]
+const againInFull = [/^test\/chaos\/chaos\./, /^test\/storage\/differential\./, /^dist\/quorum\/zookeeper\/simulation\./]
+
+/**
+ * Files with real processes that run two at a time. List a file here if it mostly waits (for timeouts, rebalances or other programs) and
+ * still passes on a busy machine. A file that limits an outage, forbids elections or keeps both cores busy must run alone.
+ */
+const paired = [
+  /^test\/(config|elections|examples|groups-assignors|groups-records|install|wire)\//,
+  /^test\/zookeeper\/(?!cluster|server-settings)/,
+  /^test\/groups\/log-compatibility\./,
+  /^test\/log\/dump-log\./,
+  /^test\/quorum\/(metadata-log|standalone-directory)\./,
+  /^test\/storage\/(busy|descriptors|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
+]
+
+/** How many files of this file's kind run at the same time. @param {string} file a file in test/ */
+export function concurrencyOf(file) {
+  if (stockClients.test(file)) return 3
+  return paired.some((pattern) => pattern.test(file)) ? 2 : 1
+}
 
 /** `env` holds defaults: a variable that is already set wins. */
 export const tiers = {
   quick: { env: { ODRADEK_CLUSTERS: '5' } },
-  integration: { env: { ODRADEK_CLUSTERS: '100', ODRADEK_SCENARIOS: '5' } },
-  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEEDS: '200' } },
+  integration: { env: { ODRADEK_CLUSTERS: '60', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '4' } },
+  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200' } },
 }
 
 /** The names of the tiers that run a file. A file that no pattern matches is in the quick tier. @param {string} file */
@@ -55,7 +77,9 @@ export function testFiles() {
       .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
       .filter((name) => name.endsWith(suffix) && !name.includes('/node_modules/'))
   const files = [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort((a, b) => (a < b ? -1 : 1))
-  const stale = [...integration, ...full, ...everyTier, ...againInFull].find((pattern) => !files.some((file) => pattern.test(file)))
+  const stale = [...integration, ...full, ...everyTier, ...againInFull, ...paired].find(
+    (pattern) => !files.some((file) => pattern.test(file)),
+  )
   if (stale !== undefined) throw new Error(`${stale} in scripts/test-tiers.mjs matches no test file`)
   return files
 }

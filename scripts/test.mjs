@@ -4,13 +4,16 @@
 //   npm run test:full           long campaigns, power cuts, all mutants, tests of the benchmark
 //   npm test -- log raft        the files of any tier whose path contains one of the words
 // A test whose tool is missing is skipped and listed. With ODRADEK_REQUIRE_PEERS=1 the tools are fetched first and a skip is a failure.
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { constants, setPriority } from 'node:os'
 import { join, relative } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { run } from 'node:test'
 import { spec } from 'node:test/reporters'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { prepare, root } from './prepare.mjs'
-import { testFiles, tiers, tiersOf } from './test-tiers.mjs'
+import { concurrencyOf, testFiles, tiers, tiersOf } from './test-tiers.mjs'
 
 const args = process.argv.slice(2)
 const tier = args.findLast((arg) => arg.startsWith('--tier='))?.slice('--tier='.length) ?? 'quick'
@@ -28,8 +31,8 @@ const retriable = /^test\/(compat|zookeeper\/(blackhole|client|dev|differential|
 /** The campaign needs only CPU and lowers its own priority, so it runs beside the tests that use real processes. */
 const campaign = 'test/simulation/campaign.test.mjs'
 
-/** Files that run a second time over a ZooKeeper ensemble. ODRADEK_QUORUM=zookeeper runs any file that way. */
-const alsoOverZooKeeper = /^test\/(compat\/(kcat|java-clients)|groups\/differential)\.test\.mjs$/
+/** Files that each tier runs over a ZooKeeper ensemble. ODRADEK_QUORUM=zookeeper runs any file that way. */
+const overZooKeeper = { integration: /^test\/(compat\/java-clients|groups\/differential)\./, full: /^test\/compat\/kcat\./ }
 
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 12
@@ -64,15 +67,27 @@ function runFiles(title, files, { concurrency = 1, label = '', minutesMax = 20 }
   })
 }
 
-function succeeds(script, ...scriptArgs) {
+function succeeds(script) {
   const options = { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] }
-  return spawnSync(process.execPath, [join(root, 'scripts', script), ...scriptArgs], options).status === 0
+  return spawnSync(process.execPath, [join(root, 'scripts', script)], options).status === 0
 }
 
 /** Runs a script as one test. */
-function runScript(name, script, ...scriptArgs) {
+function runScript(name, script) {
   process.stdout.write(`\n── ${name}\n`)
-  outcomes.push({ name, file: '', result: succeeds(script, ...scriptArgs) ? 'passed' : 'failed' })
+  outcomes.push({ name, file: '', result: succeeds(script) ? 'passed' : 'failed' })
+}
+
+/** Runs `npm run check` as one test. Its low priority lets it use the CPU time that the tests with real processes leave idle. */
+async function runCheck() {
+  const child = spawn(process.execPath, [join(root, 'scripts', 'check.mjs'), '--prepared'], {
+    cwd: root,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL)
+  const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'close')])
+  process.stdout.write(`\n── npm run check\n${output}`)
+  outcomes.push({ name: 'npm run check', file: '', result: status === 0 ? 'passed' : 'failed' })
 }
 
 async function fetchPeers() {
@@ -81,6 +96,13 @@ async function fetchPeers() {
     if (succeeds('peers.mjs')) return
   }
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
+}
+
+async function runProcessFiles(files) {
+  for (const concurrency of [...new Set(files.map(concurrencyOf))].sort((a, b) => a - b)) {
+    const group = files.filter((file) => concurrencyOf(file) === concurrency)
+    await runFiles(`real processes, ${concurrency} at a time`, group, { concurrency })
+  }
 }
 
 async function runOverZooKeeper(files) {
@@ -111,28 +133,25 @@ function list(title, tests) {
 prepare()
 for (const [name, value] of Object.entries(tiers[tier].env)) process.env[name] ??= value
 const isQuickTier = isWholeTier && tier === 'quick'
-if (isQuickTier) {
-  // test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
-  process.env.ODRADEK_NODE_ONLY = '1'
-  runScript('npm run check', 'check.mjs', '--prepared')
-} else if (isWholeTier && skipsFail) await fetchPeers()
+// test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
+if (isQuickTier) process.env.ODRADEK_NODE_ONLY = '1'
+else if (isWholeTier && skipsFail) await fetchPeers()
 
 const allFiles = testFiles()
 const files = allFiles.filter((file) => (isWholeTier ? tiersOf(file).includes(tier) : words.some((word) => file.includes(word))))
 const unitFiles = files.filter((file) => file.startsWith('dist/'))
 const processFiles = files.filter((file) => file.startsWith('test/') && file !== campaign)
-// Tests of stock clients mostly wait for session timeouts and rebalances, so two of them share the CPU.
-const pairedFiles = isWholeTier && !isQuickTier ? processFiles.filter((file) => retriable.test(file)) : []
-const serialFiles = processFiles.filter((file) => !pairedFiles.includes(file))
-const zooKeeperFiles = (isWholeTier ? (tier === 'integration' ? allFiles : []) : files).filter((file) => alsoOverZooKeeper.test(file))
+const zooKeeperFiles = isWholeTier
+  ? allFiles.filter((file) => overZooKeeper[tier]?.test(file))
+  : files.filter((file) => Object.values(overZooKeeper).some((pattern) => pattern.test(file)))
 
-await runFiles('unit tests and simulations', unitFiles, { concurrency: 2 })
-await runFiles('stock clients', pairedFiles, { concurrency: 2 })
 // The campaign starts first, so it has copied the environment before runOverZooKeeper changes it.
 await Promise.all([
   runFiles('simulated clusters', files.includes(campaign) ? [campaign] : [], { minutesMax: 60 }),
-  runFiles('real processes', serialFiles).then(() => runOverZooKeeper(zooKeeperFiles)),
+  isQuickTier ? runCheck() : undefined,
+  runProcessFiles(processFiles).then(() => runOverZooKeeper(zooKeeperFiles)),
 ])
+await runFiles('unit tests and simulations', unitFiles, { concurrency: 2 })
 if (isWholeTier && tier === 'full') runScript('all mutants are killed', 'sabotage.mjs')
 const flaky = isQuickTier ? [] : await retryFailed()
 

@@ -1,6 +1,7 @@
 // Child processes, temporary directories and ports for tests. No child outlives the test process: each is killed by pid when the test
 // process exits or is signalled. Where setpriv exists, a child also dies if the test process gets SIGKILL.
 import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -53,48 +54,60 @@ export function spawnBound(argv, options) {
   return child
 }
 
+// Ports lie below the ephemeral range, so that no outgoing connection takes a port while its node is down. For the same reason, test files
+// that run at the same time allocate from different blocks.
 const firstPort = 15_000
-const portRange = 16_000
+const portsPerBlock = 500
+const portBlocks = 32
 
-/** @param {number} port @returns {Promise<boolean>} */
-function isFree(port) {
+/** Resolves to the server, or to undefined if the port is in use. @param {number} port */
+function listenOn(port) {
   return new Promise((resolve) => {
-    const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
+    const server = createServer((socket) => socket.destroy())
+    server.once('error', () => resolve(undefined))
+    server.listen(port, '127.0.0.1', () => resolve(server))
   })
 }
 
-/** Ports that this process has allocated but may not have bound yet. @type {Set<number>} */
-const allocated = new Set()
+/** @param {number} port */
+async function isFree(port) {
+  const server = await listenOn(port)
+  if (server !== undefined) await new Promise((resolve) => server.close(resolve))
+  return server !== undefined
+}
 
-/**
- * Allocates ports below the ephemeral range, so that no outgoing connection takes a port while its node is down. A port is not reused until
- * half of the range has been allocated.
- * @param {number} count
- */
+/** Reserves a block until this process exits, by listening on the block's first port. Returns that port. */
+async function reserveBlock() {
+  const start = randomInt(portBlocks)
+  for (let at = 0; at < portBlocks; at += 1) {
+    const port = firstPort + ((start + at) % portBlocks) * portsPerBlock
+    if ((await listenOn(port))?.unref() !== undefined) return port
+  }
+  throw new Error(`all ${portBlocks} blocks of test ports from ${firstPort} are reserved; run fewer test files at the same time`)
+}
+
+/** @type {Promise<number> | undefined} */
+let block
+let nextInBlock = 1
+
+/** Allocates ports that follow each other. A port is not reused until the rest of the block has been allocated. @param {number} count */
+export async function consecutivePorts(count) {
+  const base = await (block ??= reserveBlock())
+  for (let attempt = 0; attempt < portsPerBlock; attempt += 1) {
+    if (nextInBlock + count > portsPerBlock) nextInBlock = 1
+    const ports = Array.from({ length: count }, (_, at) => base + nextInBlock + at)
+    nextInBlock += count
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return ports
+  }
+  throw new Error(`no ${count} consecutive ports are free from ${base} to ${base + portsPerBlock - 1}`)
+}
+
+/** @param {number} count */
 export async function freePorts(count) {
   /** @type {number[]} */
   const found = []
-  if (allocated.size > portRange / 2) allocated.clear()
-  while (found.length < count) {
-    const port = firstPort + Math.floor(Math.random() * portRange)
-    if (allocated.has(port)) continue
-    allocated.add(port)
-    if (await isFree(port)) found.push(port)
-  }
+  while (found.length < count) found.push(...(await consecutivePorts(1)))
   return found
-}
-
-/** Like `freePorts`, for ports that follow each other. @param {number} count */
-export async function consecutivePorts(count) {
-  for (;;) {
-    const [first = 0] = await freePorts(1)
-    const others = Array.from({ length: count - 1 }, (_, at) => first + at + 1)
-    if (others.some((port) => allocated.has(port))) continue
-    for (const port of others) allocated.add(port)
-    if ((await Promise.all(others.map(isFree))).every(Boolean)) return [first, ...others]
-  }
 }
 
 /**
