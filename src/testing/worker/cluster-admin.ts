@@ -1,10 +1,11 @@
 import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
 import { ApiError, ClusterClient, isRetriableError } from '../../client/cluster-client.ts'
 import type { RequestOptions } from '../../client/peer.ts'
+import { printable } from '../../config/look-alikes.ts'
 import type { DecodedRecord } from '../../protocol/records/records.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
-import type { TopicRecord } from '../index.ts'
+import type { ClusterErrorCode, TopicRecord } from '../index.ts'
 import type { NamedTopic } from '../messages.ts'
 import { ClusterView } from './cluster-view.ts'
 import { type Deadline, Pending } from './deadline.ts'
@@ -15,6 +16,8 @@ export const internalClientId = 'odradek-testing'
 const retryBackoffMs: Millis = 2
 /** A request gets this much time even at the deadline, so that a wait with a short timeout checks its condition once. */
 const requestMsMin: Millis = 1_000
+/** The longest wait for the records of a producer without acks=all to reach the followers. */
+const replicationMsMax: Millis = 1_000
 const earliestTimestamp = -2
 const latestTimestamp = -1
 /** In a CreateTopics request, selects the server's default. */
@@ -45,17 +48,19 @@ export class ClusterAdmin {
       )
     } catch (error) {
       if (!(error instanceof ApiError)) throw error
-      throw error.error === 'TOPIC_ALREADY_EXISTS' ? alreadyExists : new ClusterError('INVALID_ARGUMENT', `Cannot ${error.message}`)
+      if (error.error === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
+      throw refusal(error.error === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
     }
   }
 
   committedOffset(group: string, at: TopicPartition): Promise<Offset | Pending> {
-    return this.attempt((client, options) => client.committedOffset(group, at, options))
+    return this.attempt((client, options) => client.committedOffset(group, at, options)).catch(rethrowRefusal)
   }
 
   /** Reads up to the high watermark at the time of the call, so it ends even while producers continue. */
   async records(at: TopicPartition): Promise<TopicRecord[]> {
     const records: TopicRecord[] = []
+    await this.awaitReplication(at)
     const end = await this.fromLeader(at, (client, options) => client.listOffset(at, latestTimestamp, options))
     for (let offset = 0; offset < end;) {
       offset = await this.fromLeader(at, async (client, options) => {
@@ -81,10 +86,26 @@ export class ClusterAdmin {
     this.connection = null
   }
 
+  /** Without this wait, a record that was just acknowledged with acks=1 would be missing from some runs of a test. */
+  private async awaitReplication(at: TopicPartition): Promise<void> {
+    const leader = await this.deadline.until(() => new ClusterView(this.host).servingLeader(at))
+    const hosted = [...this.host.partitions(leader)].find((it) => it.topic === at.topic && it.partition === at.partition)
+    if (hosted === undefined) return
+    const { replica, log } = hosted
+    const end = log.logEndOffset
+    const { clock } = this.host.clientPorts
+    const limit = clock.mono() + replicationMsMax
+    const isReplicating = (): boolean => {
+      const reachable = new ClusterView(this.host).reachableBrokers()
+      return hosted.isLeader && replica.highWatermark < end && replica.isr.every((id) => reachable.includes(id))
+    }
+    while (isReplicating() && clock.mono() < limit) await new Promise<void>((resolve) => void clock.after(retryBackoffMs, resolve))
+  }
+
   private fromLeader<T>(at: TopicPartition, send: Send<T | Pending>): Promise<T> {
     return this.deadline.until(() => {
       const leader = new ClusterView(this.host).servingLeader(at)
-      return leader instanceof Pending ? leader : this.attempt(send)
+      return leader instanceof Pending ? leader : this.attempt(send).catch(rethrowRefusal)
     })
   }
 
@@ -108,6 +129,15 @@ export class ClusterAdmin {
 }
 
 type Send<T> = (client: ClusterClient, options: RequestOptions) => Promise<T>
+
+function refusal(code: ClusterErrorCode, error: ApiError): ClusterError {
+  return new ClusterError(code, `Cannot ${printable(error.message)}`)
+}
+
+/** A broker's error response fails the call, but not the cluster. */
+function rethrowRefusal(error: unknown): never {
+  throw error instanceof ApiError ? refusal('INVALID_STATE', error) : error
+}
 
 function toTopicRecord(at: TopicPartition, { offset, timestamp, key, value, headers }: DecodedRecord): TopicRecord {
   return {
