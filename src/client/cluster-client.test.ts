@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { buildBatch } from '../protocol/records/batch-builder.ts'
 import { readBatchHeader } from '../protocol/records/batch-header.ts'
 import { apiVersionsHandler } from '../server/api-versions.ts'
 import { type Handlers, handlerTable, type HandlerTable } from '../server/handlers.ts'
@@ -21,6 +22,8 @@ class Cluster {
   /** The errors that the leader returns for the next batches, before it accepts any. */
   readonly errors: number[] = []
   created = 0
+  /** The batches in every Fetch response. */
+  batches: readonly Buffer[] = []
 
   async start(): Promise<ClusterClient> {
     for (const id of [1, 2]) {
@@ -49,6 +52,11 @@ class Cluster {
         this.created += 1
         return { topics: request.topics.map(({ name }) => ({ name, errorCode: ErrorCode.TOPIC_ALREADY_EXISTS, errorMessage: null })) }
       },
+      fetch: () => ({
+        responses: [
+          { topic: 't', partitions: [{ partitionIndex: 0, errorCode: 0, highWatermark: 3, records: Buffer.concat(this.batches) }] },
+        ],
+      }),
       produce: (request) => {
         const bytes = request.topicData[0]?.partitionData[0]?.records
         assert.ok(Buffer.isBuffer(bytes))
@@ -123,4 +131,14 @@ test('creating an existing topic fails on the first attempt', async () => {
   await cluster.clock.settle()
   await refused
   assert.equal(cluster.created, 1)
+})
+
+test('fetch omits earlier records and control batches, and its next offset passes them', async () => {
+  const cluster = new Cluster()
+  const client = await cluster.start()
+  cluster.batches = [buildBatch({ timestamp: 0 }, [record, record]), buildBatch({ timestamp: 0, baseOffset: 2, isControl: true }, [record])]
+  const fetching = client.fetch(at, 1, { ...options, maxWaitMs: 0 })
+  await cluster.clock.settle()
+  const { records, nextOffset } = await fetching
+  assert.deepEqual({ offsets: records.map((it) => it.offset), nextOffset }, { offsets: [1], nextOffset: 3 })
 })
