@@ -17,6 +17,7 @@ const integration = [
   /^dist\/log\/compaction\/crash\./,
   /^dist\/quorum\/zookeeper\/server-settings\./,
   /^dist\/sim\/campaign\/campaign\./,
+  /^dist\/testing\/host\/(faults|storage)\./,
 ]
 
 /** Too slow for CI, or tests the project's tools instead of the product. */
