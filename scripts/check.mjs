@@ -15,7 +15,14 @@ function bin(packageName, command = packageName) {
   return join(directory, typeof scripts === 'string' ? scripts : scripts[command])
 }
 
-const formatted = ['src/**/*.ts', 'examples/typescript/*.ts', 'scripts/**/*.mjs', 'test/**/*.mjs', 'bench/**/*.mjs']
+const formatted = [
+  'src/**/*.ts',
+  'examples/typescript/*.ts',
+  'examples/testing/*.js',
+  'scripts/**/*.mjs',
+  'test/**/*.{mjs,cjs,mts}',
+  'bench/**/*.mjs',
+]
 const formatting = [
   'formatting',
   bin('prettier'),

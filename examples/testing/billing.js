@@ -1,0 +1,23 @@
+// The application under test. It reads orders and writes one invoice for each, using only kafkajs.
+import { Kafka, logLevel, Partitioners } from 'kafkajs'
+
+/** Starts the service, and returns a function that stops it. */
+export async function startBilling(brokers) {
+  const kafka = new Kafka({ clientId: 'billing', brokers, logLevel: logLevel.NOTHING })
+  const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
+  // kafkajs looks for a new group coordinator only after its retries are used up, and then waits for its old session to expire.
+  const failover = { retry: { retries: 1, initialRetryTime: 100 }, sessionTimeout: 2000, heartbeatInterval: 200 }
+  const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100, ...failover })
+  await producer.connect()
+  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+  await consumer.run({
+    async eachMessage({ message }) {
+      const { quantity, price } = JSON.parse(message.value)
+      await producer.send({ topic: 'invoices', messages: [{ key: message.key, value: JSON.stringify({ total: quantity * price }) }] })
+    },
+  })
+  return async () => {
+    await consumer.disconnect()
+    await producer.disconnect()
+  }
+}

@@ -1,0 +1,17 @@
+// Reads the code samples of the manual, so that tests can run them.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './peers.mjs'
+
+/**
+ * Returns the JavaScript and TypeScript blocks under a second-level heading, joined into one source text.
+ * @param {string} page path from the repository root @param {string} heading
+ */
+export function samplesOf(page, heading) {
+  const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
+  const blocks = [...section.matchAll(/^```[jt]s\n(.*?)^```/gms)].map(([, code]) => code)
+  assert.ok(blocks.length > 0, `${page} has no sample under the heading "${heading}"`)
+  return blocks.join('\n')
+}
