@@ -12,12 +12,13 @@ import {
   stringSerializers,
 } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
-import { ascending, startCluster, until } from '../rig/cluster.mjs'
+import { startClientCluster } from '../rig/client-cluster.mjs'
+import { ascending, until } from '../rig/cluster.mjs'
 
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
+/** @type {Awaited<ReturnType<typeof startClientCluster>>} */
 let cluster
 before(async () => {
-  cluster = await startCluster()
+  cluster = await startClientCluster()
 })
 after(() => cluster?.stop())
 

@@ -1,20 +1,21 @@
-// Runs the unmodified programs in examples/ against a three-node cluster.
+// Runs the unmodified client programs in examples/ against a three-node cluster.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster, temporaryDirectory } from '../rig/cluster.mjs'
+import { startClientCluster } from '../rig/client-cluster.mjs'
 import { jarsDirectory, root, without } from '../rig/peers.mjs'
+import { temporaryDirectory } from '../rig/processes.mjs'
 
 const run = promisify(execFile)
 const timeout = 60_000
 
 describe('the examples', () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startClientCluster>>} */
   let cluster
   before(async () => {
-    cluster = await startCluster()
+    cluster = await startClientCluster()
   })
   after(() => cluster?.stop())
 
@@ -23,9 +24,9 @@ describe('the examples', () => {
     // The output goes inside the repository, so that the example finds the client in node_modules.
     const out = join(root, '.build', 'examples')
     await run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', project, '--outDir', out], { timeout })
-    const { stdout } = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrap], { timeout })
+    const { stdout } = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrapList.join()], { timeout })
     assert.match(stdout, /created orders-ts: 3 partitions, replication factor 3\nsent 1000 records\nread 1000 records\n/)
-    const again = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrap], { timeout })
+    const again = await run(process.execPath, [join(out, 'orders.js'), cluster.bootstrapList.join()], { timeout })
     assert.match(again.stdout, /orders-ts already exists\nsent 1000 records\nread 1000 records\n/)
   })
 
@@ -34,12 +35,12 @@ describe('the examples', () => {
     const out = temporaryDirectory('example')
     const source = join(root, 'examples', 'java', 'src', 'main', 'java', 'example', 'Orders.java')
     await run('javac', ['-d', out, '-cp', jars, source], { timeout })
-    const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrap], { timeout })
+    const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
     assert.match(
       stdout,
       /created orders: 3 partitions, replication factor 3\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/,
     )
-    const again = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrap], { timeout })
+    const again = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
     assert.match(again.stdout, /orders already exists\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/)
   })
 })
