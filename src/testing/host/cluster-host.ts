@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { containedErrorEvents } from '../../base/containment.ts'
 import type { Clock, Log, LogLevel, Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { BrokerNode } from '../../broker/broker-node.ts'
@@ -129,7 +130,7 @@ export class ClusterHost {
     return () => void this.metadataListeners.delete(listener)
   }
 
-  /** Calls `listener` after an error has killed a node. Returns a function that removes the listener. */
+  /** Calls `listener` after an error has killed a node, or a node has contained a bug. Returns a function that removes the listener. */
   onFailure(listener: (failure: NodeFailure) => void): () => void {
     this.failureListeners.add(listener)
     return () => void this.failureListeners.delete(listener)
@@ -222,11 +223,11 @@ export class ClusterHost {
           clock,
           entropy,
           network,
-          log: this.logOf(roles.includes('broker') ? `broker ${id}` : 'controller'),
+          log: this.nodeLog(id, roles.includes('broker') ? `broker ${id}` : 'controller'),
           createDisk: storage.createDisk,
           wrapHandlers: (handlers, ownClock) => options.wrapHandlers?.(id, handlers, ownClock) ?? handlers,
           onMetadata: () => this.reportMetadata(),
-          onFailure: (error) => this.failureListeners.forEach((listener) => listener({ nodeId: id, error })),
+          onFailure: (error) => this.reportFailure(id, error),
         }),
     )
   }
@@ -249,6 +250,10 @@ export class ClusterHost {
   private reportMetadata(): void {
     this.image()
     for (const listener of this.metadataListeners) listener()
+  }
+
+  private reportFailure(nodeId: NodeId, error: Error): void {
+    for (const listener of this.failureListeners) listener({ nodeId, error })
   }
 
   /** Does not wait for a node that a later fault has hit. Rejects if a node fails. */
@@ -328,6 +333,17 @@ export class ClusterHost {
     const node = this.nodes.find((it) => it.id === id && it.roles.includes('broker'))
     if (node === undefined) throw new RangeError(`The cluster has no broker ${id}. Its broker ids are ${this.brokerIds.join(', ')}.`)
     return node
+  }
+
+  /** A server logs a contained bug and continues. A test cluster is silent, so it reports the bug as a failure. */
+  private nodeLog(id: NodeId, source: string): Log {
+    const log = this.logOf(source)
+    return {
+      write: (level, event, message) => {
+        log.write(level, event, message)
+        if (containedErrorEvents.has(event)) this.reportFailure(id, new Error(message))
+      },
+    }
   }
 
   private logOf(source: string): Log {

@@ -159,3 +159,10 @@ describe('faults', { concurrency: true }, () => {
     assert.equal(host.state(1), 'running')
   })
 })
+
+test('a bug that a broker contains is reported as a failure', async (t) => {
+  const listGroups = (): never => assert.fail('a bug in a handler')
+  const { peer, failures } = await startFixture(t, { brokers: 1, wrapHandlers: (_id, handlers) => ({ ...handlers, listGroups }) })
+  await assert.rejects(peer(1).request(apis.listGroups, 0, {}, patient))
+  assert.match(failures.pop()?.message ?? '', /This is a bug in Odradek.*a bug in a handler/)
+})
