@@ -51,6 +51,13 @@ import { describeTopicPartitionsRequest, describeTopicPartitionsResponse } from 
 import { addRaftVoterRequest, addRaftVoterResponse } from './messages/add-raft-voter.ts'
 import { removeRaftVoterRequest, removeRaftVoterResponse } from './messages/remove-raft-voter.ts'
 import { updateRaftVoterRequest, updateRaftVoterResponse } from './messages/update-raft-voter.ts'
+import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from './messages/add-partitions-to-txn.ts'
+import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from './messages/add-offsets-to-txn.ts'
+import { endTxnRequest, endTxnResponse } from './messages/end-txn.ts'
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from './messages/write-txn-markers.ts'
+import { txnOffsetCommitRequest, txnOffsetCommitResponse } from './messages/txn-offset-commit.ts'
+import { describeTransactionsRequest, describeTransactionsResponse } from './messages/describe-transactions.ts'
+import { listTransactionsRequest, listTransactionsResponse } from './messages/list-transactions.ts'
 import type { Schema } from './schema.ts'
 
 /** Which kind of listener serves an API. */
@@ -100,6 +107,11 @@ export const apis = {
   deleteRecords: api(21, 'DeleteRecords', deleteRecordsRequest, deleteRecordsResponse, ['broker'], 0, 2),
   initProducerId: api(22, 'InitProducerId', initProducerIdRequest, initProducerIdResponse, ['broker'], 0, 5),
   offsetForLeaderEpoch: api(23, 'OffsetForLeaderEpoch', offsetForLeaderEpochRequest, offsetForLeaderEpochResponse, ['broker'], 2, 4),
+  addPartitionsToTxn: api(24, 'AddPartitionsToTxn', addPartitionsToTxnRequest, addPartitionsToTxnResponse, ['broker'], 0, 5),
+  addOffsetsToTxn: api(25, 'AddOffsetsToTxn', addOffsetsToTxnRequest, addOffsetsToTxnResponse, ['broker'], 0, 4),
+  endTxn: api(26, 'EndTxn', endTxnRequest, endTxnResponse, ['broker'], 0, 5),
+  writeTxnMarkers: api(27, 'WriteTxnMarkers', writeTxnMarkersRequest, writeTxnMarkersResponse, ['broker'], 1, 2),
+  txnOffsetCommit: api(28, 'TxnOffsetCommit', txnOffsetCommitRequest, txnOffsetCommitResponse, ['broker'], 0, 5),
   describeConfigs: api(32, 'DescribeConfigs', describeConfigsRequest, describeConfigsResponse, ['broker', 'controller'], 1, 4),
   alterConfigs: api(33, 'AlterConfigs', alterConfigsRequest, alterConfigsResponse, ['broker', 'controller'], 0, 2),
   alterReplicaLogDirs: api(34, 'AlterReplicaLogDirs', alterReplicaLogDirsRequest, alterReplicaLogDirsResponse, ['broker'], 1, 2),
@@ -148,6 +160,8 @@ export const apis = {
   brokerRegistration: api(62, 'BrokerRegistration', brokerRegistrationRequest, brokerRegistrationResponse, ['controller'], 0, 4),
   brokerHeartbeat: api(63, 'BrokerHeartbeat', brokerHeartbeatRequest, brokerHeartbeatResponse, ['controller'], 0, 2),
   unregisterBroker: api(64, 'UnregisterBroker', unregisterBrokerRequest, unregisterBrokerResponse, ['broker', 'controller'], 0, 0),
+  describeTransactions: api(65, 'DescribeTransactions', describeTransactionsRequest, describeTransactionsResponse, ['broker'], 0, 0),
+  listTransactions: api(66, 'ListTransactions', listTransactionsRequest, listTransactionsResponse, ['broker'], 0, 2),
   allocateProducerIds: api(67, 'AllocateProducerIds', allocateProducerIdsRequest, allocateProducerIdsResponse, ['controller'], 0, 0),
   consumerGroupHeartbeat: api(
     68,
