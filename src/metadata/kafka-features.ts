@@ -1,4 +1,4 @@
-import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION } from './supported-features.ts'
+import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, TRANSACTION_VERSION } from './supported-features.ts'
 
 export interface KafkaFeatureLevel {
   readonly level: number
@@ -15,7 +15,7 @@ export interface KafkaFeatureLevel {
 export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = new Map<string, readonly KafkaFeatureLevel[]>([
   [KRAFT_VERSION, [{ level: 1, defaultSince: 21 }]],
   [
-    'transaction.version',
+    TRANSACTION_VERSION,
     [
       { level: 1, defaultSince: 24 },
       { level: 2, defaultSince: 24 },

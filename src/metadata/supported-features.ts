@@ -2,6 +2,7 @@ import { METADATA_VERSION_LATEST, METADATA_VERSION_MIN } from './metadata-versio
 
 export const METADATA_VERSION = 'metadata.version'
 export const KRAFT_VERSION = 'kraft.version'
+export const TRANSACTION_VERSION = 'transaction.version'
 export const GROUP_VERSION = 'group.version'
 export const ELR_VERSION = 'eligible.leader.replicas.version'
 
@@ -15,6 +16,8 @@ export interface FeatureRange {
  * The feature levels that this release supports. Nodes register them, and ApiVersions reports them. Clients act on finalized levels
  * (`transaction.version` enables the v2 transaction protocol), so list a level only when it is fully implemented.
  *
+ * - `transaction.version` 1 is the flexible format of `__transaction_state` records, and 2 is the protocol of KIP-890. Transactions work
+ *   at every level. A broker that registers a maximum of 0 cannot write transaction markers.
  * - `group.version` 1 is the consumer protocol (KIP-848).
  * - `eligible.leader.replicas.version` 1 is ELR (KIP-966). At 0, the last ISR member never leaves the ISR.
  * - `kraft.version` 1 is a dynamic quorum (KIP-853). Its level is a control record of the quorum, never a FeatureLevelRecord.
@@ -24,7 +27,7 @@ export interface FeatureRange {
 export const supportedFeatures: readonly FeatureRange[] = [
   { name: METADATA_VERSION, min: METADATA_VERSION_MIN, max: METADATA_VERSION_LATEST },
   { name: KRAFT_VERSION, min: 0, max: 1 },
-  { name: 'transaction.version', min: 0, max: 0 },
+  { name: TRANSACTION_VERSION, min: 0, max: 2 },
   { name: GROUP_VERSION, min: 0, max: 1 },
   { name: ELR_VERSION, min: 0, max: 1 },
   { name: 'share.version', min: 0, max: 0 },
@@ -42,12 +45,13 @@ export function supportedFeature(name: string): FeatureRange | undefined {
 }
 
 /**
- * The lowest `metadata.version` at which a new cluster gets each level (GroupVersion.GV_1: 4.0-IV0; EligibleLeaderReplicasVersion.ELRV_1:
- * 4.1-IV0).
+ * The lowest `metadata.version` at which a new cluster gets each level (GroupVersion.GV_1: 4.0-IV0; TransactionVersion.TV_2: 4.0-IV2;
+ * EligibleLeaderReplicasVersion.ELRV_1: 4.1-IV0).
  */
 const startsWith: readonly { readonly name: string; readonly level: number; readonly metadataVersion: number }[] = [
   { name: GROUP_VERSION, level: 1, metadataVersion: 22 },
   { name: ELR_VERSION, level: 1, metadataVersion: 26 },
+  { name: TRANSACTION_VERSION, level: 2, metadataVersion: 24 },
 ]
 
 /** The feature levels of a new cluster (`kafka-storage format`, Feature.defaultLevel), `metadata.version` first. Level 0 is omitted. */

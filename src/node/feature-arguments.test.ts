@@ -10,14 +10,16 @@ const levels = (release: string | undefined, ...features: string[]): string =>
 test('--feature overrides the defaults of the release, and level 0 is not stored', () => {
   assert.equal(levels(undefined, 'group.version=0', 'transaction.version=0'), 'metadata.version=30 eligible.leader.replicas.version=1')
   assert.equal(levels('3.9.1', 'group.version=1', 'kraft.version=0'), 'metadata.version=21 group.version=1')
-  assert.equal(levels(undefined, 'metadata.version=25'), 'metadata.version=25 group.version=1')
+  assert.equal(levels(undefined, 'metadata.version=25'), 'metadata.version=25 group.version=1 transaction.version=2')
+  assert.equal(levels(undefined, 'metadata.version=23'), 'metadata.version=23 group.version=1')
+  assert.equal(levels('3.9', 'transaction.version=1'), 'metadata.version=21 transaction.version=1')
   assert.deepEqual(initialFeatures('3.9', ['kraft.version=1'], true).levels, [{ name: 'metadata.version', featureLevel: 21 }])
 })
 
 test('an unsupported level is named with the flag that lowers it', () => {
-  assert.throws(() => levels(undefined, 'transaction.version=2', 'share.version=1'), {
+  assert.throws(() => levels(undefined, 'streams.version=1', 'share.version=1'), {
     exitCode: 64,
-    message: /not support transaction.version=2, share.version=1.*--feature transaction.version=0 --feature share.version=0/,
+    message: /not support streams.version=1, share.version=1.*--feature streams.version=0 --feature share.version=0/,
   })
 })
 
@@ -26,6 +28,7 @@ test('invalid, unknown and contradictory features are rejected', () => {
   assert.throws(() => levels(undefined, 'group.version=-1'), /Expected name=level/)
   assert.throws(() => levels(undefined, 'groups.version=1'), /Unsupported feature: groups.version.*group.version/)
   assert.throws(() => levels(undefined, 'group.version=2'), /has no level 2/)
+  assert.throws(() => levels(undefined, 'transaction.version=3'), /has no level 3/)
   assert.throws(() => levels(undefined, 'metadata.version=99'), /Unknown release '99'/)
   assert.throws(() => levels('4.0', 'metadata.version=25'), /avoid ambiguity/)
   assert.throws(() => levels('3.9', 'eligible.leader.replicas.version=1'), /requires metadata.version 4.0-IV1/)

@@ -13,11 +13,11 @@ import { clock, configOf, dynamicController, staticBroker, staticController } fr
 type Levels = Record<string, number>
 
 const logDirectory = '/a/__cluster_metadata-0'
-const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1 }
+const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1, 'transaction.version': 2 }
 /** The levels that `kafka-storage format` of Kafka 4.3.1 writes. */
-const kafkaDefaults = { ...supported, 'share.version': 1, 'streams.version': 1, 'transaction.version': 2 }
-const lowered = { 'share.version': 0, 'streams.version': 0, 'transaction.version': 0 }
-const flags = '--feature share.version=0 --feature streams.version=0 --feature transaction.version=0'
+const kafkaDefaults = { ...supported, 'share.version': 1, 'streams.version': 1 }
+const lowered = { 'share.version': 0, 'streams.version': 0 }
+const flags = '--feature share.version=0 --feature streams.version=0'
 
 const records = (levels: Levels) => featureLevelRecords(Object.entries(levels).map(([name, featureLevel]) => ({ name, featureLevel })))
 const batch = (baseOffset: number, values: readonly Buffer[]) => dataBatch({ baseOffset, epoch: 1, timestamp: 0 }, values)
@@ -43,13 +43,17 @@ function formattedByKafka(others: readonly Buffer[] = []) {
 test('unsupported bootstrap levels are named with a command that lowers them and keeps the other records', () => {
   const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
   const { disk, check, downgrade } = formattedByKafka([other])
-  const message = new RegExp(
-    `share.version=1, streams.version=1, transaction.version=2.*storage downgrade --config server.properties ${flags}'`,
-  )
+  const message = new RegExp(`share.version=1, streams.version=1.*storage downgrade --config server.properties ${flags}'`)
   assert.throws(check, { exitCode: 70, message })
-  downgrade('share.version=0', 'streams.version=0', 'transaction.version=0')
+  downgrade('share.version=0', 'streams.version=0')
   check()
   assert.deepEqual(readBootstrap(disk, '/a'), [...records(supported), other])
+})
+
+test('storage downgrade lowers a supported level too', () => {
+  const { disk, downgrade } = formattedByKafka()
+  downgrade('transaction.version=1')
+  assert.equal(featureLevelsIn(readBootstrap(disk, '/a') ?? []).get('transaction.version'), 1)
 })
 
 test('a broker, and a controller that joins a dynamic quorum, do not use their bootstrap levels', () => {
@@ -63,7 +67,7 @@ test('the last level in the log counts, across segments and read chunks', () => 
   const filler = [Buffer.alloc(700_000, 7)]
   segment(0, batch(0, filler), batch(1, filler), batch(2, records(kafkaDefaults)))
   assert.throws(check, { exitCode: 70, message: new RegExp(`kafka-features --bootstrap-server <host:port> downgrade ${flags}'`) })
-  assert.throws(() => check(configOf(staticBroker)), /transaction.version=2.*stale copy/)
+  assert.throws(() => check(configOf(staticBroker)), /streams.version=1.*stale copy/)
   segment(8, batch(8, [Buffer.alloc(1_500_000, 7), ...records(lowered)]))
   assert.doesNotThrow(check)
 })
@@ -72,7 +76,7 @@ test('the latest snapshot replaces the records before it, and later records over
   const { check, segment, snapshot } = formattedByKafka()
   segment(0, batch(0, records(kafkaDefaults)))
   snapshot(6, kafkaDefaults)
-  assert.throws(check, /transaction.version=2/)
+  assert.throws(check, /streams.version=1/)
   snapshot(9, supported)
   assert.doesNotThrow(check)
   segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 31 })))
@@ -87,7 +91,7 @@ test('a torn write does not hide a level, and corruption is left to the controll
   const second = batch(6, records(lowered))
   for (const tail of [second.subarray(0, 10), second.subarray(0, -1), Buffer.alloc(4096)]) {
     segment(0, first, tail)
-    assert.throws(check, /transaction.version=2/)
+    assert.throws(check, /streams.version=1/)
   }
   segment(0, first, Buffer.concat([second.subarray(0, -1), Buffer.of(9)]))
   assert.doesNotThrow(check)

@@ -68,6 +68,7 @@ test('format writes meta.properties to each directory, and the bootstrap records
       { name: 'metadata.version', featureLevel: 30 },
       { name: 'group.version', featureLevel: 1 },
       { name: 'eligible.leader.replicas.version', featureLevel: 1 },
+      { name: 'transaction.version', featureLevel: 2 },
     ],
   )
   assert.equal(readBootstrap(ports.disk, join(directory, 'b')), null)

@@ -103,26 +103,32 @@ for (const quorum of quorums) {
       const featureUpdates = Object.entries(levels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType }))
       return world.run(world.peer(1).request(apis.updateFeatures, 2, { featureUpdates, validateOnly }, options))
     }
-    const unsupported = { 'transaction.version': 2, 'share.version': 1, 'streams.version': 1 }
+    const unsupported = { 'share.version': 1, 'streams.version': 1 }
     const release = {
       'metadata.version': 30,
       'kraft.version': 1,
       'group.version': 1,
+      'transaction.version': 2,
       'eligible.leader.replicas.version': 1,
       ...unsupported,
     }
     const level = (name: string) => world.image().features.level(name)
     const warnings = () => world.lines.filter((line) => line.includes('warn features-skipped'))
-    assert.equal((await update({ 'group.version': 0 }, 2)).errorCode, ErrorCode.NONE)
+    assert.equal((await update({ 'group.version': 0, 'transaction.version': 0 }, 2)).errorCode, ErrorCode.NONE)
 
-    for (const levels of [{ 'transaction.version': 2 }, { 'metadata.version': 30, ...unsupported }, { ...release, 'share.version': 2 }])
+    for (const levels of [
+      { 'transaction.version': 3 },
+      { 'share.version': 1 },
+      { 'metadata.version': 30, ...unsupported },
+      { ...release, 'share.version': 2 },
+    ])
       assert.equal((await update(levels)).errorCode, ErrorCode.INVALID_UPDATE_VERSION)
     assert.equal((await update(release, 1, true)).errorCode, ErrorCode.NONE)
     assert.deepEqual([level('group.version'), warnings()], [0, []])
 
     assert.equal((await update(release)).errorCode, ErrorCode.NONE)
-    assert.deepEqual(['group.version', ...Object.keys(unsupported)].map(level), [1, 0, 0, 0])
-    assert.match(warnings().join('\n'), /stay at level 0: .*share\.version, streams\.version, transaction\.version\./)
+    assert.deepEqual(['group.version', 'transaction.version', ...Object.keys(unsupported)].map(level), [1, 2, 0, 0])
+    assert.match(warnings().join('\n'), /stay at level 0: .*share\.version, streams\.version\./)
   })
 }
 

@@ -1,5 +1,6 @@
 import type { Log } from '../base/ports.ts'
-import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
+import { kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
+import { KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { Handler, RequestOf } from '../server/handlers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -10,16 +11,6 @@ interface Deps {
   readonly quorum: Pick<ControllerQuorum, 'usesVoting'>
   readonly log: Log
 }
-
-/** The level that a Kafka release gives each feature, and the lowest `metadata.version` of such a release (Feature.defaultLevel). */
-const releaseLevels = [
-  { feature: KRAFT_VERSION, level: 1, since: 21 },
-  { feature: GROUP_VERSION, level: 1, since: 22 },
-  { feature: 'transaction.version', level: 2, since: 24 },
-  { feature: ELR_VERSION, level: 1, since: 26 },
-  { feature: 'share.version', level: 1, since: 28 },
-  { feature: 'streams.version', level: 1, since: 29 },
-] as const
 
 /** Earlier versions of UpdateFeatures have a result per feature. The tools that have `--release-version` do not use them. */
 const releaseUpdateVersionMin = 2
@@ -53,5 +44,5 @@ function namesRelease(updates: readonly Update[]): boolean {
   const levels = new Map(updates.map((it) => [it.feature, it.maxVersionLevel]))
   const metadataVersion = levels.get(METADATA_VERSION)
   if (metadataVersion === undefined || levels.size < updates.length) return false
-  return releaseLevels.every(({ feature, level, since }) => (levels.get(feature) ?? 0) === (metadataVersion >= since ? level : 0))
+  return [...kafkaFeatures.keys()].every((feature) => (levels.get(feature) ?? 0) === kafkaDefaultLevel(feature, metadataVersion))
 }

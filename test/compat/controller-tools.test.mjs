@@ -130,8 +130,9 @@ describe("Kafka's tools with dedicated controllers", { skip: without('java') }, 
       await run('features', ...bootstrap, 'upgrade', '--release-version', '4.3')
       await until('group.version is enabled', () => isFinalized('group.version', 1), slow)
     }
-    for (const feature of ['transaction.version', 'share.version', 'streams.version']) assert.ok(await isFinalized(feature, 0), feature)
-    const explicit = await java.tool('features', ...atBroker(), 'upgrade', '--feature', 'transaction.version=2')
+    assert.ok(await isFinalized('transaction.version', 2))
+    for (const feature of ['share.version', 'streams.version']) assert.ok(await isFinalized(feature, 0), feature)
+    const explicit = await java.tool('features', ...atBroker(), 'upgrade', '--feature', 'share.version=1')
     assert.equal(explicit.status, 1)
     assert.match(explicit.out, /does not support this feature/)
   })

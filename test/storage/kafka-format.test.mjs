@@ -80,7 +80,7 @@ function isListening(port) {
 test("the command in the refusal makes a directory with Kafka's default levels work with both programs", { skip }, async (t) => {
   const node = await standaloneNode(t, 'kafka')
   const output = await node.refusal()
-  assert.match(output, /share.version=1, streams.version=1, transaction.version=2/)
+  assert.match(output, /share.version=1, streams.version=1, which/)
   const [, command = ''] = /'odradek (storage downgrade [^']*)'/.exec(output) ?? []
   run([...programs.odradek.server('').slice(0, 2), ...command.split(' ')])
   await node.serve('odradek')
@@ -90,7 +90,7 @@ test("the command in the refusal makes a directory with Kafka's default levels w
 test('Odradek leaves a log with unsupported levels unchanged, and names the kafka-features command', { skip }, async (t) => {
   const node = await standaloneNode(t, 'kafka')
   await node.serve('kafka')
-  assert.match(await node.refusal(), /kafka-features .* downgrade --feature share.version=0 .*--feature transaction.version=0/)
+  assert.match(await node.refusal(), /kafka-features .* downgrade --feature share.version=0 --feature streams.version=0'/)
 })
 
 test('Kafka starts on a directory that Odradek formatted with --standalone, and Odradek continues', { skip }, async (t) => {

@@ -44,7 +44,7 @@ export const sampleProperties = {
  * @param {import('../rig/java.mjs').Java} java @param {string} bootstrap
  */
 export async function lowerFeatures(java, bootstrap) {
-  const names = ['transaction.version', 'share.version', 'streams.version', 'eligible.leader.replicas.version']
+  const names = ['share.version', 'streams.version', 'eligible.leader.replicas.version']
   const features = names.flatMap((name) => ['--feature', `${name}=0`])
   const { status, out, err } = await java.tool('features', '--bootstrap-server', bootstrap, 'downgrade', ...features)
   assert.equal(status, 0, out + err)

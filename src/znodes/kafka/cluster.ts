@@ -3,7 +3,7 @@ import { ClusterImage } from '../../metadata/image.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import { ELR_VERSION, initialLevels, METADATA_VERSION } from '../../metadata/supported-features.ts'
+import { ELR_VERSION, initialLevels, supportedFeatures } from '../../metadata/supported-features.ts'
 import { numberIn, objectOf, parseObject, stringIn } from '../json.ts'
 import { paths } from '../paths.ts'
 import { userRecords } from '../users.ts'
@@ -67,6 +67,7 @@ function featureRecords(): readonly MetadataRecord[] {
 
 /**
  * Registers every broker that has a replica as fenced. A broker that later reports this epoch as its previous one has lost no data since.
+ * The registration lists this release's features, so that a broker that starts late does not delay transactions or feature upgrades.
  */
 function brokerRecords(topics: readonly MetadataRecord[]): readonly MetadataRecord[] {
   const ids = new Set(topics.flatMap((it) => (it.type === 'partition' ? it.message.replicas : [])))
@@ -78,7 +79,7 @@ function brokerRecords(topics: readonly MetadataRecord[]): readonly MetadataReco
         brokerEpoch: MIGRATED_BROKER_EPOCH,
         incarnationId: incarnationOf(brokerId),
         endPoints: [],
-        features: [{ name: METADATA_VERSION, minSupportedVersion: METADATA_VERSION_LATEST, maxSupportedVersion: METADATA_VERSION_LATEST }],
+        features: supportedFeatures.map(({ name, min, max }) => ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
         rack: null,
         fenced: true,
         inControlledShutdown: false,
