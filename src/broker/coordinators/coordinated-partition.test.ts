@@ -49,6 +49,7 @@ function setUp() {
   const stateMachines: Sum[] = []
   const log: Log = { write: (_level, event) => void lines.push(event) }
   const kind: CoordinatorKind<Command, number, Reply> = {
+    names: { state: 'sums', entities: 'sums' },
     create: () => {
       const stateMachine = new Sum()
       stateMachines.push(stateMachine)

@@ -2,6 +2,7 @@ import type { LogEvent } from '../../base/log-events.ts'
 import { assert, AssertionError } from '../../base/assert.ts'
 import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
+import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { type HostedStateMachine, StateMachineHost, type StateMachineLog } from '../../state-machine/state-machine-host.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
@@ -12,6 +13,8 @@ import { loadLog, type ReadableLog } from './log-loading.ts'
 
 /** Adapts one type of coordinator to `CoordinatedPartition`: its state machine, record format and error responses. */
 export interface CoordinatorKind<Command, Rec, Reply> {
+  /** For log messages: Kafka's words for the partition's state, and the things that are unavailable without it. */
+  readonly names: { readonly state: string; readonly entities: string }
   create(): HostedStateMachine<Command, Rec, Reply>
   /** Decodes one batch. Throws if the batch is unreadable, which fails the load. */
   records(header: BatchHeader, bytes: Buffer, at: number): readonly Rec[]
@@ -178,7 +181,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.host = this.newHost()
     this.options.wakeQueue.cancel(this)
     host.resign()
-    if (state.kind === 'active') this.logEvent('debug', 'coordinator-unloaded', 'Finished unloading offsets and group metadata')
+    if (state.kind === 'active') this.logEvent('debug', 'coordinator-unloaded', `Finished unloading ${this.kind.names.state}`)
   }
 
   private async load(epoch: Epoch): Promise<void> {
@@ -203,7 +206,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
       this.logEvent(
         ms < slowLoadMs ? 'debug' : 'info',
         'coordinator-loaded',
-        `Finished loading offsets and group metadata in ${ms} ms (${loaded.bytes} bytes)`,
+        `Finished loading ${this.kind.names.state} in ${ms} ms (${loaded.bytes} bytes)`,
       )
     } catch (error) {
       if (cancelled()) return this.update()
@@ -228,7 +231,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.logEvent(
       'error',
       'coordinator-load-failed',
-      `Failed to load offsets and group metadata (${why}). Its groups are unavailable on this broker; move leadership to another replica.`,
+      `Failed to load ${this.kind.names.state} (${why}). Its ${this.kind.names.entities} are unavailable on this broker; move leadership to another replica.`,
     )
     if (error instanceof DiskError) this.reloadAfter(this.nextBackoffMs())
   }
@@ -323,6 +326,13 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     }
     this.options.wakeQueue.schedule(this)
     this.reloadIfWriteFailed()
+  }
+
+  /** Submits a command, and waits for its response and for the deadlines that are due after it. */
+  async runToCompletion(command: Command): Promise<void> {
+    const { clock } = this.options
+    await new Promise((resolve) => this.submit(command, resolve))
+    while (this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
   }
 
   private refusal(command: Command): ErrorName | null {

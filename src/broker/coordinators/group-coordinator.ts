@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
-import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
@@ -14,6 +13,7 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../internal-topics.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
+import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { partitionOfKey } from './partition-of-key.ts'
@@ -29,11 +29,6 @@ export interface GroupCoordinatorOptions extends BrokerView {
 
 type Coordinated = CoordinatedPartition<GroupCommand, GroupLogRecord, GroupReply>
 
-interface Entry {
-  readonly hosted: HostedPartition
-  readonly coordinated: Coordinated
-}
-
 type Names = ReadonlySet<GroupCommand['api']>
 
 /** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
@@ -48,20 +43,20 @@ const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsCh
 export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly options: GroupCoordinatorOptions
   private readonly context: BrokerGroupsContext
-  /** The partitions that this broker coordinates or is loading, by partition index. */
-  private readonly entries = new Map<number, Entry>()
-  private readonly touched = new Set<HostedPartition>()
-  private updateScheduled = false
+  private readonly partitions: CoordinatedPartitions<GroupCommand, GroupLogRecord, GroupReply>
   private readonly unknownKeyTypes = new Set<number>()
   private nextExpiry: Millis = NEVER
-  private stopped = false
-
   private readonly codec: Codec
 
   constructor(options: GroupCoordinatorOptions) {
     this.options = options
     this.codec = codecOf(options.config.offsetsTopicCompressionCodec)
     this.context = new BrokerGroupsContext(options)
+    this.partitions = new CoordinatedPartitions(
+      OFFSETS_TOPIC,
+      options.clock,
+      (hosted) => new CoordinatedPartition(hosted, this.kind(), this.partitionOptions(hosted)),
+    )
   }
 
   start(): void {
@@ -69,45 +64,14 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.options.wakeQueue.schedule(this)
   }
 
-  /**
-   * Called when a replica of an internal topic changes its role, epoch or high watermark. Handled at the end of the event-loop iteration.
-   */
   onTouched(partition: HostedPartition): void {
-    if (partition.topic !== OFFSETS_TOPIC || this.stopped) return
-    this.touched.add(partition)
-    if (this.updateScheduled) return
-    this.updateScheduled = true
-    this.options.clock.endOfIteration(() => this.updateTouched())
-  }
-
-  private updateTouched(): void {
-    this.updateScheduled = false
-    const touched = [...this.touched]
-    this.touched.clear()
-    for (const partition of touched) this.update(partition)
-  }
-
-  private update(hosted: HostedPartition): void {
-    const entry = this.entryFor(hosted)
-    if (entry === undefined) return
-    entry.coordinated.update()
-    if (entry.coordinated.isIdle) this.entries.delete(hosted.partition)
-  }
-
-  /** If the topic was deleted and re-created, the old entry is stopped when this broker becomes leader of the new partition. */
-  private entryFor(hosted: HostedPartition): Entry | undefined {
-    const known = this.entries.get(hosted.partition)
-    if (known?.hosted === hosted) return known
-    if (!hosted.isLeader || this.stopped) return undefined
-    known?.coordinated.stop()
-    const entry = { hosted, coordinated: new CoordinatedPartition(hosted, this.kind(), this.partitionOptions(hosted)) }
-    this.entries.set(hosted.partition, entry)
-    return entry
+    this.partitions.onTouched(partition)
   }
 
   private kind(): CoordinatorKind<GroupCommand, GroupLogRecord, GroupReply> {
     const { options, context } = this
     return {
+      names: { state: 'offsets and group metadata', entities: 'groups' },
       create: () => new GroupStateMachine(context),
       records: (header, bytes, at) => decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType)),
       batch: (records) => encodeGroupBatch(records, options.clock.wall(), this.codec),
@@ -146,18 +110,18 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   }
 
   submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
-    const entry = this.entries.get(this.partitionFor(groupId))
-    if (entry !== undefined) return submit(entry.coordinated, command)
+    const coordinated = this.partitions.get(this.partitionFor(groupId))
+    if (coordinated !== undefined) return submit(coordinated, command)
     return Promise.resolve(responseOf(command, refusedReply(asCommand(command), 'NOT_COORDINATOR')))
   }
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
-    return Promise.all([...this.entries.values()].map(({ coordinated }) => submit(coordinated, command)))
+    return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
   }
 
   /** Notifies the groups of topics that were created, deleted or given more partitions. */
   onMetadata(changes: ClusterChanges): void {
-    if (this.entries.size === 0) return
+    if (this.partitions.size === 0) return
     const names = new Set<string>()
     for (const topic of changes.topicsCreated.values()) names.add(topic.name)
     for (const topic of changes.topicsDeleted.values()) names.add(topic.name)
@@ -171,9 +135,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   }
 
   private notifyTopicsChanged(names: ReadonlySet<string>): void {
-    if (names.size === 0) return
-    for (const { coordinated } of this.entries.values())
-      if (coordinated.isActive) coordinated.submit({ api: 'topicsChanged', names }, () => {})
+    if (names.size > 0) this.partitions.broadcast({ api: 'topicsChanged', names })
   }
 
   wakeAt(): Millis {
@@ -183,9 +145,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   wake(now: Millis): void {
     const { clock, config } = this.options
     this.nextExpiry = now + config.offsetsRetentionCheckIntervalMs
-    for (const { coordinated } of this.entries.values()) {
-      if (coordinated.isActive) coordinated.submit({ api: 'expire', wallTime: clock.wall() }, () => {})
-    }
+    this.partitions.broadcast({ api: 'expire', wallTime: clock.wall() })
   }
 
   /**
@@ -194,22 +154,16 @@ export class GroupCoordinator implements GroupCoordinatorPort {
    */
   async skipTime(ms: Millis): Promise<void> {
     const { clock } = this.options
-    const run = async (coordinated: Coordinated, command: GroupCommand): Promise<void> => {
-      await new Promise((resolve) => coordinated.submit(command, resolve))
-      while (coordinated.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
-    }
-    for (const { coordinated } of [...this.entries.values()]) {
-      await run(coordinated, { api: 'expire', wallTime: clock.wall() })
-      await run(coordinated, { api: 'skipTime', ms })
+    for (const coordinated of this.partitions.all()) {
+      await coordinated.runToCompletion({ api: 'expire', wallTime: clock.wall() })
+      await coordinated.runToCompletion({ api: 'skipTime', ms })
     }
   }
 
   /** Fails pending commands with NOT_COORDINATOR. */
   stop(): void {
-    this.stopped = true
     this.nextExpiry = NEVER
-    for (const { coordinated } of this.entries.values()) coordinated.stop()
-    this.entries.clear()
+    this.partitions.stop()
   }
 }
 

@@ -10,12 +10,12 @@ import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+import { DeletedTopics } from './deleted-topics.ts'
 
 interface OffsetWaiter {
   readonly offset: Offset
   complete(applied: boolean): void
 }
-import { DeletedTopics } from './deleted-topics.ts'
 
 /** This broker's current view of the cluster. A snapshot replaces `image`, so callers must not keep it across an await. */
 export class MetadataView {
@@ -29,6 +29,7 @@ export class MetadataView {
   readonly deletedTopics = new DeletedTopics()
   private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
+  private readonly listeners = new Set<() => void>()
 
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
@@ -43,7 +44,7 @@ export class MetadataView {
     const changes = this.image.takeChanges()
     for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
-    this.completeWaiters()
+    this.notify()
     return changes
   }
 
@@ -55,7 +56,7 @@ export class MetadataView {
     this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()
-    this.completeWaiters()
+    this.notify()
   }
 
   /** The address at which other brokers reach a broker; undefined if it is not registered or has no such listener. */
@@ -78,8 +79,15 @@ export class MetadataView {
     })
   }
 
+  /** Calls `listener` after each change of the image, before the hosted partitions see it. Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void {
+    this.listeners.add(listener)
+    return () => void this.listeners.delete(listener)
+  }
+
   /** Promises continue after the current call stack, so hosted partitions and groups have seen the change before any waiter runs. */
-  private completeWaiters(): void {
+  private notify(): void {
+    for (const listener of this.listeners) listener()
     for (const waiter of this.waiters) if (waiter.offset <= this.appliedOffset) waiter.complete(true)
   }
 

@@ -1,0 +1,89 @@
+import type { Clock } from '../../base/ports.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { CoordinatedPartition } from './coordinated-partition.ts'
+
+interface Entry<Coordinated> {
+  readonly hosted: HostedPartition
+  readonly coordinated: Coordinated
+}
+
+/** The partitions of one coordinator's topic that this broker leads or is loading, like the map in Kafka's CoordinatorRuntime. */
+export class CoordinatedPartitions<Command, Rec, Reply> {
+  private readonly topic: string
+  private readonly clock: Clock
+  private readonly create: (hosted: HostedPartition) => CoordinatedPartition<Command, Rec, Reply>
+  /** By partition index. */
+  private readonly entries = new Map<number, Entry<CoordinatedPartition<Command, Rec, Reply>>>()
+  private readonly touched = new Set<HostedPartition>()
+  private updateScheduled = false
+  private stopped = false
+
+  constructor(topic: string, clock: Clock, create: (hosted: HostedPartition) => CoordinatedPartition<Command, Rec, Reply>) {
+    this.topic = topic
+    this.clock = clock
+    this.create = create
+  }
+
+  get size(): number {
+    return this.entries.size
+  }
+
+  get(partition: number): CoordinatedPartition<Command, Rec, Reply> | undefined {
+    return this.entries.get(partition)?.coordinated
+  }
+
+  /** The local replica of a coordinated partition. */
+  replicaOf(partition: number): HostedPartition | undefined {
+    return this.entries.get(partition)?.hosted
+  }
+
+  all(): CoordinatedPartition<Command, Rec, Reply>[] {
+    return [...this.entries.values()].map((it) => it.coordinated)
+  }
+
+  /** Submits a command that needs no response to every loaded partition. */
+  broadcast(command: Command): void {
+    for (const coordinated of this.all()) if (coordinated.isActive) coordinated.submit(command, () => {})
+  }
+
+  /** Called when a replica of an internal topic changes its role, epoch or high watermark. Handled at the end of the event-loop iteration. */
+  onTouched(partition: HostedPartition): void {
+    if (partition.topic !== this.topic || this.stopped) return
+    this.touched.add(partition)
+    if (this.updateScheduled) return
+    this.updateScheduled = true
+    this.clock.endOfIteration(() => this.updateTouched())
+  }
+
+  /** Fails pending commands with NOT_COORDINATOR. */
+  stop(): void {
+    this.stopped = true
+    for (const coordinated of this.all()) coordinated.stop()
+    this.entries.clear()
+  }
+
+  private updateTouched(): void {
+    this.updateScheduled = false
+    const touched = [...this.touched]
+    this.touched.clear()
+    for (const partition of touched) this.update(partition)
+  }
+
+  private update(hosted: HostedPartition): void {
+    const coordinated = this.coordinatedFor(hosted)
+    if (coordinated === undefined) return
+    coordinated.update()
+    if (coordinated.isIdle) this.entries.delete(hosted.partition)
+  }
+
+  /** If the topic was deleted and re-created, the old entry is stopped when this broker becomes leader of the new partition. */
+  private coordinatedFor(hosted: HostedPartition): CoordinatedPartition<Command, Rec, Reply> | undefined {
+    const known = this.entries.get(hosted.partition)
+    if (known?.hosted === hosted) return known.coordinated
+    if (!hosted.isLeader || this.stopped) return undefined
+    known?.coordinated.stop()
+    const coordinated = this.create(hosted)
+    this.entries.set(hosted.partition, { hosted, coordinated })
+    return coordinated
+  }
+}
