@@ -1,6 +1,8 @@
 import type { Millis, Timestamp } from '../base/units.ts'
 import type { apis } from '../protocol/apis.ts'
+import type { ErrorCode } from '../protocol/errors.ts'
 import type { Draft, Message } from '../protocol/schema.ts'
+import type { EndTransactionRecord } from './records/group-record.ts'
 
 /**
  * The APIs that a group coordinator serves, by their names in `apis`. A request for several groups is split by `__consumer_offsets`
@@ -13,6 +15,7 @@ export type GroupApi =
   | 'heartbeat'
   | 'leaveGroup'
   | 'offsetCommit'
+  | 'txnOffsetCommit'
   | 'offsetFetch'
   | 'offsetDelete'
   | 'deleteGroups'
@@ -68,8 +71,16 @@ export interface SkipTimeCommand {
   readonly ms: Millis
 }
 
+export type TransactionMarker = Omit<EndTransactionRecord, 'type'>
+
+/** Writes a transaction marker, which commits or discards the producer's pending offsets. */
+export interface CompleteTransactionCommand {
+  readonly api: 'completeTransaction'
+  readonly marker: TransactionMarker
+}
+
 export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand
-export type GroupCommand = ApiCommand | InternalCommand
+export type GroupCommand = ApiCommand | CompleteTransactionCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {
   readonly api: K
@@ -80,4 +91,8 @@ export interface InternalReply {
   readonly api: InternalCommand['api']
   readonly response: null
 }
-export type GroupReply = ApiReply | InternalReply
+export interface CompleteTransactionReply {
+  readonly api: 'completeTransaction'
+  readonly response: ErrorCode
+}
+export type GroupReply = ApiReply | CompleteTransactionReply | InternalReply

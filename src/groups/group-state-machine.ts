@@ -2,6 +2,7 @@ import { unreachable } from '../base/assert.ts'
 import { Deadlines } from '../base/deadlines.ts'
 import type { Decision, Ticket } from '../base/machine.ts'
 import type { Millis, Offset } from '../base/units.ts'
+import { ErrorCode } from '../protocol/errors.ts'
 import type { HostedStateMachine } from '../state-machine/state-machine-host.ts'
 import { activateClassicGroups } from './classic/activation.ts'
 import { onClassicDeadline } from './classic/deadlines.ts'
@@ -24,7 +25,7 @@ import { deleteGroups } from './offsets/delete-groups.ts'
 import { deleteOffsetsOfTopics } from './offsets/deleted-topics.ts'
 import { expireOffsets } from './offsets/expiry.ts'
 import { listGroups } from './offsets/list-groups.ts'
-import { offsetCommit } from './offsets/offset-commit.ts'
+import { offsetCommit, txnOffsetCommit } from './offsets/offset-commit.ts'
 import { offsetDelete } from './offsets/offset-delete.ts'
 import { offsetFetch } from './offsets/offset-fetch.ts'
 import { OffsetStore } from './offsets/offset-store.ts'
@@ -48,6 +49,7 @@ const postponeMaxMs: Millis = 30_000
  *  3. A deferred response (JoinGroup, SyncGroup) is stored in its group by ticket, and is sent exactly once.
  *  4. A group has one type at a time, which selects the handler. While a consumer group has members, classic requests go to
  *     `consumer/classic/` (KIP-848 migration).
+ *  5. TxnOffsetCommit and markers change no in-memory state in `decide`, because the log may reject their batch for a fenced epoch.
  */
 export class GroupStateMachine implements HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply> {
   private readonly state: GroupsState
@@ -96,6 +98,12 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'expire':
         expireOffsets(state, result, command.wallTime)
         break
+      case 'txnOffsetCommit':
+        return txnOffsetCommit(state, { ...command, ticket })
+      case 'completeTransaction': {
+        const reply = { api: command.api, response: ErrorCode.NONE }
+        return { records: [{ ...command.marker, type: 'endTransaction' }], replies: [{ to: ticket, reply }] }
+      }
       default:
         this.handleRequest(result, ticket, command)
         return result
@@ -104,7 +112,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
     return result
   }
 
-  private handleRequest(result: ResultBuilder, ticket: Ticket, command: ApiCommand): void {
+  private handleRequest(result: ResultBuilder, ticket: Ticket, command: Exclude<ApiCommand, { readonly api: 'txnOffsetCommit' }>): void {
     const { state } = this
     switch (command.api) {
       case 'joinGroup':
@@ -172,7 +180,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
   }
 }
 
-type Handled = 'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat'
+type Handled = 'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat' | 'txnOffsetCommit'
 
 function handleOtherRequest(
   state: GroupsState,

@@ -12,6 +12,8 @@ export interface OffsetsCaller {
   readonly generationIdOrMemberEpoch: number
   /** The request's API version. */
   readonly version: number
+  /** Set for TxnOffsetCommit. */
+  readonly isTransactional?: boolean
 }
 
 /** One partition of a commit. KIP-1251 lets an older epoch commit the partitions that it already owned. */

@@ -1,5 +1,6 @@
 import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 import type { ApiCommand, ApiReply, GroupCommand, GroupReply } from './commands.ts'
+import { txnOffsetCommitResponse } from './offsets/offset-commit.ts'
 
 /** Builds the reply that rejects a whole command, with the error in the fields that its API uses. */
 export function refusedReply(command: GroupCommand, error: ErrorName): GroupReply {
@@ -10,6 +11,8 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
     case 'skipTime':
     case 'expire':
       return { api: command.api, response: null }
+    case 'completeTransaction':
+      return { api: command.api, response: ErrorCode[error] }
     default:
       return refusedApi(command, ErrorCode[error])
   }
@@ -54,6 +57,8 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
       }))
       return { api: 'offsetCommit', response: { topics } }
     }
+    case 'txnOffsetCommit':
+      return { api: 'txnOffsetCommit', response: txnOffsetCommitResponse(command.request, () => errorCode) }
     case 'offsetFetch': {
       const groups = command.request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode: retriableFetchError(errorCode) }))
       return { api: 'offsetFetch', response: { groups } }

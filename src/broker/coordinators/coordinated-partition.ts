@@ -6,7 +6,7 @@ import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { type HostedStateMachine, StateMachineHost, type StateMachineLog } from '../../state-machine/state-machine-host.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
-import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
+import { ErrorCode, type ErrorName, errorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
@@ -77,6 +77,9 @@ const isolatedAfterMs: Millis = 30_000
 const reloadBackoffMaxMs: Millis = 30_000
 /** Slower loads are logged at info level instead of debug. */
 const slowLoadMs: Millis = 1_000
+
+/** The log rejects a transactional batch or a marker of a replaced producer or transaction coordinator. */
+const fencingErrors: ReadonlySet<ErrorCode> = new Set([ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.TRANSACTION_COORDINATOR_FENCED])
 
 type State =
   | { readonly kind: 'idle' }
@@ -279,6 +282,10 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     }
     try {
       const outcome = this.hosted.appendAsLeader(records, this.options.clock.wall())
+      if (outcome.kind === 'refused' && fencingErrors.has(outcome.error)) {
+        this.writeError = errorName(outcome.error)
+        return null
+      }
       assert(outcome.kind === 'appended', `${this.hosted.name}: the log rejected the coordinator's batch`)
       return outcome.lastOffset
     } catch (error) {

@@ -2,11 +2,12 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
-import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse } from '../../groups/commands.ts'
+import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse, TransactionMarker } from '../../groups/commands.ts'
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { GroupCoordinatorPort } from '../api/groups/context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -35,6 +36,12 @@ type Names = ReadonlySet<GroupCommand['api']>
 const leasedReads: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
 /** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
 const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged', 'skipTime'])
+/** A transaction coordinator does not expect these errors from WriteTxnMarkers (KafkaApis.handleWriteTxnMarkersRequest). */
+const unavailableErrors: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+])
 
 /**
  * The group coordinator: one state machine for each partition of `__consumer_offsets` that this broker leads. The hash of a group's id
@@ -117,6 +124,14 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
     return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
+  }
+
+  async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {
+    const coordinated = this.partitions.get(partition)
+    if (coordinated === undefined) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    const reply = await new Promise<GroupReply>((resolve) => coordinated.submit({ api: 'completeTransaction', marker }, resolve))
+    assert(reply.api === 'completeTransaction', `completeTransaction got a response for ${reply.api}`)
+    return unavailableErrors.has(reply.response) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : reply.response
   }
 
   /** Notifies the groups of topics that were created, deleted or given more partitions. */

@@ -2,23 +2,32 @@ import type { Timestamp } from '../../base/units.ts'
 import { assert } from '../../base/assert.ts'
 import { type GroupLogRecord, type GroupRecord, groupRecordTypes } from '../../groups/records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../groups/records/record-bytes.ts'
-import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { buildBatch, type NewRecord } from '../../protocol/records/batch-builder.ts'
 import type { BatchHeader, Codec } from '../../protocol/records/batch-header.ts'
-import { readControlRecord } from '../../protocol/records/control-batches.ts'
+import { endTransactionBatch, readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 
-/** Encodes the records as one batch without a producer id. Throws if a record cannot be encoded or the codec is unavailable. */
+/**
+ * Encodes the records of one decision as one batch. Pending offsets form a transactional batch of their producer, whose sequence is always
+ * 0, as in Kafka. Throws if a record cannot be encoded or the codec is unavailable.
+ */
 export function encodeGroupBatch(records: readonly GroupLogRecord[], timestamp: Timestamp, codec: Codec): Buffer {
-  return buildBatch({ timestamp, codec }, records.map(bytesOf))
+  const [first] = records
+  if (first?.type === 'endTransaction' && records.length === 1) return endTransactionBatch(first, timestamp)
+  if (first?.type !== 'pendingOffset') return buildBatch({ timestamp, codec }, records.map(plainBytesOf))
+  const { producerId, producerEpoch } = first
+  const options = { timestamp, codec, producerId, producerEpoch, baseSequence: 0, isTransactional: true }
+  return buildBatch(options, records.map(pendingBytesOf))
 }
 
-function bytesOf(record: GroupLogRecord): { readonly key: Buffer; readonly value: Buffer | null } {
-  assert(isRecord(record), `the coordinator cannot write a ${record.type} record`)
+function plainBytesOf(record: GroupLogRecord): NewRecord {
+  assert(record.type !== 'pendingOffset' && record.type !== 'endTransaction', `a ${record.type} record in a plain batch`)
   return encodeGroupRecord(record)
 }
 
-function isRecord(record: GroupLogRecord): record is GroupRecord {
-  return record.type !== 'pendingOffset' && record.type !== 'endTransaction'
+function pendingBytesOf(record: GroupLogRecord): NewRecord {
+  assert(record.type === 'pendingOffset', `a ${record.type} record in a transactional batch`)
+  return encodeGroupRecord({ type: 'offsetCommit', key: record.key, value: record.value })
 }
 
 /**
@@ -34,17 +43,18 @@ export function decodeGroupBatch(header: BatchHeader, bytes: Buffer, at: number,
   const records = decodeRecords(bytes, at)
   if (header.isControl) {
     return records.flatMap((record) => {
-      const { type } = readControlRecord(record)
-      return type === 'COMMIT' || type === 'ABORT'
-        ? [{ type: 'endTransaction', producerId: header.producerId, committed: type === 'COMMIT' }]
-        : []
+      const control = readControlRecord(record)
+      if (control.type !== 'COMMIT' && control.type !== 'ABORT') return []
+      const { producerId, producerEpoch } = header
+      const { type, coordinatorEpoch } = control
+      return [{ type: 'endTransaction', producerId, producerEpoch, coordinatorEpoch, committed: type === 'COMMIT', transactionVersion: 0 }]
     })
   }
   const groupRecords: GroupLogRecord[] = []
   for (const { key, value } of records) {
     const record = decodeGroupRecord(key, value !== null && keepsBytes(key) ? Buffer.from(value) : value)
     if (record.type === 'unknown') onUnknown(record.keyType)
-    else groupRecords.push(header.isTransactional && record.type === 'offsetCommit' ? pending(header.producerId, record) : record)
+    else groupRecords.push(header.isTransactional && record.type === 'offsetCommit' ? pending(header, record) : record)
   }
   return groupRecords
 }
@@ -60,6 +70,9 @@ function keepsBytes(key: Buffer | null): boolean {
   return key !== null && key.length >= keyTypeBytes && keyTypesWithBytes.has(key.readInt16BE(0))
 }
 
-function pending(producerId: number, { key, value }: Extract<GroupRecord, { readonly type: 'offsetCommit' }>): GroupLogRecord {
-  return { type: 'pendingOffset', producerId, key, value }
+function pending(
+  { producerId, producerEpoch }: BatchHeader,
+  { key, value }: Extract<GroupRecord, { readonly type: 'offsetCommit' }>,
+): GroupLogRecord {
+  return { type: 'pendingOffset', producerId, producerEpoch, key, value }
 }

@@ -29,6 +29,19 @@ test('Only members of the current generation may commit while the group has memb
   assert.equal(group.commitError(nonMember, null), ErrorCode.UNKNOWN_MEMBER_ID)
 })
 
+test('A transactional commit needs no member, but a member that it names must be current', () => {
+  const coordinator = new Coordinator()
+  const [leader] = stableGroup(coordinator, 2)
+  assert.ok(leader !== undefined)
+  const errorOf = (caller: Partial<OffsetsCaller>) =>
+    coordinator.group().commitError({ ...nonMember, ...caller, isTransactional: true }, null)
+  assert.equal(errorOf({}), ErrorCode.NONE)
+  assert.equal(errorOf({ memberId: leader.memberId, generationIdOrMemberEpoch: 1 }), ErrorCode.NONE)
+  assert.equal(errorOf({ memberId: leader.memberId }), ErrorCode.ILLEGAL_GENERATION)
+  assert.equal(errorOf({ generationIdOrMemberEpoch: 1 }), ErrorCode.UNKNOWN_MEMBER_ID)
+  assert.equal(errorOf({ groupInstanceId: 'one' }), ErrorCode.UNKNOWN_MEMBER_ID)
+})
+
 test('A member may commit in PreparingRebalance, but not between its join and its sync', () => {
   const coordinator = new Coordinator()
   const clients = stableGroup(coordinator, 2)
@@ -42,6 +55,7 @@ test('A member may commit in PreparingRebalance, but not between its join and it
   leader.applyJoinResponse(rejoin)
   assert.equal(group.commitError(caller, null), ErrorCode.ILLEGAL_GENERATION)
   assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: 2 }, null), ErrorCode.REBALANCE_IN_PROGRESS)
+  assert.equal(group.commitError({ ...caller, generationIdOrMemberEpoch: 2, isTransactional: true }, null), ErrorCode.NONE)
 })
 
 test('Any client may commit without a generation while the group is empty', () => {

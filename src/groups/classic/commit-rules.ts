@@ -9,17 +9,19 @@ export const consumerProtocolType = 'consumer'
 /**
  * Validates an offset commit (ClassicGroup.validateOffsetCommit). Members of the current generation may commit, except in
  * CompletingRebalance. Any client may commit without a generation while the group is empty.
+ *
+ * A transactional commit is also accepted in CompletingRebalance, and from a producer that names no member (before KIP-447).
  */
 export function commitError(group: ClassicGroup, caller: OffsetsCaller): ErrorCode {
-  const { memberId, groupInstanceId, generationIdOrMemberEpoch: generation } = caller
+  const { memberId, groupInstanceId, generationIdOrMemberEpoch: generation, isTransactional = false } = caller
   if (group.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
   if (generation < 0 && group.isEmpty) return ErrorCode.NONE
-  if (generation < 0 && memberId === '' && groupInstanceId === null) return ErrorCode.UNKNOWN_MEMBER_ID
+  if (generation < 0 && memberId === '' && groupInstanceId === null) return isTransactional ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
   const unknown = group.members.validate(memberId, groupInstanceId)
   if (unknown !== ErrorCode.NONE) return unknown
   if (generation !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
   // In CompletingRebalance the member knows the generation, but not yet its assignment
-  return group.state === 'CompletingRebalance' ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
+  return group.state === 'CompletingRebalance' && !isTransactional ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
 
 /** KIP-211 (ClassicGroup.offsetExpirationCondition). */

@@ -9,13 +9,16 @@ const commitVersionMin = 9
 /**
  * Validates an offset commit (ConsumerGroup.validateOffsetCommit). A member may commit any partition with its current epoch. With an older
  * epoch, it may commit only partitions that it has owned since that epoch (KIP-1251), so it cannot overwrite another member's commit.
+ * A transactional commit is also accepted from a producer that names no member (before KIP-447).
  */
 export function commitErrorOf(group: ConsumerGroup, caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode {
   const epoch = caller.generationIdOrMemberEpoch
   if (epoch < 0 && group.isEmpty) return ErrorCode.NONE
+  const { isTransactional = false } = caller
+  if (isTransactional && epoch === -1 && caller.memberId === '' && caller.groupInstanceId === null) return ErrorCode.NONE
   const member = group.members.get(caller.memberId)
   if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-  if (!usesClassicProtocol(member) && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
+  if (!isTransactional && !usesClassicProtocol(member) && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
   if (epoch === member.memberEpoch) return ErrorCode.NONE
   if (epoch > member.memberEpoch) return staleError(member)
   return target === null || isAssignedSince(member, epoch, target) ? ErrorCode.NONE : staleError(member)

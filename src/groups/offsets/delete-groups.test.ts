@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
+import { endTransaction, offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 function remove(harness: OffsetsHarness, ...groupsNames: readonly string[]): readonly (readonly [string, number])[] {
   return harness.call('deleteGroups', { groupsNames }).results.map(({ groupId, errorCode }) => [groupId, errorCode])
@@ -13,11 +13,17 @@ describe('DeleteGroups', () => {
     harness.commit('g', 'orders', [0, 1], 5)
     harness.commit('h', 'orders', [0], 5)
     for (const partition of [1, 2]) {
-      harness.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', partition), value: offsetValue(9) })
+      harness.replay({
+        type: 'pendingOffset',
+        producerId: 7,
+        producerEpoch: 0,
+        key: offsetKey('g', 'orders', partition),
+        value: offsetValue(9),
+      })
     }
     assert.deepEqual(remove(harness, 'g'), [['g', 0]])
     assert.deepEqual(harness.writtenKeys, ['-g/orders/0', '-g/orders/1', '-g/orders/2', '-groupMetadata:g'])
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: true })
+    harness.replay(endTransaction(true))
     assert.deepEqual(
       [harness.state.groups.has('g'), harness.state.offsets.hasGroup('g'), harness.state.groups.has('h')],
       [false, false, true],

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { AnyGroup } from '../group.ts'
-import { offsetKey, OffsetsHarness, offsetValue, wallStart } from './fixture.test.ts'
+import { endTransaction, offsetKey, OffsetsHarness, offsetValue, wallStart } from './fixture.test.ts'
 
 const retentionMs = 10_000
 
@@ -70,13 +70,19 @@ describe('offset expiry', () => {
   test('a pending transactional offset keeps the committed offset and the group from expiring', () => {
     const harness = harnessWith(null)
     const pend = (partition: number): void =>
-      harness.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', partition), value: offsetValue(9) })
+      harness.replay({
+        type: 'pendingOffset',
+        producerId: 7,
+        producerEpoch: 0,
+        key: offsetKey('g', 'orders', partition),
+        value: offsetValue(9),
+      })
     pend(0)
     pend(1)
     assert.deepEqual(expireAt(harness, retentionMs), [])
     harness.call('offsetDelete', { groupId: 'g', topics: [{ name: 'orders', partitions: [{ partitionIndex: 0 }] }] })
     assert.deepEqual(expireAt(harness, retentionMs), [])
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: false })
+    harness.replay(endTransaction(false))
     assert.deepEqual(expireAt(harness, retentionMs), ['-groupMetadata:g'])
   })
 
@@ -115,11 +121,11 @@ describe('offsets of deleted topics', () => {
     harness.commit('g', 'orders', [0, 1], 5)
     harness.commit('g', 'clicks', [0], 5)
     harness.commit('h', 'orders', [0], 5)
-    harness.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('h', 'orders', 3), value: offsetValue(9) })
+    harness.replay({ type: 'pendingOffset', producerId: 7, producerEpoch: 0, key: offsetKey('h', 'orders', 3), value: offsetValue(9) })
     harness.setTopic('orders', null)
     harness.topicsChanged('orders', 'clicks')
     assert.deepEqual(harness.writtenKeys, ['-g/orders/0', '-g/orders/1', '-h/orders/0', '-h/orders/3'])
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: true })
+    harness.replay(endTransaction(true))
     assert.deepEqual(harness.fetch('h', 'orders', [0, 3]), ['none', 'none'])
     assert.ok(harness.state.groups.has('h'), 'the group stays until the next cleanup')
   })

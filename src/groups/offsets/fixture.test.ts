@@ -9,7 +9,7 @@ import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { replayGroupMetadata } from '../classic/replay.ts'
 import type { ApiReply } from '../commands.ts'
 import type { AnyGroup, Group } from '../group.ts'
-import type { GroupLogRecord, GroupKey, GroupRecord, GroupValue } from '../records/group-record.ts'
+import type { EndTransactionRecord, GroupLogRecord, GroupKey, GroupRecord, GroupValue } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
 import type { GroupSettings } from '../settings.ts'
@@ -221,6 +221,10 @@ function throughBytes(record: GroupRecord): GroupRecord {
   const read = decodeGroupRecord(key, value)
   assert.ok(read.type !== 'unknown')
   return read
+}
+
+export function endTransaction(committed: boolean, producerId = 7): EndTransactionRecord {
+  return { type: 'endTransaction', producerId, producerEpoch: 0, coordinatorEpoch: 0, committed, transactionVersion: 0 }
 }
 
 export function offsetKey(group: string, name: string, partition: number): GroupKey<'offsetCommit'> {

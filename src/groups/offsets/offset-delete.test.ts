@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { errorsOf, offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
+import { endTransaction, errorsOf, offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 function remove(harness: OffsetsHarness, groupId: string, topics: readonly (readonly [string, readonly number[]])[]) {
   const request = topics.map(([name, partitions]) => ({ name, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }))
@@ -36,10 +36,10 @@ describe('OffsetDelete', () => {
 
   test('deletes a pending offset, and committing the transaction does not restore it', () => {
     const harness = new OffsetsHarness()
-    harness.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', 0), value: offsetValue(9) })
+    harness.replay({ type: 'pendingOffset', producerId: 7, producerEpoch: 0, key: offsetKey('g', 'orders', 0), value: offsetValue(9) })
     remove(harness, 'g', [['orders', [0]]])
     assert.deepEqual(harness.writtenKeys, ['-g/orders/0'])
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: true })
+    harness.replay(endTransaction(true))
     assert.deepEqual(harness.fetch('g', 'orders', [0]), ['none'])
   })
 

@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
+import { endTransaction, offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 const otherId = 'BmG1Xq2yRg2k3sTnJw7ZQg'
 
 function pend(harness: OffsetsHarness, groupId: string, partition: number): void {
-  harness.replay({ type: 'pendingOffset', producerId: 7, key: offsetKey(groupId, 'orders', partition), value: offsetValue(9) })
+  harness.replay({
+    type: 'pendingOffset',
+    producerId: 7,
+    producerEpoch: 0,
+    key: offsetKey(groupId, 'orders', partition),
+    value: offsetValue(9),
+  })
 }
 
 describe('OffsetFetch', () => {
@@ -68,26 +74,26 @@ describe('OffsetFetch', () => {
         [0, 5],
       ],
     )
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: true })
+    harness.replay(endTransaction(true))
     assert.deepEqual(harness.fetch('g', 'orders', [0, 1, 2], true), ['9@', '5@', '9@'])
   })
 
-  test('an offset committed after that of an open transaction is stable, whether or not the transaction ends', () => {
+  test('an offset committed after that of an open transaction wins, and is stable once the transaction ends', () => {
     const harness = new OffsetsHarness()
     pend(harness, 'g', 0)
     harness.commit('g', 'orders', [0], 5)
-    assert.deepEqual(harness.fetch('g', 'orders', [0], true), ['5@'])
-    harness.replay({ type: 'endTransaction', producerId: 7, committed: true })
+    assert.deepEqual(harness.fetch('g', 'orders', [0], true), [`error ${ErrorCode.UNSTABLE_OFFSET_COMMIT}`])
+    harness.replay(endTransaction(true))
     assert.deepEqual(harness.fetch('g', 'orders', [0], true), ['5@'])
   })
 
-  test('an abandoned transaction blocks stable fetches only for the maximum transaction timeout', () => {
+  test('an open transaction blocks stable fetches until its marker, however old it is', () => {
     const harness = new OffsetsHarness()
     harness.commit('g', 'orders', [0], 5)
     pend(harness, 'g', 0)
-    harness.wall += 899_999
+    harness.wall += 86_400_000
     assert.deepEqual(harness.fetch('g', 'orders', [0], true), [`error ${ErrorCode.UNSTABLE_OFFSET_COMMIT}`])
-    harness.wall += 1
+    harness.replay(endTransaction(false))
     assert.deepEqual(harness.fetch('g', 'orders', [0], true), ['5@'])
   })
 

@@ -16,7 +16,7 @@ type PartitionResult = NonNullable<TopicResult['partitions']>[number]
  * that has loaded the whole log responds, and the host holds the response until all records it depends on are committed.
  *
  * Group errors come from member validation (UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, …). A partition gets UNSTABLE_OFFSET_COMMIT if
- * `requireStable` is set and an open transaction may still change its offset.
+ * `requireStable` is set and an open transaction has an offset for it.
  *
  * An offset of a deleted topic is not returned for a new topic with the same name. The topic id comes from the request (version 10) or from
  * the cluster metadata. That metadata is never older than the metadata that accepted a stored offset, because this broker learned of its
@@ -81,8 +81,7 @@ function partitionResult(
   partition: number,
   committed: CommittedOffset | null,
 ): PartitionResult {
-  if (requireStable && state.offsets.transactional.mayStillCommit(groupId, topic, partition, state.deps.wallTime()))
-    return none(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)
+  if (requireStable && state.offsets.isPending(groupId, topic, partition)) return none(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)
   if (committed === null) return none(partition, ErrorCode.NONE)
   const { offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = committed
   return { partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode: ErrorCode.NONE }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { GroupValue } from '../records/group-record.ts'
-import { offsetKey, offsetValue } from './fixture.test.ts'
+import { endTransaction, offsetKey, offsetValue } from './fixture.test.ts'
 import { OffsetStore } from './offset-store.ts'
 
 type Value = GroupValue<'offsetCommit'>
@@ -16,11 +16,11 @@ function store(): OffsetStore & { commit(partition: number, offset: number): voi
 
 function pend(offsets: OffsetStore, producerId: number, offset: number | null, partition = 0): void {
   const value = offset === null ? null : offsetValue(offset)
-  offsets.replayPending({ type: 'pendingOffset', producerId, key: offsetKey('g', 'orders', partition), value })
+  offsets.replayPending({ type: 'pendingOffset', producerId, producerEpoch: 0, key: offsetKey('g', 'orders', partition), value })
 }
 
 function end(offsets: OffsetStore, producerId: number, committed: boolean): void {
-  offsets.endTransaction({ type: 'endTransaction', producerId, committed })
+  offsets.endTransaction(endTransaction(committed, producerId))
 }
 
 const at = (offsets: OffsetStore, partition = 0): number | null => offsets.get('g', 'orders', partition)?.offset ?? null

@@ -1,4 +1,3 @@
-import type { Millis, Timestamp } from '../../base/units.ts'
 import type { GroupKey, GroupValue, PendingOffsetRecord } from '../records/group-record.ts'
 
 type Key = GroupKey<'offsetCommit'>
@@ -14,12 +13,6 @@ export interface PendingOffset {
   /** Set when a later record for the partition has taken effect. Committing the transaction then leaves the partition unchanged. */
   superseded: boolean
 }
-
-/**
- * The default `transaction.max.timeout.ms`. A transaction that was open when the log was migrated from Kafka never ends, so it is ignored
- * after this time.
- */
-const openMsMax: Millis = 900_000
 
 type ByProducer = Map<number, PendingOffset>
 type ByPartition = Map<number, ByProducer>
@@ -78,14 +71,6 @@ export class PendingOffsets {
 
   has(groupId: string, topic: string, partition: number): boolean {
     return this.at(groupId, topic, partition) !== undefined
-  }
-
-  /** Whether an open transaction may still change the committed offset. */
-  mayStillCommit(groupId: string, topic: string, partition: number, wallTime: Timestamp): boolean {
-    for (const { superseded, value } of this.at(groupId, topic, partition)?.values() ?? []) {
-      if (!superseded && wallTime - value.commitTimestamp < openMsMax) return true
-    }
-    return false
   }
 
   *groups(): Generator<string> {

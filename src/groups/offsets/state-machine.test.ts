@@ -5,10 +5,11 @@ import { NEVER } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Draft } from '../../protocol/schema.ts'
 import type { GroupCommand, GroupReply } from '../commands.ts'
 import { GroupStateMachine } from '../group-state-machine.ts'
 import type { GroupLogRecord } from '../records/group-record.ts'
-import { offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
+import { endTransaction, offsetKey, OffsetsHarness, offsetValue } from './fixture.test.ts'
 
 const context = { version: 9, clientId: 'client', clientHost: '/127.0.0.1' }
 
@@ -58,6 +59,24 @@ class Groups {
     return (reply.response.topics ?? []).flatMap((topic) => (topic.partitions ?? []).map(({ errorCode }) => errorCode ?? 0))
   }
 
+  /** Sends TxnOffsetCommit for partition 0 of `orders` in group `g`, as producer 7 unless `changes` says otherwise. */
+  txnCommit(committedOffset: number, changes: Partial<Draft<typeof apis.txnOffsetCommit.request>> = {}): readonly number[] {
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: null }] }]
+    const schema = apis.txnOffsetCommit.request
+    const draft = { transactionalId: 't', groupId: 'g', producerId: 7, producerEpoch: 3, topics, ...changes }
+    const reply = this.call({
+      api: 'txnOffsetCommit',
+      request: decode(schema, 5, encode(schema, 5, draft)),
+      context: { ...context, version: 5 },
+    })
+    assert.ok(reply.api === 'txnOffsetCommit')
+    return reply.response.topics.flatMap((topic) => topic.partitions.map(({ errorCode }) => errorCode))
+  }
+
+  complete(committed: boolean, producerId = 7): void {
+    assert.equal(this.call({ api: 'completeTransaction', marker: endTransaction(committed, producerId) }).response, ErrorCode.NONE)
+  }
+
   /** Sends a ConsumerGroupHeartbeat for a subscriber of `orders`. Epoch 0 joins and -1 leaves. */
   heartbeat(groupId: string, memberEpoch: number): void {
     const schema = apis.consumerGroupHeartbeat.request
@@ -85,6 +104,66 @@ class Groups {
   }
 }
 
+describe('TxnOffsetCommit', () => {
+  test('writes pending offsets, which a commit marker applies and an abort marker discards', () => {
+    const groups = new Groups()
+    assert.deepEqual(groups.txnCommit(9), [ErrorCode.NONE])
+    assert.deepEqual(groups.log, [
+      { type: 'pendingOffset', producerId: 7, producerEpoch: 3, key: offsetKey('g', 'orders', 0), value: offsetValue(9) },
+    ])
+    assert.equal(groups.committed('g', 0), undefined)
+    groups.complete(true)
+    groups.txnCommit(12)
+    groups.complete(false)
+    groups.complete(true)
+    assert.equal(groups.committed('g', 0), 9)
+  })
+
+  test('the last record wins, not the last marker, also after a reload', () => {
+    const groups = new Groups()
+    groups.txnCommit(1)
+    groups.txnCommit(2, { producerId: 8 })
+    groups.complete(true, 8)
+    groups.complete(true)
+    assert.equal(groups.committed('g', 0), 2)
+    groups.txnCommit(3)
+    groups.commit('g', [0])
+    groups.complete(true)
+    const reloaded = new Groups()
+    reloaded.append(groups.log)
+    assert.deepEqual([groups.committed('g', 0), reloaded.committed('g', 0)], [5, 5])
+  })
+
+  test('rejects a generation for an unknown group, and too much metadata for that partition only', () => {
+    const groups = new Groups()
+    assert.deepEqual(groups.txnCommit(9, { generationId: 1, memberId: 'm' }), [ErrorCode.ILLEGAL_GENERATION])
+    assert.deepEqual(groups.list(), [])
+    const partitions = [4097, 4096].map((size, partitionIndex) => ({
+      partitionIndex,
+      committedOffset: 9,
+      committedMetadata: 'x'.repeat(size),
+    }))
+    assert.deepEqual(groups.txnCommit(9, { topics: [{ name: 'orders', partitions }] }), [
+      ErrorCode.OFFSET_METADATA_TOO_LARGE,
+      ErrorCode.NONE,
+    ])
+    groups.complete(true)
+    assert.deepEqual([groups.committed('g', 0), groups.committed('g', 1)], [-1, 9])
+  })
+
+  test('in a consumer group, needs the member epoch or no member at all', () => {
+    const groups = new Groups()
+    groups.heartbeat('g', 0)
+    const errorOf = (memberId: string, generationId: number) => groups.txnCommit(9, { memberId, generationId })[0]
+    const before = groups.log.length
+    assert.equal(errorOf('m', 3), ErrorCode.ILLEGAL_GENERATION)
+    assert.equal(errorOf('m', 1), ErrorCode.ILLEGAL_GENERATION, 'the member got the partition in epoch 2')
+    assert.equal(errorOf('other', 2), ErrorCode.UNKNOWN_MEMBER_ID)
+    assert.equal(groups.log.length, before)
+    assert.deepEqual([errorOf('m', 2), errorOf('', -1)], [ErrorCode.NONE, ErrorCode.NONE])
+  })
+})
+
 describe('offsets in the group state machine', () => {
   test('replaying the same log gives the same groups and offsets', () => {
     const first = new Groups()
@@ -100,9 +179,9 @@ describe('offsets in the group state machine', () => {
 
   test('a pending offset creates its group, and is unstable until the transaction marker', () => {
     const groups = new Groups()
-    groups.append([{ type: 'pendingOffset', producerId: 7, key: offsetKey('g', 'orders', 0), value: offsetValue(9) }])
+    groups.append([{ type: 'pendingOffset', producerId: 7, producerEpoch: 0, key: offsetKey('g', 'orders', 0), value: offsetValue(9) }])
     assert.deepEqual([groups.list(), groups.committed('g', 0)], [['g'], undefined])
-    groups.append([{ type: 'endTransaction', producerId: 7, committed: true }])
+    groups.append([endTransaction(true)])
     assert.equal(groups.committed('g', 0), 9)
   })
 

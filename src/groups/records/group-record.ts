@@ -52,6 +52,7 @@ export type GroupRecord = { [K in GroupRecordType]: GroupRecordOf<K> }[GroupReco
 export interface PendingOffsetRecord {
   readonly type: 'pendingOffset'
   readonly producerId: number
+  readonly producerEpoch: number
   readonly key: GroupKey<'offsetCommit'>
   readonly value: GroupValue<'offsetCommit'> | null
 }
@@ -60,8 +61,12 @@ export interface PendingOffsetRecord {
 export interface EndTransactionRecord {
   readonly type: 'endTransaction'
   readonly producerId: number
+  readonly producerEpoch: number
+  readonly coordinatorEpoch: number
   readonly committed: boolean
+  /** Selects the log's epoch check for a new marker. It is not stored, so it is 0 in a marker that was read from the log. */
+  readonly transactionVersion: number
 }
 
-/** Any entry of a coordinator's log. The transactional ones are only read, because Odradek writes no transactions. */
+/** Any entry of a coordinator's log. A batch holds plain records, the pending offsets of one producer, or one marker. */
 export type GroupLogRecord = GroupRecord | PendingOffsetRecord | EndTransactionRecord

@@ -26,6 +26,7 @@ export type ControlRecordType = (typeof TYPES)[number]
 const keyVersion = 0
 const keyBytes = 4
 const endMarkerVersion = 0
+const endMarkerBytes = 6
 
 /** Only version 0 is written. */
 const currentVersion = 0
@@ -83,6 +84,25 @@ export function controlBatch(place: ControlBatchPlace, records: readonly NewReco
   return buildBatch({ ...place, isControl: true }, records)
 }
 
+export interface EndTransactionMarker {
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly coordinatorEpoch: number
+  readonly committed: boolean
+}
+
+/** The batch that ends a transaction in a partition (MemoryRecords.withEndTransactionMarker). */
+export function endTransactionBatch(
+  { producerId, producerEpoch, coordinatorEpoch, committed }: EndTransactionMarker,
+  timestamp: Timestamp,
+): Buffer {
+  const value = Buffer.alloc(endMarkerBytes)
+  value.writeInt16BE(endMarkerVersion, 0)
+  value.writeInt32BE(coordinatorEpoch, 2)
+  const key = controlKey(committed ? 'COMMIT' : 'ABORT')
+  return buildBatch({ timestamp, producerId, producerEpoch, baseSequence: -1, isTransactional: true, isControl: true }, [{ key, value }])
+}
+
 /** Decodes a control record. @throws MalformedError for an invalid key or value; an unknown type is not an error */
 export function readControlRecord(record: Pick<DecodedRecord, 'key' | 'value'>): ControlRecord {
   const { key, value } = record
@@ -121,6 +141,7 @@ function leaderChangeVersion(value: Buffer): number {
 
 /** EndTransactionMarker: int16 version, int32 coordinator epoch. */
 function endMarkerEpoch(value: Buffer): number {
-  if (value.readInt16BE(0) < endMarkerVersion || value.length < 6) throw new MalformedError('a truncated end transaction marker')
+  if (value.readInt16BE(0) < endMarkerVersion || value.length < endMarkerBytes)
+    throw new MalformedError('a truncated end transaction marker')
   return value.readInt32BE(2)
 }

@@ -1,4 +1,5 @@
 import type { GroupCoordinatorPort } from '../../broker/api/groups/context.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
 
@@ -19,6 +20,10 @@ export class FakeGroups implements GroupCoordinatorPort {
   /** Uses the length of the group id, so that tests can predict the partition. */
   partitionFor(groupId: string): number {
     return groupId.length % this.partitionCount
+  }
+
+  async completeTransaction(): Promise<ErrorCode> {
+    return ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
   async submitToAll(): Promise<readonly GroupResponse<'listGroups'>[]> {

@@ -1,4 +1,5 @@
-import type { ApiCommandOf, GroupApi, GroupResponse } from '../../../groups/commands.ts'
+import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../../groups/commands.ts'
+import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { BrokerContext } from '../context.ts'
 
 /** The group handlers' interface to the coordinator. `GroupCoordinator` implements it. */
@@ -14,6 +15,11 @@ export interface GroupCoordinatorPort {
   partitionFor(groupId: string): number
   /** Submits ListGroups to every partition that this broker coordinates. Each partition can fail separately. */
   submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]>
+  /**
+   * Writes a marker to a partition of `__consumer_offsets` and replays it in log order. Resolves with the partition's error for
+   * WriteTxnMarkers once the marker is committed. A partition that is not loaded gives the retriable NOT_LEADER_OR_FOLLOWER.
+   */
+  completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode>
 }
 
 /** The group handlers' view of the broker. */
