@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import {
   classArchive,
   fetchJars,
+  fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
   javaClassPath,
@@ -13,6 +14,8 @@ import {
   oldPythonRequirements,
   onPath,
   python,
+  streamsClassPath,
+  streamsJarsComplete,
   without,
   zkDataJarsComplete,
 } from '../test/rig/peers.mjs'
@@ -36,10 +39,14 @@ async function step(what, run) {
 await step("Kafka's jars", () => {
   if (!jarsComplete()) fetchJars()
 })
-await step("Kafka 3.9's jars, for its znode decoders", () => {
+await step("Kafka 3.9's jars, for its znode decoders and clients", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
 await step('Java programs of test/java', () => javaClassPath())
+await step('Kafka Streams and the application of test/java/streams', () => {
+  if (!streamsJarsComplete()) fetchStreamsJars()
+  streamsClassPath()
+})
 await step("class data sharing archive of Kafka's jars", async () => {
   if (existsSync(classArchive)) return
   // The cluster harness loads the compiled project.

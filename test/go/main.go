@@ -1,11 +1,12 @@
 // Runs unmodified franz-go clients: an idempotent producer, a direct consumer, an admin client and group members. Most commands print one
-// JSON line. `member` and `witness` (the verifying client) print many, and exit when their standard input ends.
+// JSON line. `member`, `transactions` and `witness` (the verifying client) print many, and exit when their standard input ends.
 //
 //	franz produce BOOTSTRAP TOPIC PARTITION COUNT CODEC
 //	franz consume BOOTSTRAP TOPIC PARTITION FROM COUNT
 //	franz admin BOOTSTRAP TOPIC
 //	franz member BOOTSTRAP SETTINGS
 //	franz group-admin BOOTSTRAP GROUP TOPIC PROTOCOL
+//	franz transactions BOOTSTRAP
 //	franz witness
 package main
 
@@ -167,6 +168,8 @@ func main() {
 		member(seeds, args[2])
 	case "group-admin":
 		groupAdmin(ctx, seeds, args[2], args[3], args[4])
+	case "transactions":
+		transactions(seeds)
 	default:
 		fmt.Fprintln(os.Stderr, "unknown command", args[0])
 		os.Exit(2)

@@ -2,8 +2,9 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { CommandProcess } from './command-process.mjs'
 import { spawnBound } from './processes.mjs'
-import { classArchiveFlags, jarsDirectory, javaClassPath, log4j } from './peers.mjs'
+import { classArchiveFlags, jarsDirectory, javaClassPath, log4j, streamsClassPath, zkDataJars } from './peers.mjs'
 
 /** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
@@ -23,6 +24,7 @@ const tools = {
   'producer-perf': 'org.apache.kafka.tools.ProducerPerformance',
   'reassign-partitions': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
   topics: 'org.apache.kafka.tools.TopicCommand',
+  transactions: 'org.apache.kafka.tools.TransactionsCommand',
   'verifiable-consumer': 'org.apache.kafka.tools.VerifiableConsumer',
   'verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer',
   'dump-log': 'org.apache.kafka.tools.DumpLogSegments',
@@ -36,6 +38,12 @@ function commandLine(classPath = javaClassPath()) {
 
 /** The command line that runs a program of test/java. @param {string} name the main class @param {string[]} [flags] for the JVM */
 export const javaProgram = (name, flags = []) => [...commandLine(), ...flags, name]
+
+/** The command line that runs a program of test/java with the clients of Kafka 3.9. @param {string} name the main class */
+export const java39Program = (name) => [...commandLine(javaClassPath(zkDataJars())), name]
+
+/** The command line that runs a Kafka Streams application of test/java/streams. @param {string} name the main class */
+export const streamsProgram = (name) => [...commandLine(streamsClassPath()), name]
 
 /**
  * Runs one of Kafka's tools in its own process. Needed for tools that finish their work in a JVM shutdown hook.
@@ -72,63 +80,10 @@ export function startTool(name, ...args) {
   return tool
 }
 
-export class Java {
+export class Java extends CommandProcess {
   /** @param {string[]} [flags] for the JVM */
   constructor(flags) {
-    this.child = spawnBound(javaProgram('odradek.peer.Peer', flags), { stdio: ['pipe', 'pipe', 'pipe'] })
-    this.number = 0
-    /**
-     * Pending commands. `failure` is created at the call site, so that its stack shows the caller.
-     * @type {Map<number, { resolve: (value: any) => void, reject: (error: Error) => void, failure: Error }>}
-     */
-    this.waiting = new Map()
-    /** @type {Map<string, (event: any) => void>} */
-    this.listeners = new Map()
-    this.stderr = ''
-    const { stdin, stdout, stderr } = this.child
-    if (stdin === null || stdout === null || stderr === null) throw new Error('the Java process has no standard streams')
-    this.stdin = stdin
-    stdin.on('error', () => {})
-    stderr.on('data', (chunk) => {
-      this.stderr = (this.stderr + String(chunk)).slice(-20_000)
-    })
-    createInterface({ input: stdout }).on('line', (line) => this.onLine(line))
-    this.gone = new Promise((resolve) => this.child.once('close', resolve))
-    this.gone.then(
-      () => {
-        for (const { reject } of this.waiting.values()) reject(new Error(`the Java process exited:\n${this.stderr}`))
-        this.waiting.clear()
-      },
-      () => {},
-    )
-  }
-
-  /** @param {string} line */
-  onLine(line) {
-    const message = JSON.parse(line)
-    if (message.event !== undefined) {
-      this.listeners.get(message.event)?.(message)
-      return
-    }
-    const waiting = this.waiting.get(message.id)
-    this.waiting.delete(message.id)
-    if (message.error === undefined) waiting?.resolve(message.ok)
-    else waiting?.reject(Object.assign(waiting.failure, { message: message.error }))
-  }
-
-  /** @param {string} event @param {(event: any) => void} listener */
-  on(event, listener) {
-    this.listeners.set(event, listener)
-  }
-
-  /** Runs one command; rejects with Kafka's exception. @param {string} what @param {object} [options] @returns {Promise<any>} */
-  run(what, options = {}) {
-    this.number += 1
-    const id = this.number
-    return new Promise((resolve, reject) => {
-      this.waiting.set(id, { resolve, reject, failure: new Error(`${what} failed`) })
-      this.stdin.write(`${JSON.stringify({ ...options, id, do: what })}\n`)
-    })
+    super(javaProgram('odradek.peer.Peer', flags))
   }
 
   /**
@@ -138,18 +93,5 @@ export class Java {
    */
   tool(name, ...args) {
     return this.run('tool', { class: tools[name], args })
-  }
-
-  /** Simulates a crash: the clients get no chance to leave their groups or close. */
-  async kill() {
-    this.child.kill('SIGKILL')
-    await this.gone
-  }
-
-  async stop() {
-    this.stdin.end()
-    const timer = setTimeout(() => this.child.kill('SIGKILL'), 5000)
-    await this.gone
-    clearTimeout(timer)
   }
 }

@@ -41,28 +41,29 @@ export function runOrThrow(command, args, options = {}) {
   return String(stdout)
 }
 
-/** Copies the jars named by test/java/pom.xml from Maven's repositories. */
-export function fetchJars() {
-  const directory = jarsDirectory()
+/** Copies the jars named by a pom.xml from Maven's repositories. @param {string} pom @param {string} directory */
+function fetchWithMaven(pom, directory) {
   rmSync(directory, { recursive: true, force: true })
   mkdirSync(directory, { recursive: true })
-  runOrThrow('mvn', ['-q', '-B', '-f', join(javaDirectory, 'pom.xml'), 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
+  runOrThrow('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
   writeFileSync(join(directory, '.complete'), '')
 }
+
+export const fetchJars = () => fetchWithMaven(join(javaDirectory, 'pom.xml'), jarsDirectory())
+
+/** The directory of the Kafka Streams jar: KAFKA_JARS, or the one that scripts/peers.mjs fills. */
+const streamsJars = () => process.env.KAFKA_JARS ?? join(cache, `streams-jars-${kafkaVersion}`)
+
+export const streamsJarsComplete = () => process.env.KAFKA_JARS !== undefined || existsSync(join(streamsJars(), '.complete'))
+
+export const fetchStreamsJars = () => fetchWithMaven(join(javaDirectory, 'streams', 'pom.xml'), streamsJars())
 
 /** The directory of the jars of Kafka 3.9, the last release that decodes znodes: KAFKA39_JARS, or the one that scripts/peers.mjs fills. */
 export const zkDataJars = () => process.env.KAFKA39_JARS ?? join(cache, 'zkdata-jars-3.9.1')
 
 export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined || existsSync(join(zkDataJars(), '.complete'))
 
-export function fetchZkDataJars() {
-  const directory = zkDataJars()
-  rmSync(directory, { recursive: true, force: true })
-  mkdirSync(directory, { recursive: true })
-  const pom = join(root, 'test', 'zookeeper', 'zkdata', 'pom.xml')
-  runOrThrow('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${directory}`])
-  writeFileSync(join(directory, '.complete'), '')
-}
+export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
 
 /** @param {string} directory @param {string} suffix @returns {string[]} */
 function filesBelow(directory, suffix) {
@@ -110,13 +111,21 @@ export const classArchive = join(builds, `kafka-${kafkaVersion}.jsa`)
 export const classArchiveFlags =
   process.env.NODE_TEST_CONTEXT !== undefined && existsSync(classArchive) ? [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off'] : []
 
-/** The class path of the programs in test/java/src. Recompiles them if their sources changed. */
-export function javaClassPath() {
+/** The class path of the programs in test/java/src. Recompiles them if their sources changed. @param {string} [jars] to run them with */
+export function javaClassPath(jars = jarsDirectory()) {
   const sources = filesBelow(join(javaDirectory, 'src'), '.java')
   const classes = buildOnce('java', sources, (out) =>
     runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsDirectory(), '*'), ...sources]),
   )
-  return [join(jarsDirectory(), '*'), classes].join(delimiter)
+  return [join(jars, '*'), classes].join(delimiter)
+}
+
+/** The class path of the Kafka Streams application in test/java/streams. Recompiles it if its sources changed. */
+export function streamsClassPath() {
+  const sources = filesBelow(join(javaDirectory, 'streams'), '.java')
+  const jars = [jarsDirectory(), streamsJars()].map((directory) => join(directory, '*')).join(delimiter)
+  const classes = buildOnce('streams', sources, (out) => runOrThrow('javac', ['-nowarn', '-d', out, '-cp', jars, ...sources]))
+  return [jars, classes].join(delimiter)
 }
 
 /** Builds the franz-go program in test/go if needed, and returns its path. */
@@ -163,6 +172,7 @@ export const log4j = (file) => join(javaDirectory, file)
 
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
+  streams: () => (streamsJarsComplete() ? undefined : `needs the jar of Kafka Streams; ${FETCH}`),
   java() {
     if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'
     if (!jarsComplete())

@@ -86,6 +86,10 @@ public final class Peer {
       case "loadStart" -> Load.start(c);
       case "loadStop" -> Load.stop();
       case "loadVerify" -> Load.verify();
+      case "transaction" -> Transactions.run(c);
+      case "transactionLoadStart" -> TransactionLoad.start(c);
+      case "transactionLoadNow" -> TransactionLoad.now();
+      case "transactionLoadStop" -> TransactionLoad.stop();
       case "firstAckPrepare" -> FirstAck.prepare();
       case "firstAck" -> FirstAck.run(c);
       default -> throw new IllegalArgumentException("unknown command " + c.get("do"));

@@ -1,0 +1,114 @@
+package odradek.streams;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.LongDeserializer;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.kstream.Consumed;
+import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.Materialized;
+import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.state.Stores;
+
+/**
+ * Counts words with exactly_once_v2, through a repartition topic and a changelog topic. The process also produces the input and reads the
+ * output with read_committed. The store has no cache, so the output of each word must be 1, 2, 3, … without a gap or a repeat.
+ *
+ * <p>Arguments: BOOTSTRAP APPLICATION_ID INPUT OUTPUT STATE_DIRECTORY. Commands, as in test/rig/command-process.mjs: {@code status} and {@code stopInput}.
+ */
+public final class WordCount {
+  private static final ObjectMapper JSON = new ObjectMapper();
+  private static final int WORDS = 17;
+  private static final int INPUT_INTERVAL_MS = 5;
+  /** The acknowledged occurrences of each word. */
+  private static final Map<String, Long> SENT = new ConcurrentHashMap<>();
+  /** The latest count of each word in the output. */
+  private static final Map<String, Long> COUNTED = new ConcurrentHashMap<>();
+  private static final List<String> ERRORS = new CopyOnWriteArrayList<>();
+  private static volatile boolean inputStopped;
+
+  private WordCount() {}
+
+  public static void main(String[] args) throws Exception {
+    String bootstrap = args[0];
+    Thread.setDefaultUncaughtExceptionHandler((thread, e) -> ERRORS.add(thread.getName() + ": " + e));
+    KafkaStreams streams = application(bootstrap, args[1], args[2], args[3], args[4]);
+    streams.start();
+    Thread input = new Thread(() -> produce(bootstrap, args[2]), "input");
+    input.start();
+    new Thread(() -> verify(bootstrap, args[3]), "output").start();
+    try (var in = new BufferedReader(new InputStreamReader(System.in))) {
+      for (String line = in.readLine(); line != null; line = in.readLine()) {
+        var command = JSON.readTree(line);
+        if (command.get("do").asText().equals("stopInput")) {
+          inputStopped = true;
+          input.join();
+        }
+        var status = Map.of("state", streams.state().name(), "sent", new TreeMap<>(SENT), "counted", new TreeMap<>(COUNTED), "errors", ERRORS);
+        System.out.println(JSON.writeValueAsString(Map.of("id", command.get("id"), "ok", status)));
+      }
+    }
+    Runtime.getRuntime().halt(0);
+  }
+
+  private static KafkaStreams application(String bootstrap, String id, String input, String output, String stateDirectory) {
+    var builder = new StreamsBuilder();
+    builder.stream(input, Consumed.with(Serdes.String(), Serdes.String()))
+        .flatMapValues(line -> List.of(line.split(" ")))
+        .groupBy((key, word) -> word, Grouped.with(Serdes.String(), Serdes.String()))
+        .count(Materialized.<String, Long>as(Stores.inMemoryKeyValueStore("counts")).withCachingDisabled())
+        .toStream()
+        .to(output, Produced.with(Serdes.String(), Serdes.Long()));
+    var properties = new Properties();
+    properties.putAll(Map.of("bootstrap.servers", bootstrap, "application.id", id, "processing.guarantee", "exactly_once_v2",
+        "replication.factor", 3, "num.stream.threads", 2, "state.dir", stateDirectory));
+    // There is no exception handler that replaces threads, so an error that is fatal to a thread ends in the state ERROR.
+    return new KafkaStreams(builder.build(), properties);
+  }
+
+  private static void produce(String bootstrap, String topic) {
+    try (var producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", bootstrap), new StringSerializer(), new StringSerializer())) {
+      for (int line = 0; !inputStopped; line++) {
+        var words = List.of("word-" + line % WORDS, "word-" + line / WORDS % WORDS);
+        producer.send(new ProducerRecord<>(topic, "line-" + line, String.join(" ", words)), (metadata, e) -> {
+          if (e != null) ERRORS.add("input: " + e);
+          else words.forEach(word -> SENT.merge(word, 1L, Long::sum));
+        });
+        Thread.sleep(INPUT_INTERVAL_MS);
+      }
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  private static void verify(String bootstrap, String topic) {
+    Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed", "auto.offset.reset", "earliest");
+    try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new LongDeserializer())) {
+      consumer.assign(consumer.partitionsFor(topic).stream().map(it -> new TopicPartition(topic, it.partition())).toList());
+      while (true) {
+        for (var record : consumer.poll(Duration.ofSeconds(1))) {
+          long previous = COUNTED.getOrDefault(record.key(), 0L);
+          if (record.value() != previous + 1)
+            ERRORS.add("%s-%d offset %d: the count of %s went from %d to %d".formatted(topic, record.partition(), record.offset(), record.key(), previous, record.value()));
+          COUNTED.put(record.key(), record.value());
+        }
+      }
+    }
+  }
+}
