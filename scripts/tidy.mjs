@@ -23,6 +23,7 @@ const DIRECTORIES = {
   controller: { layer: 3, ioClass: 'pure' },
   znodes: { layer: 3, ioClass: 'pure' },
   groups: { layer: 3, ioClass: 'pure' },
+  transactions: { layer: 3, ioClass: 'pure' },
   client: { layer: 3, ioClass: 'ported' },
   server: { layer: 3, ioClass: 'ported' },
   quorum: { layer: 4, ioClass: 'ported' },
@@ -130,6 +131,7 @@ const ENTRIES = new Set([
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',
+  'transactions/transaction-state-machine.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',
 ])

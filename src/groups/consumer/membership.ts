@@ -3,7 +3,8 @@ import type { ClassicGroup } from '../classic/classic-group.ts'
 import type { GroupRequest } from '../commands.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import { compileRegex, isInvalid } from '../subscriptions/regex.ts'
+import { compileRegex, isInvalid } from '../../base/regex.ts'
+import { invalidRegexMessage } from '../subscriptions/regex.ts'
 import { maybeDowngradeWithout } from './classic/downgrade.ts'
 import { upgradeToConsumerGroup, validateUpgrade } from './classic/upgrade.ts'
 import { ConsumerGroup } from './consumer-group.ts'
@@ -154,7 +155,7 @@ function fenced(how: 'greater' | 'smaller', epoch: number, member: ConsumerMembe
 function regexRefusal(group: ConsumerGroup | null, { subscribedTopicRegex: expression }: Heartbeat): Refusal | null {
   if (expression === null || expression === '' || group?.subscribersByRegex.has(expression) === true) return null
   const regex = compileRegex(expression)
-  return isInvalid(regex) ? refusal('INVALID_REGULAR_EXPRESSION', regex.errorMessage) : null
+  return isInvalid(regex) ? refusal('INVALID_REGULAR_EXPRESSION', invalidRegexMessage(regex)) : null
 }
 
 function getOrCreateMember(draft: GroupDraft, { instanceId, memberEpoch }: Heartbeat, memberId: string): HeartbeatSender {

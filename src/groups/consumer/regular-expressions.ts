@@ -1,5 +1,6 @@
 import type { GroupsState } from '../state.ts'
-import { compileRegex, matchingTopics } from '../subscriptions/regex.ts'
+import { compileRegex } from '../../base/regex.ts'
+import { matchingTopics } from '../subscriptions/regex.ts'
 import type { ResolvedRegex } from './consumer-group.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'

@@ -1,5 +1,5 @@
 import type { GroupsState, GroupTopics } from '../state.ts'
-import { compileRegex, isInvalid } from '../subscriptions/regex.ts'
+import { compileRegex, isInvalid } from '../../base/regex.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** Flags the groups that these topics affect. Their next heartbeat does the work, since no member can be notified earlier. */

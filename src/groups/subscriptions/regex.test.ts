@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { stepsOf } from './regex-steps.ts'
-import { compileRegex, isInvalid, matchingTopics, regexCharactersMax, regexStepsMax } from './regex.ts'
+import { stepsOf } from '../../base/regex-steps.ts'
+import { compileRegex, isInvalid, regexCharactersMax, regexStepsMax } from '../../base/regex.ts'
+import { invalidRegexMessage, matchingTopics } from './regex.ts'
 
 function errorOf(expression: string): string | null {
   const regex = compileRegex(expression)
-  return isInvalid(regex) ? regex.errorMessage : null
+  return isInvalid(regex) ? invalidRegexMessage(regex) : null
 }
 
 function matched(expression: string, ...names: string[]): string[] {

@@ -1,0 +1,66 @@
+import { RE2JS, RE2JSException, RE2JSSyntaxException } from 're2js'
+import { stepsOf } from './regex-steps.ts'
+
+/** A compiled regex that matches in time linear in the length of the name. */
+export interface Regex {
+  readonly expression: string
+  /** Whether the regex matches the whole name, like RE2J's `matches()`. */
+  matches(name: string): boolean
+}
+
+export interface InvalidRegex {
+  /** Truncated if it is too long. */
+  readonly expression: string
+  readonly description: string
+}
+
+/**
+ * A regex above these limits, in characters or in steps after expanding repetitions, is rejected as invalid. Kafka has no such limits,
+ * because it compiles and matches on a separate thread.
+ */
+export const regexCharactersMax = 16_384
+export const regexStepsMax = 10_000
+
+/** Size of the LRU cache of compiled regexes. A broker's clients rarely use more. */
+const cachedMax = 256
+const cache = new Map<string, Regex | InvalidRegex>()
+
+/**
+ * Compiles a regex in RE2 syntax (https://github.com/google/re2/wiki/Syntax), or returns the reason why it is invalid. Results are cached and shared.
+ */
+export function compileRegex(expression: string): Regex | InvalidRegex {
+  if (expression.length > regexCharactersMax) return invalid(`${expression.slice(0, 64)}…`, `longer than ${regexCharactersMax} characters`)
+  const found = cache.get(expression) ?? compile(expression)
+  cache.delete(expression)
+  cache.set(expression, found)
+  if (cache.size > cachedMax) {
+    for (const eldest of cache.keys()) {
+      cache.delete(eldest)
+      break
+    }
+  }
+  return found
+}
+
+export function isInvalid(regex: Regex | InvalidRegex): regex is InvalidRegex {
+  return 'description' in regex
+}
+
+function compile(expression: string): Regex | InvalidRegex {
+  if (stepsOf(expression) > regexStepsMax) return invalid(expression, `more than ${regexStepsMax} steps`)
+  try {
+    const compiled = RE2JS.compile(expression)
+    return { expression, matches: (name) => compiled.testExact(name) }
+  } catch (error) {
+    if (error instanceof RE2JSException) return invalid(expression, descriptionOf(error))
+    throw error
+  }
+}
+
+function invalid(expression: string, description: string): InvalidRegex {
+  return { expression, description }
+}
+
+function descriptionOf(error: RE2JSException): string {
+  return error instanceof RE2JSSyntaxException ? error.getDescription() : error.message
+}
