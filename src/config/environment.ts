@@ -78,4 +78,6 @@ export const singleNodeProperties: readonly string[] = [
   'controller.listener.names=CONTROLLER',
   'log.dirs=/tmp/kraft-combined-logs',
   'offsets.topic.replication.factor=1',
+  'transaction.state.log.replication.factor=1',
+  'transaction.state.log.min.isr=1',
 ]

@@ -49,6 +49,8 @@ test('a single node gets replication factor 1, and --set overrides the generated
   const only = properties(layout.nodes[0]?.propertiesFile ?? '')
   assert.equal(only.get('default.replication.factor'), '1')
   assert.equal(only.get('offsets.topic.replication.factor'), '1')
+  assert.equal(only.get('transaction.state.log.replication.factor'), '1')
+  assert.equal(only.get('transaction.state.log.min.isr'), '1')
   assert.equal(only.get('num.partitions'), '7')
   layout.release()
 })

@@ -242,6 +242,7 @@ function nameOf(property: string): string {
 
 function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum): string {
   const replicas = Math.min(3, options.nodes)
+  const minIsr = Math.max(1, replicas - 1)
   const lines = [
     "# Overwritten by 'odradek dev' at each start. Add properties with --set name=value.",
     `node.id=${place.id}`,
@@ -252,7 +253,9 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     `log.dirs=${join(place.directory, 'log').replaceAll('\\', '\\\\')}`,
     `default.replication.factor=${replicas}`,
     `offsets.topic.replication.factor=${replicas}`,
-    `min.insync.replicas=${Math.max(1, replicas - 1)}`,
+    `transaction.state.log.replication.factor=${replicas}`,
+    `min.insync.replicas=${minIsr}`,
+    `transaction.state.log.min.isr=${minIsr}`,
     'group.initial.rebalance.delay.ms=0',
   ]
   const given = new Set(options.set.map(nameOf))
