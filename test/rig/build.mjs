@@ -14,7 +14,7 @@ export const { ErrorCode } = await load('protocol/errors.js')
 export const { buildBatch } = await load('protocol/records/batch-builder.js')
 export const batchHeader = await load('protocol/records/batch-header.js')
 export const { crc32c } = await load('protocol/records/crc32c.js')
-const { decodeRecords } = await load('protocol/records/records.js')
+export const { decodeRecords } = await load('protocol/records/records.js')
 
 /** Decodes the records of all complete batches, skipping control batches. @param {Buffer} bytes */
 export function recordsOf(bytes) {

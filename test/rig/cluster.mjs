@@ -161,6 +161,18 @@ class Cluster {
     await this.activeController()
   }
 
+  /** Restarts all nodes as `kind` on the same data. @param {'kafka' | 'odradek'} kind @param {NodeJS.Signals} signal stops the nodes */
+  async restartAs(kind, signal) {
+    for (const node of this.nodes) node.kill(signal)
+    await Promise.all(this.nodes.map((node) => node.waitDown(60_000)))
+    for (const node of this.nodes) {
+      node.kind = kind
+      node.spawn()
+    }
+    await Promise.all(this.nodes.map((node) => node.waitListening()))
+    await this.waitReady()
+  }
+
   /** Total resident memory of all nodes, in MiB. */
   rssMiB() {
     return this.nodes.reduce((sum, node) => sum + node.rssMiB(), 0)

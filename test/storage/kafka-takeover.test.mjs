@@ -8,22 +8,7 @@ import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { lowerFeatures, assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
 
-/** @typedef {Awaited<ReturnType<typeof startCluster>>} Cluster */
 /** @typedef {'kafka' | 'odradek'} Kind */
-
-/**
- * Restarts the cluster as `kind`. @param {Cluster} cluster @param {Kind} kind @param {'SIGTERM' | 'SIGKILL'} signal stops the running nodes
- */
-async function restartAs(cluster, kind, signal) {
-  for (const node of cluster.nodes) node.kill(signal)
-  await Promise.all(cluster.nodes.map((node) => node.waitDown(60_000)))
-  for (const node of cluster.nodes) {
-    node.kind = kind
-    node.spawn()
-  }
-  await Promise.all(cluster.nodes.map((node) => node.waitListening()))
-  await cluster.waitReady()
-}
 
 /**
  * @param {{ from: Kind, to: Kind, signal: 'SIGTERM' | 'SIGKILL', nodes: number }} options
@@ -45,7 +30,7 @@ async function alternate({ from, to, signal, nodes }) {
       [from, signal],
     ]) {
       const before = await sample.snapshot()
-      await restartAs(cluster, kind, by)
+      await cluster.restartAs(kind, by)
       const what = `the state served by ${kind} after ${by}`
       assertSameSnapshot(await sample.snapshot(), before, what)
       await sample.write()
