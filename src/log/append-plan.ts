@@ -4,11 +4,13 @@ import type { BatchHeader } from '../protocol/records/batch-header.ts'
 import { batchCrcIsValid, batchHeaderBytes, readBatchHeader, stampBatch, stampLogAppendTime } from '../protocol/records/batch-header.ts'
 import { describeOldFormat, oldFormatAt } from '../protocol/records/old-format.ts'
 import { headerOrProblem } from './segments/batch.ts'
-import { producerAppendOf } from './producers/producer-append.ts'
+import { type ProducerAppend, producerAppendOf } from './producers/producer-append.ts'
 import type { LogConfig } from './log-config.ts'
 import type { Duplicate, Refused } from './outcomes.ts'
-import type { ProducerAppend, ProducerEntry, ProducerState } from './producers/producer-state.ts'
+import type { AppendOrigin, ProducerEntry, ProducerState } from './producers/producer-state.ts'
 import { nextEntry } from './producers/producer-state.ts'
+
+export { type AppendOrigin, fromClient } from './producers/producer-state.ts'
 
 export interface AppendPlan {
   readonly kind: 'plan'
@@ -24,6 +26,7 @@ export interface LeaderAppend {
   readonly now: Timestamp
   readonly logEndOffset: Offset
   readonly config: LogConfig
+  readonly origin: AppendOrigin
 }
 
 /** Validates a leader's append. It changes no state and no bytes; `assignOffsets` does the latter. */
@@ -44,7 +47,7 @@ export function planLeaderAppend(append: LeaderAppend, producers: ProducerState)
       )
     }
     const data = producerAppendOf(header, header.isControl ? records.subarray(at, at + header.sizeBytes) : null, offset)
-    const verdict = data === null ? null : checkProducer(data, producers, changed, config.timestampType === 'LogAppendTime')
+    const verdict = data === null ? null : checkProducer(data, producers, changed, append)
     if (verdict !== null) return verdict
     batches.push(header)
     offset += header.lastOffsetDelta + 1
@@ -65,13 +68,14 @@ function checkProducer(
   append: ProducerAppend,
   producers: ProducerState,
   changed: Map<number, ProducerEntry>,
-  logAppendTime: boolean,
+  { config, origin }: LeaderAppend,
 ): Duplicate | Refused | null {
   const before = changed.get(append.producerId) ?? producers.entry(append.producerId)
-  const verdict = producers.check(append, before)
+  const verdict = producers.check(append, before, origin)
   if (verdict.kind === 'refuse') return refused(verdict.error, verdict.message)
   if (verdict.kind === 'duplicate') {
     const { lastOffset, offsetDelta, timestamp } = verdict.batch
+    const logAppendTime = config.timestampType === 'LogAppendTime'
     return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, logAppendTime: logAppendTime ? Number(timestamp) : -1 }
   }
   const after = nextEntry(before, append)

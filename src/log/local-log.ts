@@ -12,7 +12,7 @@ import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from '
 import { CorruptLogError } from './outcomes.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
-import { ProducerState } from './producers/producer-state.ts'
+import type { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
 import { epochFileName, type LoadedLog } from './log-loader.ts'
 import { endBelow, positionOf } from './segments/lookup.ts'
@@ -20,6 +20,7 @@ import { runNow } from './segments/scan.ts'
 import { relativeOffsetMax, Segment, UndoError } from './segments/segment.ts'
 import { writeSmall } from './small-file.ts'
 import { Tail } from './tail.ts'
+import type { TransactionIndex } from './transactions/transaction-index.ts'
 
 /**
  * The files that a flush covers:
@@ -203,6 +204,11 @@ export class LocalLog {
     return this.segmentList[index + 1]?.baseOffset ?? this.end
   }
 
+  /** The offset below which all transactions have a marker below `highWatermark`, within the log start offset and the high watermark. */
+  lastStableOffset(highWatermark: Offset): Offset {
+    return Math.min(highWatermark, Math.max(this.start, this.producers.firstUnstableOffset(highWatermark)))
+  }
+
   // Appending
 
   /** Appends validated batches, and adds them to the tail for followers to fetch. Throws DiskError, UndoError. */
@@ -240,13 +246,16 @@ export class LocalLog {
   }
 
   private updateEpochsAndProducers(records: Buffer, plan: AppendPlan): void {
+    const { txnIndex } = this.active
     let at = 0
     for (const batch of plan.batches) {
       this.epochs.assign(batch.leaderEpoch, batch.baseOffset)
       const append = producerAppendOf(batch, batch.isControl ? records.subarray(at, at + batch.sizeBytes) : null)
-      if (append !== null) this.producers.apply(append)
+      const completed = append === null ? null : this.producers.apply(append)
+      if (batch.isTransactional) txnIndex.add(completed)
       at += batch.sizeBytes
     }
+    txnIndex.tryFlush()
   }
 
   // Chunked appends
@@ -339,7 +348,7 @@ export class LocalLog {
       this.rebaseEmptySegment(baseOffset, now)
       return
     }
-    active.finishIndexes()
+    this.sealActive()
     this.snapshots.write(baseOffset, this.producers.list())
     this.saveEpochs()
     this.segmentList.push(this.createSegment(baseOffset, now))
@@ -347,6 +356,12 @@ export class LocalLog {
     this.ports.log.write('debug', 'log-rolled', `Rolled new log segment at offset ${baseOffset} in ${this.directory}`, {
       offset: baseOffset,
     })
+  }
+
+  private sealActive(): void {
+    const { active } = this
+    active.seal(Math.min(this.end, this.producers.firstOpenTransaction))
+    if (active.txnIndex.hasChecksumFile) this.directoryUnsynced = true
   }
 
   private maybeRoll(plan: AppendPlan, now: Timestamp): void {
@@ -449,7 +464,7 @@ export class LocalLog {
   private rollAfterTruncation(): void {
     const { active } = this
     if (active.size === 0) active.remove(this.ports.disk)
-    else active.finishIndexes()
+    else this.sealActive()
     const segment = this.createSegment(this.end, this.ports.clock.wall())
     if (active.size === 0) this.segmentList.pop()
     else this.snapshots.write(this.end, this.producers.list())
@@ -492,11 +507,11 @@ export class LocalLog {
    */
   private reloadProducers(): void {
     const { snapshots, producers } = this
-    if (producers.size === 0 && snapshots.latest < 0) return
+    if (producers.size === 0 && snapshots.latest < 0) return producers.clear()
     snapshots.removeAbove(this.end)
     if (producers.truncateFrom(this.end)) return
     const snapshot = snapshots.readNewest(this.end)
-    producers.load(snapshot?.entries ?? [], this.ports.clock.wall())
+    producers.load(snapshot?.entries ?? [], snapshot?.offset ?? 0, this.ports.clock.wall())
     for (const step of replayProducers(this.segments, snapshot?.offset ?? 0, this.end, producers)) {
       this.reportIfCorrupt(replayError(step, runNow(step.scan, this.options.shared.files.use(step.segment.logPath))))
     }
@@ -547,6 +562,8 @@ export class LocalLog {
     assert(at >= 0 && old.every((segment, i) => this.segments[at + i] === segment), 'the segments to replace are adjacent in the log')
     assert(at + old.length < this.segments.length, 'the active segment is never replaced')
     const { disk } = this.ports
+    // An earlier snapshot may hold an open transaction whose marker the cleaner has removed.
+    this.snapshots.removeBelow(this.segmentEnd(at + old.length - 1))
     this.failOnError(() => {
       const swap = cleaned.renamed(disk, '.swap')
       for (const segment of [...old].reverse()) segment.remove(disk)
@@ -554,8 +571,6 @@ export class LocalLog {
     })
     this.invalidateReads()
     this.tail.dropBelow(this.segments[at + 1]?.baseOffset ?? 0)
-    // A replay that starts inside a cleaned range would miss the markers that were removed from it.
-    this.snapshots.removeAt(new Set(old.map((segment) => segment.baseOffset)))
     this.directoryUnsynced = true
     this.replacementsUnsynced = true
   }
@@ -587,6 +602,14 @@ export class LocalLog {
   replaceIndexes(segment: Segment, rebuilt: Segment): void {
     segment.replaceIndexes(rebuilt, this.ports.disk)
     this.directoryUnsynced = true
+  }
+
+  /** Swaps in a transaction index that covers the whole segment. `firstOpen` is the first offset of a transaction that is open at its end. */
+  replaceTransactionIndex(segment: Segment, rebuilt: TransactionIndex, firstOpen: Offset): void {
+    segment.txnIndex.replaceWith(rebuilt, this.ports.disk)
+    this.directoryUnsynced = true
+    if (segment === this.active) segment.indexesUnsynced = true
+    else segment.txnIndex.seal(segment.size, Math.min(firstOpen, this.segmentEnd(this.segments.indexOf(segment))))
   }
 
   // Metadata files
@@ -783,7 +806,7 @@ export class LocalLog {
     if (this.isClosed) return
     this.checkUsable()
     this.guarded(() => this.truncateChunks())
-    if (this.active.size > 0) this.active.finishIndexes()
+    this.sealActive()
     if (this.end > 0 && this.snapshots.latest !== this.end) this.tryWriteSnapshot()
     if (this.end > 0) this.saveEpochs()
     await this.flush('close')
@@ -824,9 +847,8 @@ export class LocalLog {
     assert(this.flushed >= current.flushed && !this.isFlushing, 'the future log is flushed as far as the current log')
     const { ports, options } = this
     const epochs = new LeaderEpochCache(current.epochs.list())
-    const producers = new ProducerState(options.producerIdExpirationMs)
-    producers.load(current.producers.list(), ports.clock.wall())
-    this.active.finishIndexes()
+    const { producers } = current
+    this.sealActive()
     writeSmall(ports.disk, this.epochPath, formatEpochs(epochs.list()))
     if (this.end > 0) this.snapshots.write(this.end, producers.list())
     const snapshots = new ProducerSnapshots(ports.disk, directory, ports.disk.list(this.directory))

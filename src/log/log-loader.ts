@@ -212,8 +212,18 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
     lowerRecoveryPoint(recovery, 0)
     return findEnd(recovery, 0)
   }
+  if (!(await loadActiveTransactionIndex(last, end.nextOffset))) return findEnd(recovery, segments.length - 1)
   recovery.logEndOffset = end.nextOffset
   if (segments.some((segment) => segment.size > 0)) await loadProducers(recovery, end.nextOffset)
+}
+
+/** Returns false if the segment has an index file that cannot be verified. Entries must not be appended to such a file. */
+async function loadActiveTransactionIndex({ txnIndex, size }: Segment, logEndOffset: Offset): Promise<boolean> {
+  const checksum = txnIndex.hasChecksumFile && size > 0 ? await txnIndex.verify(size, () => Promise.resolve()) : null
+  if (checksum !== null) txnIndex.accept(checksum)
+  else if (txnIndex.existingPaths().length > 0) return false
+  else txnIndex.startAt(size === 0 ? 0 : logEndOffset)
+  return true
 }
 
 /** Loads the producer state just before `offset`, from the newest snapshot and the batches after it. */
@@ -221,7 +231,7 @@ async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> 
   const { snapshots, producers, segments, options, now } = recovery
   snapshots.removeAbove(offset)
   const snapshot = snapshots.readNewest(offset)
-  producers.load(snapshot?.entries ?? [], now)
+  producers.load(snapshot?.entries ?? [], snapshot?.offset ?? 0, now)
   for (const step of replayProducers(segments, snapshot?.offset ?? 0, offset, producers)) {
     const end = await options.shared.files.pinned(step.segment.logPath, (file) => run(step.scan, file))
     const finding = replayError(step, end)
@@ -244,6 +254,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   const { epochs, producers, options } = recovery
   const size = segment.size
   segment.resetIndexes()
+  segment.txnIndex.reset(recovery.ports.disk)
   recovery.logEndOffset = Math.max(recovery.logEndOffset, segment.baseOffset)
   const startOffset = recovery.logEndOffset
   let afterGap: number | null = null
@@ -263,7 +274,8 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     afterGap = isAfterGap ? position : null
     epochs.assign(header.leaderEpoch, header.baseOffset)
     const append = producerAppendOf(header, batch)
-    if (append !== null) producers.apply(append)
+    const completed = append === null ? null : producers.apply(append)
+    if (header.isTransactional) segment.txnIndex.add(completed)
     segment.noteBatch(header, position, options.config.indexIntervalBytes)
     recovery.logEndOffset = header.lastOffset + 1
     return 'continue'
@@ -282,7 +294,7 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     await rejectIfCorrupt(recovery, segment, { position: end.position, size, problem, isLastSegment }, end.problem !== null)
   }
   if (problem !== null) await truncateInvalidBytes(recovery, segment, end.position, problem)
-  segment.finishIndexes()
+  segment.seal(Math.min(recovery.logEndOffset, producers.firstOpenTransaction))
   return problem === null || superseded
 }
 

@@ -59,6 +59,19 @@ export interface Read {
   readonly endOffset: Offset
 }
 
+/** An entry of the transaction index (AbortedTxn). */
+export interface AbortedTransaction {
+  readonly producerId: number
+  readonly firstOffset: Offset
+  /** The offset of the abort marker. */
+  readonly lastOffset: Offset
+  /** Every transaction that ends later starts at or above this offset. */
+  readonly lastStableOffset: Offset
+}
+
+/** In marker order. Null if segments were removed since the read, which must then be repeated. */
+export type AbortedLookup = readonly AbortedTransaction[] | null
+
 /** Below logStartOffset or above logEndOffset. */
 export interface OutOfRange {
   readonly kind: 'out-of-range'

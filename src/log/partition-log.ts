@@ -4,7 +4,7 @@ import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
-import { maxTimestampOf, planFollowerAppend, planLeaderAppend, assignOffsets } from './append-plan.ts'
+import { fromClient, maxTimestampOf, planFollowerAppend, planLeaderAppend, assignOffsets } from './append-plan.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
@@ -13,22 +13,27 @@ import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
 import type {
+  AbortedLookup,
   AppendOutcome,
   CorruptLogError,
   EpochEnd,
   FollowerOutcome,
   ProducerDescription,
+  Read,
   ReadOutcome,
   TimestampedOffset,
 } from './outcomes.ts'
 import { LogReader } from './log-reader.ts'
 import { loadLog } from './log-loader.ts'
+import type { ProducerEntry } from './producers/producer-state.ts'
 import { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
 import { type ScrubResult, scrubLog, type ScrubControl } from './scrubbing/scrubber.ts'
 import { repairMetadataFiles } from './scrubbing/metadata-files.ts'
 import type { Segment } from './segments/segment.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
 import { initTopicId } from './topic-id.ts'
+import { findAborted } from './transactions/aborted-lookup.ts'
+import { TransactionIndexRepair } from './transactions/index-repair.ts'
 
 export type { LogPorts, LogShared, PartitionLogOptions } from './options.ts'
 
@@ -45,6 +50,7 @@ export class PartitionLog {
   readonly directory: string
   private readonly local: LocalLog
   private readonly indexRebuilder: IndexRebuilder
+  private readonly txnIndexRepair: TransactionIndexRepair
   private readonly reader: LogReader
   private id: Uuid | null
 
@@ -55,6 +61,7 @@ export class PartitionLog {
     this.directory = local.directory
     this.local = local
     this.indexRebuilder = new IndexRebuilder(local)
+    this.txnIndexRepair = new TransactionIndexRepair(local)
     this.reader = new LogReader(local, this.indexRebuilder)
     this.id = topicId
   }
@@ -150,13 +157,13 @@ export class PartitionLog {
    *
    * With `isLent`, the log serves reads from `records` itself instead of a copy. The caller must not modify them until `releaseLentBelow`.
    */
-  appendAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, isLent = false): AppendOutcome {
+  appendAsLeader(records: Buffer, leaderEpoch: Epoch, now: Timestamp, isLent = false, origin = fromClient): AppendOutcome {
     const { local } = this
     return local.guarded(() => {
       if (leaderEpoch < local.epochs.latestEpoch)
         throw new FatalError(`log ${this.directory}`, `append under epoch ${leaderEpoch} after ${local.epochs.latestEpoch}`)
       const baseOffset = local.logEndOffset
-      const append = { records, leaderEpoch, now, logEndOffset: baseOffset, config: local.config }
+      const append = { records, leaderEpoch, now, logEndOffset: baseOffset, config: local.config, origin }
       const plan = planLeaderAppend(append, local.producers)
       if (plan.kind !== 'plan') return plan
       local.appendAsLeader(records, assignOffsets(append, plan), now, isLent)
@@ -203,7 +210,7 @@ export class PartitionLog {
     const { local } = this
     return local.guarded(() => {
       if (!local.isWritingChunks(records)) {
-        const append = { records, leaderEpoch, now, logEndOffset: local.logEndOffset, config: local.config }
+        const append = { records, leaderEpoch, now, logEndOffset: local.logEndOffset, config: local.config, origin: fromClient }
         const plan = planLeaderAppend(append, local.producers)
         // The final append rewrites only the first header, so a leader chunks only single batches.
         if (plan.kind !== 'plan' || plan.batches.length > 1) return true
@@ -256,6 +263,24 @@ export class PartitionLog {
     isToReplica = false,
   ): ReadOutcome | Promise<ReadOutcome> {
     return this.reader.read({ offset, maxBytes, untilOffset, minOneMessage, isToSend: true, isToReplica })
+  }
+
+  /** The end of a `read_committed` read: the high watermark, or the first offset of a transaction that has no marker below it. */
+  lastStableOffset(highWatermark: Offset): Offset {
+    return this.local.lastStableOffset(highWatermark)
+  }
+
+  /** Releases the memory of the transactions that have ended below the high watermark. */
+  onHighWatermark(highWatermark: Offset): void {
+    this.local.producers.onHighWatermark(highWatermark)
+  }
+
+  /**
+   * The aborted transactions that overlap a read below the last stable offset. Call it as soon as the read has returned. The result is a
+   * Promise if an index must be verified or rebuilt, or if the search is long. It may fail like `read`; the records must then not be sent.
+   */
+  abortedTransactions(read: Read): AbortedLookup | Promise<AbortedLookup> {
+    return findAborted(this.local, this.txnIndexRepair, read)
   }
 
   /** An upper bound on the bytes from `offset` to the log end. Infinity if `offset` is not in the tail. */
@@ -381,7 +406,7 @@ export class PartitionLog {
   /** Verifies every batch and every other file of the log. Calls must not overlap. Rejects with DiskError. */
   async scrub(options: ScrubControl): Promise<ScrubResult> {
     await repairMetadataFiles(this.local, this.id, () => options.pause(0))
-    return scrubLog(this.local, this.indexRebuilder, options)
+    return scrubLog(this.local, this.indexRebuilder, this.txnIndexRepair, options)
   }
 
   /** Starts a new segment at the log end offset, unless the active segment is empty. */
@@ -411,6 +436,15 @@ export class PartitionLog {
 
   hasProducer(producerId: number): boolean {
     return this.local.producers.entry(producerId) !== undefined
+  }
+
+  producerEntry(producerId: number): ProducerEntry | undefined {
+    return this.local.producers.entry(producerId)
+  }
+
+  hasOngoingTransaction(producerId: number, producerEpoch: number): boolean {
+    const entry = this.producerEntry(producerId)
+    return entry !== undefined && entry.currentTxnFirstOffset >= 0 && entry.epoch === producerEpoch
   }
 
   describeProducers(): readonly ProducerDescription[] {

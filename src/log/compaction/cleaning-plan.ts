@@ -32,7 +32,7 @@ export function planCleaning(log: LocalLog, highWatermark: Offset, now: Timestam
   const firstDirtyOffset = firstDirty(log)
   const uncleanableFrom = Math.max(
     firstDirtyOffset,
-    Math.min(log.active.baseOffset, lastStableOffset(log, highWatermark), tooYoungFrom(log, firstDirtyOffset, now)),
+    Math.min(log.active.baseOffset, log.lastStableOffset(highWatermark), tooYoungFrom(log, firstDirtyOffset, now)),
   )
   const firstUncleanableOffset = segmentStart(log, uncleanableFrom)
   const cleanBytes = bytesBetween(log, 0, firstDirtyOffset)
@@ -54,11 +54,6 @@ function firstDirty(log: LocalLog): Offset {
   return cleanedOffset === null || cleanedOffset < log.logStartOffset || cleanedOffset > log.logEndOffset
     ? log.logStartOffset
     : cleanedOffset
-}
-
-/** The high watermark, or the first offset of an open transaction if that is lower. */
-function lastStableOffset(log: LocalLog, highWatermark: Offset): Offset {
-  return Math.min(highWatermark, log.producers.firstOpenTransaction)
 }
 
 /** The base offset of the segment that holds `offset`; that of the active segment for offsets beyond the log end. */

@@ -3,13 +3,15 @@ import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import { batchCrcIsValid, type BatchHeader, readBatchHeader } from '../../protocol/records/batch-header.ts'
 import { recordBytesInSlices } from '../../protocol/records/records.ts'
 import { CorruptLogError } from '../outcomes.ts'
+import { producerAppendOf } from '../producers/producer-append.ts'
 import type { ProducerEntry } from '../producers/producer-state.ts'
 import { Segment } from '../segments/segment.ts'
+import { OpenTransactions } from '../transactions/open-transactions.ts'
 import { BatchFilter, type FilterResult, type BatchRetention } from './batch-filter.ts'
 import type { CleaningRun } from './cleaning-run.ts'
 import { readBatches, type BatchInSegment, recordsPerTimeCheck } from './build-offset-map.ts'
 import type { OffsetMap } from './offset-map.ts'
-import { controlRecordOf, MarkerTracker, type TransactionEnds } from './transactions.ts'
+import type { TransactionEnds } from './transactions.ts'
 
 /** The counters of one cleaning pass. */
 export interface CleanerStats {
@@ -42,7 +44,8 @@ export class SegmentRewriter {
   private readonly run: CleaningRun
   private readonly rules: RewriteRules
   private readonly ends: TransactionEnds
-  private readonly markers = new MarkerTracker()
+  /** The transactions with batches in the input, even empty ones (CleanedTransactionMetadata). */
+  private readonly open = new OpenTransactions()
   private output: { readonly header: BatchHeader; readonly batch: Buffer }[] = []
   private outputBytes = 0
 
@@ -70,7 +73,7 @@ export class SegmentRewriter {
       for (const segment of group) await this.rewriteSegment(segment, cleaned, segment === last)
       const changed = group.length > 1 || this.stats.batchesRewritten > rewrittenBefore
       this.stats.bytesAfter += cleaned.size
-      if (changed) await this.finish(cleaned)
+      if (changed) await this.finish(cleaned, log.segmentEnd(log.segments.indexOf(group.at(-1) ?? first)))
       else this.discard(cleaned)
       return changed ? cleaned : null
     } catch (error) {
@@ -94,10 +97,10 @@ export class SegmentRewriter {
     }
   }
 
-  private async finish(cleaned: Segment): Promise<void> {
+  private async finish(cleaned: Segment, endOffset: Offset): Promise<void> {
     const { log } = this.run
     this.run.checkAborted()
-    cleaned.finishIndexes()
+    cleaned.seal(Math.min(endOffset, this.open.firstOffset))
     for (const path of [cleaned.logPath, ...cleaned.indexPaths()]) {
       // After a failed fsync the kernel may have dropped dirty pages, so the whole directory goes offline (S-6).
       this.run.checkAborted()
@@ -119,7 +122,7 @@ export class SegmentRewriter {
           'CRC-32C does not match; the batch is not rewritten, because a new CRC would hide the corruption',
         )
       }
-      const result = await this.filterBatch(found, isLast && found.endPosition === segment.size)
+      const result = await this.filterBatch(found, this.shouldDiscard(found, cleaned), isLast && found.endPosition === segment.size)
       this.updateStats(header, result)
       if (result.kind === 'kept') this.put(header, Buffer.from(batch))
       else if (result.kind === 'rewritten') this.put(readBatchHeader(result.batch, 0), result.batch)
@@ -129,8 +132,7 @@ export class SegmentRewriter {
     await this.write(cleaned)
   }
 
-  private async filterBatch({ header, batch }: BatchInSegment, isLastBatch: boolean): Promise<FilterResult> {
-    const shouldDiscard = this.shouldDiscard(header, batch)
+  private async filterBatch({ header, batch }: BatchInSegment, shouldDiscard: boolean, isLastBatch: boolean): Promise<FilterResult> {
     const retention = {
       discardRecords: header.isControl ? shouldDiscard && header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now : shouldDiscard,
       markerOfEmptyTransaction: header.isControl && shouldDiscard,
@@ -144,11 +146,17 @@ export class SegmentRewriter {
     return this.run.inSlices((budget) => filter.result(budget))
   }
 
-  /** True for aborted data, and for a marker whose transaction has no batches left (Cleaner.shouldDiscardBatch). */
-  private shouldDiscard(header: BatchHeader, batch: Buffer): boolean {
-    if (header.isControl) return this.markers.onControl(header, controlRecordOf(batch))
-    this.markers.onData(header)
-    return this.ends.isAborted(header)
+  /**
+   * True for aborted data, and for a marker whose transaction has no batches left (Cleaner.shouldDiscardBatch). Any other abort marker is
+   * added to the index of `cleaned`, so an entry outlives its data by one pass and never outlives its marker.
+   */
+  private shouldDiscard({ header, batch }: BatchInSegment, cleaned: Segment): boolean {
+    const append = producerAppendOf(header, batch)
+    const completed = append === null ? null : this.open.apply(append)
+    if (header.isTransactional) cleaned.txnIndex.add(completed)
+    if (!header.isControl) return this.ends.isAborted(header)
+    const isMarker = append !== null && append.control?.type !== 'other'
+    return header.recordCount === 0 || (isMarker && completed === null)
   }
 
   private remainderOf(header: BatchHeader, isLastBatch: boolean): BatchRetention['remainder'] {

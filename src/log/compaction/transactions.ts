@@ -1,49 +1,35 @@
 import { addTo } from '../../base/grouped.ts'
 import type { Offset } from '../../base/units.ts'
-import { MalformedError } from '../../protocol/reader.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import { type ControlRecord, readControlRecord } from '../../protocol/records/control-batches.ts'
-import { decodeRecords } from '../../protocol/records/records.ts'
-import { CorruptLogError } from '../outcomes.ts'
+import { type AbortedTransaction, CorruptLogError } from '../outcomes.ts'
+import { producerAppendOf } from '../producers/producer-append.ts'
 import { positionOf } from '../segments/lookup.ts'
 import { replayWindowBytes, scanBatches, type ScanVerdict } from '../segments/scan.ts'
+import { OpenTransactions } from '../transactions/open-transactions.ts'
 import { segmentsBetween } from './cleaning-plan.ts'
 import type { CleaningRun } from './cleaning-run.ts'
 
-interface AbortedTransaction {
-  readonly firstOffset: Offset
-  readonly markerOffset: Offset
-}
-
 /**
- * The outcomes of the transactions in a range of the log. Kafka reads its aborted transaction index; this class reads the markers, from
- * which that index is derived.
+ * The outcomes of the transactions in a range of the log. Kafka reads its transaction index; this class reads the markers, so that the
+ * deletion of records never depends on a derived file.
  */
 export class TransactionEnds {
-  /** The first offset of the earliest transaction without a marker below the high watermark, or Infinity if there is none. */
-  undecidedFrom: Offset = Infinity
-  private readonly open = new Map<number, Offset>()
+  private readonly open = new OpenTransactions()
   private readonly aborted = new Map<number, AbortedTransaction[]>()
 
+  /** The first offset of the earliest transaction whose marker was not seen, or Infinity if there is none. */
+  get undecidedFrom(): Offset {
+    return this.open.firstOffset
+  }
+
   get anyOpen(): boolean {
-    return this.open.size > 0
+    return this.open.firstOffset !== Infinity
   }
 
-  onData(header: BatchHeader): void {
-    if (header.isTransactional && !this.open.has(header.producerId)) this.open.set(header.producerId, header.baseOffset)
-  }
-
-  onMarker(header: BatchHeader, record: ControlRecord | null): void {
-    const firstOffset = this.open.get(header.producerId)
-    if (firstOffset === undefined || (record?.type !== 'ABORT' && record?.type !== 'COMMIT')) return
-    this.open.delete(header.producerId)
-    if (record.type === 'COMMIT') return
-    addTo(this.aborted, header.producerId, { firstOffset, markerOffset: header.lastOffset })
-  }
-
-  /** Call this after the last batch. */
-  close(): void {
-    this.undecidedFrom = Math.min(Infinity, ...this.open.values())
+  onBatch(header: BatchHeader, batch: Buffer | null): void {
+    const append = header.isTransactional ? producerAppendOf(header, batch) : null
+    const completed = append === null ? null : this.open.apply(append)
+    if (completed?.isAborted === true) addTo(this.aborted, completed.producerId, completed)
   }
 
   /** Whether the data batch belongs to an aborted transaction. */
@@ -55,7 +41,7 @@ export class TransactionEnds {
     let high = ended.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((ended[middle]?.markerOffset ?? Infinity) <= header.lastOffset) low = middle + 1
+      if ((ended[middle]?.lastOffset ?? Infinity) <= header.lastOffset) low = middle + 1
       else high = middle
     }
     return (ended[low]?.firstOffset ?? Infinity) <= header.baseOffset
@@ -70,8 +56,7 @@ export async function readTransactionEnds(run: CleaningRun, from: Offset, until:
   const ends = new TransactionEnds()
   const visit = (header: BatchHeader, _position: number, batch: Buffer | null): ScanVerdict => {
     if (header.baseOffset >= highWatermark || (header.baseOffset >= until && !ends.anyOpen)) return 'stop'
-    if (header.isControl) ends.onMarker(header, batch === null ? null : controlRecordOf(batch))
-    else if (header.baseOffset < until) ends.onData(header)
+    if (header.isControl || header.baseOffset < until) ends.onBatch(header, batch)
     return 'continue'
   }
   for (const segment of segmentsBetween(run.log, from, Infinity)) {
@@ -81,36 +66,5 @@ export async function readTransactionEnds(run: CleaningRun, from: Offset, until:
     const end = segment.size === 0 ? null : await run.scan(segment, scanBatches(options, visit))
     if (end !== null && end.problem !== null) throw new CorruptLogError(segment.logPath, end.position, segment.baseOffset, end.problem)
   }
-  ends.close()
   return ends
-}
-
-/** The record of a control batch. Null if the cleaner has emptied the batch, or if the record is malformed. */
-export function controlRecordOf(batch: Buffer): ControlRecord | null {
-  try {
-    const [record] = decodeRecords(batch)
-    return record === undefined ? null : readControlRecord(record)
-  } catch (error) {
-    if (error instanceof MalformedError) return null
-    throw error
-  }
-}
-
-/**
- * Finds the markers whose transactions have no batches left, not even empty ones
- * (org.apache.kafka.storage.internals.log.CleanedTransactionMetadata). It must see all batches in log order.
- */
-export class MarkerTracker {
-  private readonly withBatches = new Set<number>()
-
-  onData(header: BatchHeader): void {
-    if (header.isTransactional) this.withBatches.add(header.producerId)
-  }
-
-  /** Returns true if no batch of the marker's transaction is left in the log. */
-  onControl(header: BatchHeader, record: ControlRecord | null): boolean {
-    if (header.recordCount === 0) return true
-    if (record?.type !== 'ABORT' && record?.type !== 'COMMIT') return false
-    return !this.withBatches.delete(header.producerId)
-  }
 }

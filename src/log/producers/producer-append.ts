@@ -1,8 +1,27 @@
+import type { Int64 } from '../../base/int64.ts'
+import type { Offset } from '../../base/units.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import type { ProducerAppend } from './producer-state.ts'
+
+/** The content of a control batch: a transaction marker (EndTransactionMarker), or `other`, which includes a batch that the cleaner has emptied. */
+export type Control = { readonly type: 'ABORT' | 'COMMIT'; readonly coordinatorEpoch: number } | { readonly type: 'other' }
+
+const other: Control = { type: 'other' }
+
+/** The fields of a batch that affect producer state. */
+export interface ProducerAppend {
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly baseSequence: number
+  readonly lastOffsetDelta: number
+  readonly baseOffset: Offset
+  readonly maxTimestamp: Int64
+  readonly transactional: boolean
+  /** Null for data batches. */
+  readonly control: Control | null
+}
 
 /**
  * Extracts the fields of a batch that affect producer state. Returns null if the batch has no producer id. `batch` is needed only for
@@ -18,18 +37,17 @@ export function producerAppendOf(header: BatchHeader, batch: Buffer | null, base
     baseOffset,
     maxTimestamp: header.exactMaxTimestamp,
     transactional: header.isTransactional,
-    marker: header.isControl ? { coordinatorEpoch: batch === null ? -1 : coordinatorEpochOf(batch) } : null,
+    control: header.isControl ? controlOf(batch) : null,
   }
 }
 
-/** The coordinator epoch of an ABORT or COMMIT marker (EndTransactionMarker); -1 when the batch holds none. */
-function coordinatorEpochOf(batch: Buffer): number {
+function controlOf(batch: Buffer | null): Control {
   try {
-    const [record] = decodeRecords(batch)
+    const [record] = batch === null ? [] : decodeRecords(batch)
     const control = record === undefined ? null : readControlRecord(record)
-    return control?.type === 'ABORT' || control?.type === 'COMMIT' ? control.coordinatorEpoch : -1
+    return control?.type === 'ABORT' || control?.type === 'COMMIT' ? control : other
   } catch (error) {
-    if (error instanceof MalformedError) return -1
+    if (error instanceof MalformedError) return other
     throw error
   }
 }

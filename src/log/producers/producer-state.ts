@@ -2,11 +2,15 @@ import type { Int64 } from '../../base/int64.ts'
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
+import { type CompletedTransaction, OpenTransactions } from '../transactions/open-transactions.ts'
+import type { ProducerAppend } from './producer-append.ts'
+import { UnreplicatedChanges } from './unreplicated-changes.ts'
 
 /** The number of recent batches per producer that are retained to detect duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
 export const producerBatchesMax = 5
 const sequenceMax = 0x7fff_ffff
 const noSequence = -1
+const epochMax = 0x7fff
 
 /** The metadata of a batch that an idempotent producer has appended. */
 export interface ProducerBatch {
@@ -30,18 +34,10 @@ export interface ProducerEntry {
   readonly currentTxnFirstOffset: Offset
 }
 
-/** The fields of a batch that affect producer state. */
-export interface ProducerAppend {
-  readonly producerId: number
-  readonly producerEpoch: number
-  readonly baseSequence: number
-  readonly lastOffsetDelta: number
-  readonly baseOffset: Offset
-  readonly maxTimestamp: Int64
-  readonly transactional: boolean
-  /** Null for data batches. The coordinator epoch is -1 for a control batch that is not a transaction marker. */
-  readonly marker: { readonly coordinatorEpoch: number } | null
-}
+/** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
+export type AppendOrigin = { readonly kind: 'client' } | { readonly kind: 'coordinator'; readonly transactionVersion: number }
+
+export const fromClient: AppendOrigin = { kind: 'client' }
 
 export type ProducerVerdict =
   | { readonly kind: 'accept' }
@@ -65,7 +61,7 @@ export function lastEntrySequence(entry: ProducerEntry): number {
 }
 
 /**
- * The idempotent producers of one partition, used to detect duplicate and out-of-order batches
+ * The producers of one partition, used to detect duplicate and out-of-order batches and to track transactions
  * (org.apache.kafka.storage.internals.log.ProducerStateManager, ProducerAppendInfo, ProducerStateEntry).
  *
  * Validation is separate from updates. A leader calls `check` for each batch, and `apply` only after the batch is written. A follower only
@@ -73,6 +69,9 @@ export function lastEntrySequence(entry: ProducerEntry): number {
  */
 export class ProducerState {
   private entries = new Map<number, ProducerEntry>()
+  private open = new OpenTransactions()
+  /** Null until the state includes a transactional producer. */
+  private unreplicated: UnreplicatedChanges | null = null
   private expirationMs: number
 
   constructor(expirationMs: number) {
@@ -85,11 +84,16 @@ export class ProducerState {
 
   /** The first offset of the earliest open transaction, or Infinity. */
   get firstOpenTransaction(): Offset {
-    let first = Infinity
-    for (const { currentTxnFirstOffset } of this.entries.values()) {
-      if (currentTxnFirstOffset >= 0 && currentTxnFirstOffset < first) first = currentTxnFirstOffset
-    }
-    return first
+    return this.open.firstOffset
+  }
+
+  /** The first offset of the earliest transaction that has no marker below `highWatermark`, or Infinity. */
+  firstUnstableOffset(highWatermark: Offset): Offset {
+    return this.unreplicated === null ? Infinity : Math.min(this.open.firstOffset, this.unreplicated.firstOffset(highWatermark))
+  }
+
+  onHighWatermark(highWatermark: Offset): void {
+    this.unreplicated?.releaseBelow(highWatermark)
   }
 
   list(): readonly ProducerEntry[] {
@@ -100,20 +104,27 @@ export class ProducerState {
     return this.entries.get(producerId)
   }
 
-  /** Replaces the state with `entries`, leaving out those that have expired at `now`. */
-  load(entries: readonly ProducerEntry[], now: Timestamp): void {
+  /** Replaces the state with `entries`, the state just before `offset`. It leaves out the producers that have expired at `now`. */
+  load(entries: readonly ProducerEntry[], offset: Offset, now: Timestamp): void {
     this.entries = new Map()
     for (const entry of entries) if (!this.isExpired(entry, now)) this.entries.set(entry.producerId, entry)
+    this.open = new OpenTransactions(entries)
+    if (entries.some(isTransactional)) this.unreplicated ??= new UnreplicatedChanges()
+    this.unreplicated?.restartAt(offset)
   }
 
   clear(): void {
     this.entries.clear()
+    this.open = new OpenTransactions()
+    this.unreplicated = null
   }
 
-  /** Validates a client's batch. `before` is the producer's entry, including the effect of earlier batches of the same append. */
-  check(append: ProducerAppend, before: ProducerEntry | undefined): ProducerVerdict {
+  /** Validates a leader's batch. `before` is the producer's entry, including the effect of earlier batches of the same append. */
+  check(append: ProducerAppend, before: ProducerEntry | undefined, origin = fromClient): ProducerVerdict {
     if (before === undefined) return accept
-    const duplicate = findDuplicate(before, append)
+    const { control } = append
+    const hasSequence = control === null && origin.kind === 'client'
+    const duplicate = hasSequence ? findDuplicate(before, append) : undefined
     if (duplicate !== undefined) return { kind: 'duplicate', batch: duplicate }
     if (append.producerEpoch < before.epoch) {
       return refuse(
@@ -121,28 +132,36 @@ export class ProducerState {
         `epoch ${append.producerEpoch} of producer ${append.producerId} is older than ${before.epoch}`,
       )
     }
-    if (append.marker !== null) return checkCoordinator(append.marker.coordinatorEpoch, before)
-    if (!isInSequence(append, before)) return outOfOrder(append, before)
+    if (control !== null) return control.type === 'other' ? accept : checkMarker(append, control.coordinatorEpoch, before, origin)
+    if (hasSequence && !isInSequence(append, before)) return outOfOrder(append, before)
     if (before.currentTxnFirstOffset >= 0 && !append.transactional) {
       return refuse(ErrorCode.INVALID_TXN_STATE, `producer ${append.producerId} has a transaction open and sent a batch outside it`)
     }
     return accept
   }
 
-  apply(append: ProducerAppend): void {
-    const after = nextEntry(this.entries.get(append.producerId), append)
-    if (after !== undefined) this.entries.set(append.producerId, after)
+  /** Returns the transaction that the batch ends, if any. */
+  apply(append: ProducerAppend): CompletedTransaction | null {
+    const { producerId } = append
+    const before = this.entries.get(producerId)
+    const after = nextEntry(before, append)
+    if (after === undefined) return null
+    this.entries.set(producerId, after)
+    if (append.control === null && !isTransactional(after)) return null
+    const completed = this.open.apply(append)
+    this.unreplicated ??= new UnreplicatedChanges()
+    this.unreplicated.add({ offset: append.baseOffset + append.lastOffsetDelta, producerId, before }, completed)
+    return completed
   }
 
   /**
-   * Removes the batches at or above `offset` after a truncation. Returns false, with nothing changed, if the retained batches do not
-   * determine the earlier state; the caller must then replay the log. That is always the case with transactions, because the offsets of
-   * markers are not retained.
+   * Removes the batches at or above `offset` after a truncation. Returns false if the retained batches and changes do not determine the
+   * earlier state; the caller must then load a snapshot and replay the log.
    */
   truncateFrom(offset: Offset): boolean {
+    if (!this.undoTransactionsFrom(offset)) return false
     const changed: ProducerEntry[] = []
     for (const entry of this.entries.values()) {
-      if (entry.coordinatorEpoch >= 0 || entry.currentTxnFirstOffset >= 0) return false
       const kept = entry.batches.filter((batch) => batch.lastOffset < offset)
       if (kept.length === entry.batches.length) continue
       const last = kept.at(-1)
@@ -173,9 +192,25 @@ export class ProducerState {
     }))
   }
 
+  private undoTransactionsFrom(offset: Offset): boolean {
+    if (this.unreplicated === null) return true
+    const changes = this.unreplicated.undoFrom(offset)
+    if (changes === null) return false
+    for (const { producerId, before } of changes) {
+      if (before === undefined) this.entries.delete(producerId)
+      else this.entries.set(producerId, before)
+    }
+    this.open = new OpenTransactions(this.entries.values())
+    return true
+  }
+
   private isExpired(entry: ProducerEntry, now: Timestamp): boolean {
     return entry.currentTxnFirstOffset < 0 && now - Number(entry.lastTimestamp) >= this.expirationMs
   }
+}
+
+function isTransactional(entry: ProducerEntry): boolean {
+  return entry.coordinatorEpoch >= 0 || entry.currentTxnFirstOffset >= 0
 }
 
 /** Whether the entry holds every batch that the producer has ever appended to the partition. */
@@ -186,9 +221,10 @@ function hasAllBatches({ epoch, batches }: ProducerEntry): boolean {
 
 /** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */
 export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend): ProducerEntry | undefined {
-  if (append.marker !== null) return afterMarker(before, append, append.marker.coordinatorEpoch)
+  const { control } = append
+  if (control !== null) return control.type === 'other' ? before : afterMarker(before, append, control.coordinatorEpoch)
   const batch: ProducerBatch = {
-    lastSequence: addToSequence(append.baseSequence, append.lastOffsetDelta),
+    lastSequence: append.baseSequence < 0 ? noSequence : addToSequence(append.baseSequence, append.lastOffsetDelta),
     lastOffset: append.baseOffset + append.lastOffsetDelta,
     offsetDelta: append.lastOffsetDelta,
     timestamp: append.maxTimestamp,
@@ -205,9 +241,8 @@ export function nextEntry(before: ProducerEntry | undefined, append: ProducerApp
   }
 }
 
-/** An end marker closes the transaction and may raise the epoch; it has no sequence. Other control batches change nothing. */
-function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, coordinatorEpoch: number): ProducerEntry | undefined {
-  if (coordinatorEpoch < 0) return before
+/** An end marker closes the transaction and may raise the epoch; it has no sequence. */
+function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, coordinatorEpoch: number): ProducerEntry {
   const sameEpoch = before !== undefined && before.epoch === append.producerEpoch
   return {
     producerId: append.producerId,
@@ -220,7 +255,7 @@ function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, 
 }
 
 function findDuplicate(entry: ProducerEntry, append: ProducerAppend): ProducerBatch | undefined {
-  if (append.producerEpoch !== entry.epoch || append.marker !== null) return undefined
+  if (append.producerEpoch !== entry.epoch) return undefined
   const lastSequence = addToSequence(append.baseSequence, append.lastOffsetDelta)
   return entry.batches.find((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
 }
@@ -233,7 +268,18 @@ function isInSequence(append: ProducerAppend, before: ProducerEntry): boolean {
   return append.baseSequence === last + 1 || (append.baseSequence === 0 && last === sequenceMax)
 }
 
-function checkCoordinator(coordinatorEpoch: number, before: ProducerEntry): ProducerVerdict {
+/**
+ * From transaction version 2, a marker raises the epoch, so one with the epoch of the open transaction belongs to an earlier transaction
+ * (KIP-1228). The same epoch is valid for a retried marker, and when the epoch is exhausted (KAFKA-19999).
+ */
+function checkMarker(append: ProducerAppend, coordinatorEpoch: number, before: ProducerEntry, origin: AppendOrigin): ProducerVerdict {
+  const mustRaiseEpoch = origin.kind === 'coordinator' && origin.transactionVersion >= 2 && before.currentTxnFirstOffset >= 0
+  if (mustRaiseEpoch && append.producerEpoch === before.epoch && before.epoch !== epochMax) {
+    return refuse(
+      ErrorCode.INVALID_PRODUCER_EPOCH,
+      `the marker's epoch ${append.producerEpoch} is not above that of the open transaction of producer ${append.producerId}`,
+    )
+  }
   if (coordinatorEpoch >= before.coordinatorEpoch) return accept
   return refuse(
     ErrorCode.TRANSACTION_COORDINATOR_FENCED,

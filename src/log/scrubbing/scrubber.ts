@@ -7,6 +7,7 @@ import { CorruptLogError } from '../outcomes.ts'
 import { IndexCheck } from './index-check.ts'
 import { type ScanEnd, scanBatches } from '../segments/scan.ts'
 import type { Segment } from '../segments/segment.ts'
+import type { TransactionIndexRepair } from '../transactions/index-repair.ts'
 
 /** Throttles and stops one scrub. */
 export interface ScrubControl {
@@ -29,7 +30,12 @@ const windowBytes = 256 * 1024
  * corruption while other replicas still have the data. The log stays in use, so each step looks up its segment again. Corruption is
  * reported to `onCorruptionDetected` and ends the scrub. Invalid indexes of rolled segments are rebuilt. Rejects with DiskError.
  */
-export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options: ScrubControl): Promise<ScrubResult> {
+export async function scrubLog(
+  log: LocalLog,
+  rebuilder: IndexRebuilder,
+  repair: TransactionIndexRepair,
+  options: ScrubControl,
+): Promise<ScrubResult> {
   let bytes = 0
   if (log.suspectedCorruption !== null) return { bytes, corruption: corruptionOf(log, log.suspectedCorruption) }
   const end = log.logEndOffset
@@ -43,6 +49,8 @@ export async function scrubLog(log: LocalLog, rebuilder: IndexRebuilder, options
     const isUnchanged = (): boolean => log.generation === generation && !log.closed
     try {
       bytes += (await checkSegment(log, rebuilder, segment, next, options, isUnchanged)).position
+      if (isUnchanged() && !options.isStopped() && segment !== log.active && segment.size > 0)
+        await repair.scrub(segment, (read) => options.pause(read))
     } catch (error) {
       // The segment was truncated, replaced or deleted in the meantime. The next scrub covers the new content.
       if (!isUnchanged()) continue

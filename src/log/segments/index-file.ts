@@ -53,6 +53,13 @@ export class IndexFile {
     return { bytes: this.block(index, 1), at: 0 }
   }
 
+  /** Returns at least one and at most `countMax` entries, starting with `first`. The bytes are valid until the next change. */
+  range(first: number, countMax: number): Buffer {
+    if (first < this.written) return this.block(first, Math.min(countMax, this.written - first))
+    const start = first - this.written
+    return this.pendingBuffer().subarray(start * this.entryBytes, Math.min(start + countMax, this.pendingCount) * this.entryBytes)
+  }
+
   /** Returns the last entry whose key is at most `target`, or -1. Keys never decrease. */
   floor(target: Int64, key: EntryKey): number {
     const pending = this.pending
@@ -111,7 +118,9 @@ export class IndexFile {
     this.pendingCount = 0
   }
 
-  private tryWritePending(): void {
+  /** Like `flush`, but on a DiskError the entries stay in memory. */
+  tryWritePending(): void {
+    if (this.pendingCount === 0) return
     try {
       this.flush()
     } catch (error) {

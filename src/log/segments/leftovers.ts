@@ -4,9 +4,15 @@ import type { OpenFiles } from '../open-files.ts'
 import { lookupWindowBytes, runNow, scanBatches } from './scan.ts'
 import { segmentName, segmentSuffix } from './segment.ts'
 
-const replacedSuffixes = [segmentSuffix.log, segmentSuffix.index, segmentSuffix.timeIndex, segmentSuffix.txnIndex]
+const replacedSuffixes = [
+  segmentSuffix.log,
+  segmentSuffix.index,
+  segmentSuffix.timeIndex,
+  segmentSuffix.txnIndex,
+  segmentSuffix.txnChecksum,
+]
 const logFile = /^(\d{20})\.log$/
-const indexFile = /^(\d{20})\.(index|timeindex|txnindex)$/
+const indexFile = /^(\d{20})\.(index|timeindex|txnindex|txnchecksum)$/
 const swapFile = /^(\d{20})\.log\.swap$/
 const cleanedFile = /^(\d{20})\.\w+\.cleaned$/
 

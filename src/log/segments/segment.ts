@@ -9,6 +9,7 @@ import { type LogConfig, maxSegmentMs } from '../log-config.ts'
 import { OffsetIndex, offsetIndexEntryBytes } from './offset-index.ts'
 import type { OpenFiles } from '../open-files.ts'
 import { nullIfCorrupt } from '../outcomes.ts'
+import { type StoredTransactionIndex, TransactionIndex } from '../transactions/transaction-index.ts'
 import { verifiedTimeEntry, indexMismatch } from './lookup.ts'
 import { lookupWindowBytes, replayWindowBytes, runNow, scanBatches } from './scan.ts'
 import { TimeIndex, type TimeIndexEntry, timeIndexEntryBytes } from './time-index.ts'
@@ -19,6 +20,7 @@ export const segmentSuffix = {
   timeIndex: '.timeindex',
   snapshot: '.snapshot',
   txnIndex: '.txnindex',
+  txnChecksum: '.txnchecksum',
 } as const
 
 /** The largest offset, relative to the base offset, that an index entry can hold. */
@@ -54,6 +56,7 @@ interface SegmentSizes {
   readonly indexEntries: number
   readonly timeIndexEntries: number
   readonly indexFilesExist: boolean
+  readonly txnIndex?: StoredTransactionIndex
 }
 
 const emptySizes: SegmentSizes = { logBytes: 0, indexEntries: 0, timeIndexEntries: 0, indexFilesExist: true }
@@ -69,7 +72,7 @@ export class UndoError extends Error {
 }
 
 /**
- * One `.log` file with its offset index and time index (org.apache.kafka.storage.internals.log.LogSegment). Files are opened on demand
+ * One `.log` file with its offset, time and transaction indexes (org.apache.kafka.storage.internals.log.LogSegment). Files are opened on demand
  * through the shared `OpenFiles`.
  *
  * Invariants:
@@ -82,6 +85,7 @@ export class Segment {
   readonly logPath: string
   readonly index: OffsetIndex
   readonly timeIndex: TimeIndex
+  readonly txnIndex: TransactionIndex
   size: number
   /** False for a segment found on disk without its index files. */
   readonly indexFilesExist: boolean
@@ -110,6 +114,8 @@ export class Segment {
     this.logPath = this.pathOf('log')
     this.index = new OffsetIndex(files, this.pathOf('index'), baseOffset, sizes.indexEntries)
     this.timeIndex = new TimeIndex(files, this.pathOf('timeIndex'), baseOffset, sizes.timeIndexEntries)
+    const txnPaths = { index: this.pathOf('txnIndex'), checksum: this.pathOf('txnChecksum'), log: this.logPath }
+    this.txnIndex = new TransactionIndex(files, txnPaths, sizes.txnIndex ?? null)
     this.size = sizes.logBytes
     this.indexFilesExist = sizes.indexFilesExist
     this.maxEntry = sizes.logBytes === 0 ? { timestamp: -1, offset: baseOffset } : null
@@ -147,6 +153,11 @@ export class Segment {
     return new Segment({ files, directory, baseOffset, stage: '.tmp' }, emptySizes, this.createdAt)
   }
 
+  /** Returns an empty transaction index in a `.tmp` file. */
+  forTransactionIndexRebuild(): TransactionIndex {
+    return this.forIndexRebuild().txnIndex
+  }
+
   /** Replaces this segment's indexes with the finished indexes of `rebuilt`. Throws DiskError. */
   replaceIndexes(rebuilt: Segment, disk: Disk): void {
     this.index.file.replaceWith(rebuilt.index.file, disk)
@@ -169,6 +180,9 @@ export class Segment {
     const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.createdAt)
     this.close()
     segment.close()
+    if (this.txnIndex.hasIndexFile) disk.rename(this.pathOf('txnIndex'), segment.pathOf('txnIndex'))
+    if (this.txnIndex.hasChecksumFile) disk.rename(this.pathOf('txnChecksum'), segment.pathOf('txnChecksum'))
+    segment.txnIndex.takeOver(this.txnIndex)
     for (const kind of ['index', 'timeIndex', 'log'] as const) disk.rename(this.pathOf(kind), segment.pathOf(kind))
     segment.maxEntry = this.maxEntry
     segment.unsynced = this.unsynced
@@ -188,6 +202,7 @@ export class Segment {
     const segment = new Segment({ files, directory, baseOffset, stage }, sizes, this.createdAt)
     this.close()
     segment.maxEntry = this.maxEntry
+    segment.txnIndex.takeOver(this.txnIndex)
     segment.firstTimestamp = this.firstTimestamp
     segment.modifiedAt = this.modifiedAt
     segment.bytesSinceIndexEntry = this.bytesSinceIndexEntry
@@ -220,6 +235,10 @@ export class Segment {
       indexEntries: Math.floor(sizeOf(segmentSuffix.index) / offsetIndexEntryBytes),
       timeIndexEntries: Math.floor(sizeOf(segmentSuffix.timeIndex) / timeIndexEntryBytes),
       indexFilesExist: names.has(name + segmentSuffix.index) && names.has(name + segmentSuffix.timeIndex),
+      txnIndex: {
+        indexBytes: names.has(name + segmentSuffix.txnIndex) ? sizeOf(segmentSuffix.txnIndex) : null,
+        hasChecksumFile: names.has(name + segmentSuffix.txnChecksum),
+      },
     }
     return new Segment({ files, directory, baseOffset, stage: '' }, sizes, now)
   }
@@ -367,6 +386,7 @@ export class Segment {
     this.unsynced = true
     this.indexesUnsynced = true
     for (const index of [this.index, this.timeIndex]) if (nullIfCorrupt(() => [index.truncateTo(offset)]) === null) index.file.reset()
+    this.txnIndex.truncateTo(offset)
     if (position < this.size) this.file().truncate(position)
     this.size = position
     this.maxEntry = null
@@ -403,6 +423,12 @@ export class Segment {
     this.timeIndex.file.flush()
   }
 
+  /** Like `finishIndexes`, including the transaction index. `stableOffset` is the first offset of an open transaction, or the end offset. */
+  seal(stableOffset: Offset): void {
+    this.finishIndexes()
+    if (this.size > 0) this.txnIndex.seal(this.size, stableOffset)
+  }
+
   /** Truncates the log file at the end of recovery, when the rebuilt indexes already end before `position`. Throws DiskError. */
   truncateLogFile(position: number): void {
     this.file().truncate(position)
@@ -412,14 +438,14 @@ export class Segment {
 
   /** Deletes the log file first, because startup removes orphaned indexes. Throws DiskError. */
   remove(disk: Disk): void {
-    for (const path of [this.logPath, ...this.indexPaths(), this.pathOf('txnIndex')]) {
+    for (const path of [this.logPath, ...this.indexPaths()]) {
       this.files.forget(path)
       disk.remove(path)
     }
   }
 
   indexPaths(): readonly string[] {
-    return [this.index.file.path, this.timeIndex.file.path]
+    return [this.index.file.path, this.timeIndex.file.path, ...this.txnIndex.existingPaths()]
   }
 
   /** Closes the files without writing. */

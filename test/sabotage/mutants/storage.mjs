@@ -140,7 +140,7 @@ export const storageMutants = [
     name: 'recovery restores the producer state from the last snapshot only',
     history: 'A duplicate is accepted after a leader change, because the appends after the snapshot were forgotten',
     rule: 'REP-12',
-    edits: [{ file: recovery, find: 'if (append !== null) producers.apply(append)', replace: '' }],
+    edits: [{ file: recovery, find: 'append === null ? null : producers.apply(append)', replace: 'null' }],
     detectors: [log(200)],
   },
   {
@@ -236,8 +236,8 @@ export const storageMutants = [
     edits: [
       {
         file: plan,
-        find: 'return Math.min(highWatermark, log.producers.firstOpenTransaction)',
-        replace: 'return Math.max(highWatermark, log.logEndOffset)',
+        find: 'log.lastStableOffset(highWatermark)',
+        replace: 'Math.max(highWatermark, log.logEndOffset)',
       },
     ],
     detectors: disturbed,
