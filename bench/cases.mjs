@@ -14,7 +14,7 @@
  * @property {Tool} tool
  * @property {string} unit
  * @property {Better} better
- * @property {boolean} needsJava Kafka's tools generate the load
+ * @property {boolean} needsJava Kafka's tools or Java clients generate the load
  * @property {boolean} needsDisk the case reads data that is not in the page cache
  * @property {Settings} settings
  * @property {{ full: number, quick: number | null }} amount records for Kafka's tools, otherwise seconds
@@ -26,7 +26,7 @@ const large = { 'batch.size': 131_072, 'linger.ms': 10 }
 const ratio = (/** @type {Goal['rule']} */ rule, /** @type {number} */ value) => /** @type {Goal} */ ({ of: 'ratio', rule, value })
 const figure = (/** @type {Goal['rule']} */ rule, /** @type {number} */ value) => /** @type {Goal} */ ({ of: 'figure', rule, value })
 
-const javaTools = new Set(['producer-perf', 'consumer-perf', 'end-to-end'])
+const javaTools = new Set(['producer-perf', 'consumer-perf', 'end-to-end', 'transaction-rate', 'transaction-failover'])
 const coldTools = new Set(['raw-cold', 'gaps-cold'])
 
 /** @param {Omit<Case, 'needsJava' | 'needsDisk' | 'better'> & { better?: Better }} benchCase @returns {Case} */
@@ -293,8 +293,37 @@ const processes = [
   }),
 ]
 
+const smallTransactions = { partitions: 3, recordSize: 1024 }
+
+/** @param {string} name @param {string} who @param {number} producers @param {number} warmUpSeconds */
+const transactionCase = (name, who, producers, warmUpSeconds) =>
+  defineCase({
+    name,
+    title: `commit transactions of three 1 KiB records, ${who}, Java`,
+    tool: 'transaction-rate',
+    unit: 'transactions/s',
+    settings: { ...smallTransactions, producers, warmUpSeconds },
+    amount: { full: 10, quick: null },
+    seconds: 16 + warmUpSeconds,
+    goal: ratio('at-least', 1.5),
+  })
+
+/** The case with more producers comes first, because it warms up the brokers' transaction code sooner. @type {readonly Case[]} */
+const transactions = [transactionCase('txn-16', '16 producers', 16, 20), transactionCase('txn-single', 'one producer', 1, 8)]
+
+const transactionFailover = defineCase({
+  name: 'txn-failover',
+  title: 'time until commits resume after SIGKILL of the transaction coordinator, Java',
+  tool: 'transaction-failover',
+  unit: 'ms',
+  settings: { ...smallTransactions, producers: 1, warmUpSeconds: 3 },
+  amount: { full: 3, quick: null },
+  seconds: 20,
+  goal: figure('at-most', 500),
+})
+
 /** In execution order. Cases that restart the cluster come last. @type {readonly Case[]} */
-export const cases = [...withJava, ...raw, ...stallCases, ...processes]
+export const cases = [...withJava, ...raw, ...stallCases, ...transactions, ...processes, transactionFailover]
 
 /**
  * The cases whose names start with one of the prefixes, or all cases if there is no prefix.

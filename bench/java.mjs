@@ -2,7 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { jarsDirectory, log4j } from '../test/rig/peers.mjs'
+import { CommandProcess } from '../test/rig/command-process.mjs'
+import { jarsDirectory, javaClassPath, log4j } from '../test/rig/peers.mjs'
 import { spawnBound, temporaryDirectory } from '../test/rig/processes.mjs'
 
 const heap = '512m'
@@ -17,9 +18,15 @@ const classes = {
 /** The JVM command line, which the report also quotes. */
 export const jvm = ['java', `-Xmx${heap}`, `-Xms${heap}`, '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-Djava.awt.headless=true']
 
+/** @param {string} classPath @param {string} mainClass */
+const commandLine = (classPath, mainClass) => [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath, mainClass]
+
+/** Starts the command process of test/java with the same JVM settings as the tools. */
+export const startPeer = () => new CommandProcess(commandLine(javaClassPath(), 'odradek.peer.Peer'))
+
 /** Runs a tool and returns its standard output. @param {JavaTool} tool @param {readonly string[]} args @returns {Promise<string>} */
 export async function runTool(tool, args) {
-  const argv = [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', join(jarsDirectory(), '*'), classes[tool], ...args]
+  const argv = [...commandLine(join(jarsDirectory(), '*'), classes[tool]), ...args]
   const child = spawnBound(argv, { stdio: ['ignore', 'pipe', 'pipe'] })
   const texts = { out: '', err: '' }
   child.stdout?.on('data', (chunk) => (texts.out += String(chunk)))

@@ -247,6 +247,7 @@ function conditions(results) {
     `- Cases marked "Java" use Kafka's own tools (\`${jvm.slice(1, 3).join(' ')}\`). The producer first sends 10 % more records as a warm-up, and reads its records from a file`,
     '  (`--payload-file`), because generating them limits it to 60 MB/s. The other cases use a generator of prebuilt batches, by default with six partitions,',
     '  one connection per broker and five requests in flight. At a fixed rate, its latencies count from the time at which a request was due.',
+    '- The transaction cases use Java producers with default settings instead of a tool. Each transaction writes to all three brokers.',
     ...calibrationText(floor),
     "- 1 MB is one million bytes of record values, or of batches for the generator's fetches.",
     '',

@@ -31,6 +31,8 @@ const quickSeconds = 5
 const calibrationSeconds = { full: 8, quick: 2 }
 /** @type {readonly System[]} */
 const systems = ['odradek', 'kafka', 'bare']
+/** @type {ReadonlySet<import('./cases.mjs').Tool>} */
+const restartingTools = new Set(['start-up', 'transaction-failover'])
 
 const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
 
@@ -196,7 +198,7 @@ class Run {
   async measure(subject, it, round) {
     if (!this.given.quick) await (it.tool.startsWith('gaps') ? waitForMemoryReturn() : prefaultMemory())
     // Elections are expected during a restart. If the cluster is unresponsive, the case itself reports the failure
-    const epochs = async () => (it.tool === 'start-up' ? null : subject.epochs().catch(() => null))
+    const epochs = async () => (restartingTools.has(it.tool) ? null : subject.epochs().catch(() => null))
     const before = await epochs()
     const since = performance.now()
     const backgroundCpu = new BackgroundCpu(() => subject.pids)

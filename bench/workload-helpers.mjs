@@ -13,12 +13,14 @@ import { generate } from './generator/generator.mjs'
  * @property {Record<string, any>} settings
  * @property {string} unit
  * @property {number} amount records, or seconds
- * @property {number} scale a factor for the amount of prefilled data
+ * @property {number} scale a factor for the amount of prefilled data and the warm-up of transactions
  * @property {() => Promise<() => Promise<void>>} [watch] called when a stall measurement starts; the returned function is called when it
  *   ends
  */
 
 export const million = 1e6
+/** The topic with 1,000 partitions, which several cases share. */
+export const manyPartitionsTopic = 'bench-many'
 const warmUpSeconds = 2
 /** The limit of value bytes in one raw case. Replication triples it on disk. */
 const bytesMax = 4e9

@@ -6,7 +6,8 @@ import { generate } from './generator/generator.mjs'
 import { consumerFigures, consumerPerf, endToEnd, endToEndFigures, payloads, producerFigures, producerPerf, runTool } from './java.mjs'
 import { prefaultMemory, evictFromPageCache } from './machine.mjs'
 import { Meter } from './meter.mjs'
-import { requireNoErrors, fill, limits, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
+import { transactionFailover, transactionRate } from './transactions.mjs'
+import { requireNoErrors, fill, limits, manyPartitionsTopic, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
 
 /** @typedef {import('./workload-helpers.mjs').Subject} Subject */
 /** @typedef {import('./workload-helpers.mjs').Load} Load */
@@ -14,7 +15,6 @@ import { requireNoErrors, fill, limits, million, producePlan, segments, withTopi
 /** @typedef {import('./workload-helpers.mjs').Job} Job */
 
 const javaPartitions = 6
-const manyPartitionsTopic = 'bench-many'
 
 /** Creates the shared topic with many partitions, unless it exists. @param {Subject} subject @param {number} partitions */
 async function manyPartitions(subject, partitions) {
@@ -280,6 +280,8 @@ export const workloads = {
   'gaps-cold': stallsFromColdReads,
   'gaps-creation': stallsFromTopicCreation,
   'gaps-compaction': stallsFromCompaction,
+  'transaction-rate': transactionRate,
+  'transaction-failover': transactionFailover,
   idle,
   'start-up': startUp,
 }

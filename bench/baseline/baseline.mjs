@@ -7,8 +7,16 @@ import { ProcessGroup } from './process-group.mjs'
 
 /** @typedef {import('../cases.mjs').Case} Case */
 
-/** These workloads read or compact stored records, which the baseline cannot do. @type {ReadonlySet<import('../cases.mjs').Tool>} */
-const unsupportedTools = new Set(['raw-fetch', 'raw-tail', 'raw-cold', 'gaps-cold', 'gaps-compaction'])
+/** The baseline cannot read or compact stored records, and has no transactions. @type {ReadonlySet<import('../cases.mjs').Tool>} */
+const unsupportedTools = new Set([
+  'raw-fetch',
+  'raw-tail',
+  'raw-cold',
+  'gaps-cold',
+  'gaps-compaction',
+  'transaction-rate',
+  'transaction-failover',
+])
 
 /** @param {Case} given */
 export const baselineSupports = ({ tool }) => !unsupportedTools.has(tool)
