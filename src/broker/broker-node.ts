@@ -5,6 +5,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import { apis } from '../protocol/apis.ts'
 import type { HandlerTable } from '../server/handlers.ts'
 import { brokerTable } from './api/broker-table.ts'
 import type { BrokerContext } from './broker-context.ts'
@@ -14,12 +15,15 @@ import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
 import { servedDirectories } from './log-dirs/served-directories.ts'
+import { BrokerChannel } from './metadata/broker-channel.ts'
 import { MetadataManager } from './metadata/metadata-manager.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
+import { MarkerWriter } from './transactions/marker-writer.ts'
+import { PartitionVerifier } from './transactions/partition-verifier.ts'
 
 /** Memory for the log tails (the caches of recent batches): of all partitions together, and of a single partition. */
 const tailBytesMax = 32 * 1024 * 1024
@@ -45,6 +49,9 @@ export class BrokerNode {
   private readonly replicas: ReplicaManager
   private readonly groups: GroupCoordinator
   private readonly logDirs: LogDirManager
+  private readonly verifierChannel: BrokerChannel
+  private readonly verifier: PartitionVerifier
+  private readonly markerWriter: MarkerWriter
   private stopping: Promise<void> | null = null
 
   /** Opens and locks the log directories. @throws DirectoryProblem */
@@ -63,6 +70,9 @@ export class BrokerNode {
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
     })
+    this.verifierChannel = new BrokerChannel(ports, this.context.view, `broker-${config.nodeId}-txn-verifier`)
+    this.verifier = this.createVerifier()
+    this.markerWriter = this.createMarkerWriter()
     this.groups = this.createGroupCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
   }
@@ -91,6 +101,7 @@ export class BrokerNode {
   private async shutDown(): Promise<void> {
     await this.metadataManager.beginShutdown()
     await this.logDirs.stop()
+    this.verifierChannel.close()
     this.groups.stop()
     const highWatermarks = this.replicas.stop()
     await this.listeners.stop()
@@ -155,9 +166,33 @@ export class BrokerNode {
     })
   }
 
+  private createVerifier(): PartitionVerifier {
+    const { ports, view } = this.context
+    return new PartitionVerifier({
+      clock: ports.clock,
+      view,
+      hosted: this.replicas.hosted,
+      send: (coordinator, request) =>
+        this.verifierChannel.request(coordinator, apis.addPartitionsToTxn, request, { timeoutMs: view.config.requestTimeoutMs }),
+    })
+  }
+
+  private createMarkerWriter(): MarkerWriter {
+    const { ports, view } = this.context
+    const { hosted, appendQueues } = this.replicas
+    return new MarkerWriter({
+      clock: ports.clock,
+      view,
+      hosted,
+      appendQueues,
+      completeOffsets: (partition, marker) => this.groups.completeTransaction(partition, marker),
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
+  }
+
   private createHandlers(): HandlerTable {
     const { ports, options, identity, directories, view, settings, wakeQueue } = this.context
-    const { hosted, sessions, moves, longAppends } = this.replicas
+    const { hosted, sessions, moves, longAppends, appendQueues } = this.replicas
     const { channel, lifecycle } = this.metadataManager
     return brokerTable({
       ports,
@@ -169,6 +204,9 @@ export class BrokerNode {
       sessions,
       moves,
       longAppends,
+      appendQueues,
+      verifier: this.verifier,
+      markerWriter: this.markerWriter,
       channel,
       lifecycle,
       kraftVersion: () => this.metadataManager.kraftVersion,

@@ -86,6 +86,9 @@ export function buildServerConfig(
     logDirStallMaxMs: values.number('odradek.log.dir.stall.max.ms'),
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
+    transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
+    addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),
+    addPartitionsToTxnRetryBackoffMaxMs: values.number('add.partitions.to.txn.retry.backoff.max.ms'),
     producerIdExpirationMs: values.number('producer.id.expiration.ms'),
     producerIdExpirationCheckIntervalMs: values.number('producer.id.expiration.check.interval.ms'),
   }

@@ -145,6 +145,9 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs {
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis
+  readonly transactionPartitionVerificationEnable: boolean
+  readonly addPartitionsToTxnRetryBackoffMs: Millis
+  readonly addPartitionsToTxnRetryBackoffMaxMs: Millis
   readonly producerIdExpirationMs: Millis
   readonly producerIdExpirationCheckIntervalMs: Millis
 }

@@ -23,6 +23,7 @@ import { ControllerNode } from '../quorum/controller-node.ts'
 import { raftObserver } from '../quorum/raft-observer.ts'
 import { observerFor, quorumFor } from '../quorum/zookeeper/for-node.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
+import type { Handlers } from '../server/handlers.ts'
 import { delayedObserver } from './delayed-observer.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
@@ -88,6 +89,8 @@ export interface ClusterWorldOptions {
   /** How long committed metadata takes to reach a node's broker; read for each batch. */
   readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly responseBytesMax?: number
+  /** Replaces request handlers on every broker. */
+  readonly wrapHandlers?: (handlers: Handlers) => Handlers
   /** The metadata quorum. Default: ODRADEK_QUORUM, or `kraft` if that is unset. */
   readonly quorum?: 'kraft' | 'zookeeper'
   readonly ensemble?: ModelOptions
@@ -212,6 +215,7 @@ export class ClusterWorld {
         onFatal: (reason) => (incarnation.failure ??= reason),
         ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
         ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerSlice: this.options.metadataPerSlice }),
+        ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createObserver: (cluster) => {
           const observer =

@@ -41,8 +41,6 @@ const deliberateDifferences = {
     kafka.baseOffset === 'duplicate' && isDeepStrictEqual({ ...kafka, logAppendTime: -1 }, odradek),
   'an unknown codec gets UNSUPPORTED_COMPRESSION_TYPE; Kafka throws': ({ fault }, kafka, odradek) =>
     fault === 'unknown codec' && failedWith(kafka, 'UNKNOWN_SERVER_ERROR') && failedWith(odradek, 'UNSUPPORTED_COMPRESSION_TYPE'),
-  'a transactional id is rejected, because transactions are not supported': ({ fault }, _kafka, odradek) =>
-    fault === 'transactional id' && failedWith(odradek, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
   'a producer id above 2^53, which no cluster allocates, is rejected': ({ fault }, _kafka, odradek) =>
     fault === 'producer id above 2^53' && failedWith(odradek, 'INVALID_RECORD'),
   'a partial second batch is rejected; Kafka drops it and acknowledges the request': ({ fault }, kafka, odradek) =>

@@ -15,6 +15,8 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
+import type { MarkerWriter } from '../transactions/marker-writer.ts'
+import type { PartitionVerifier } from '../transactions/partition-verifier.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
 import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
 import { AutoTopicCreator } from './auto-topics.ts'
@@ -34,7 +36,7 @@ import { listConfigResourcesHandler } from './list-config-resources.ts'
 import { listOffsetsHandler } from './list-offsets.ts'
 import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
-import type { LongAppendOptions } from './produce/long-appends.ts'
+import type { AppendQueues, LongAppendOptions } from './produce/long-appends.ts'
 import { produceHandler } from './produce/produce.ts'
 import { ProducerIds } from './producer-ids.ts'
 
@@ -53,6 +55,9 @@ export interface BrokerParts {
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
   readonly longAppends: LongAppendOptions
+  readonly appendQueues: AppendQueues
+  readonly verifier: PartitionVerifier
+  readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
   readonly wrapHandlers: BrokerNodeOptions['wrapHandlers']
   kraftVersion(): number
@@ -71,6 +76,8 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     settings,
     deletedTopics: view.deletedTopics,
     longAppends: parts.longAppends,
+    appendQueues: parts.appendQueues,
+    verifier: parts.verifier,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
     get image() {
@@ -83,7 +90,12 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     () => table,
     () => parts.kraftVersion(),
   )
-  const handlers = { ...others, produce: produceHandler(shared), fetch: fetchHandler(shared) }
+  const handlers: Handlers = {
+    ...others,
+    produce: produceHandler(shared),
+    fetch: fetchHandler(shared),
+    writeTxnMarkers: (request) => parts.markerWriter.write(request),
+  }
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const table: HandlerTable = handlerTable(gate.guard(wrapHandlers?.(handlers) ?? handlers), copiesProduce)
@@ -132,7 +144,7 @@ function contextOf({
   }
 }
 
-/** All broker handlers except Produce and Fetch. `table` lazily returns the complete handler table, which ApiVersions advertises. */
+/** All broker handlers except Produce, Fetch and WriteTxnMarkers. `table` lazily returns the complete handler table, which ApiVersions advertises. */
 export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number): Handlers {
   const topicCreator = new AutoTopicCreator(broker)
   return {

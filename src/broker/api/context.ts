@@ -20,6 +20,7 @@ export interface ServedPartition {
     readonly logEndOffset: Offset
     readonly sizeBytes: number
     endOffsetForEpoch(epoch: Epoch): EpochEnd
+    lastStableOffset(highWatermark: Offset): Offset
     epochForOffset(offset: Offset): Epoch
     offsetForTimestamp(timestamp: Int64): Promise<TimestampedOffset | null>
     offsetOfMaxTimestamp(): Promise<TimestampedOffset | null>

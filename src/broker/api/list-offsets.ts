@@ -33,17 +33,19 @@ const sinceVersion: ReadonlyMap<Int64, number> = new Map([
 const consumerReplicaId = -1
 const debuggingReplicaId = -2
 
+const readCommittedLevel = 1
+
 /** Before version 5, clients do not know OFFSET_NOT_AVAILABLE, but they retry on LEADER_NOT_AVAILABLE. */
 const offsetNotAvailableSince = 5
 
 /**
- * ListOffsets (2), versions 1–11. Consumers see up to the high watermark; read_committed is the same, because transactions are not
- * supported. A new leader returns OFFSET_NOT_AVAILABLE until its high watermark reaches the start of its epoch. Without tiered storage, the
+ * ListOffsets (2), versions 1–11. Consumers see up to the high watermark, or with `read_committed` up to the last stable
+ * offset. A new leader returns OFFSET_NOT_AVAILABLE until its high watermark reaches the start of its epoch. Without tiered storage, the
  * tiered offsets are -1 and the earliest local offset is the earliest offset.
  */
 export function listOffsetsHandler(broker: BrokerContext): Handler<'listOffsets'> {
   return async (request, context) => {
-    const lookup = new OffsetLookup(broker, request.replicaId, context.apiVersion)
+    const lookup = new OffsetLookup(broker, request, context.apiVersion)
     const topics = request.topics.map(async (topic): Promise<TopicResult> => {
       const repeated = repeatedIndexes(topic)
       const partitions = topic.partitions.map(async (it) =>
@@ -72,11 +74,13 @@ function failed(request: PartitionRequest, errorCode: ErrorCode): Result {
 class OffsetLookup {
   private readonly broker: BrokerContext
   private readonly replicaId: number
+  private readonly readCommitted: boolean
   private readonly version: number
 
-  constructor(broker: BrokerContext, replicaId: number, version: number) {
+  constructor(broker: BrokerContext, { replicaId, isolationLevel }: RequestOf<'listOffsets'>, version: number) {
     this.broker = broker
     this.replicaId = replicaId
+    this.readCommitted = isolationLevel === readCommittedLevel
     this.version = version
   }
 
@@ -140,8 +144,9 @@ class OffsetLookup {
     return { partitionIndex: request.partitionIndex, errorCode: ErrorCode.NONE, timestamp: -1, offset, ...epoch }
   }
 
-  private visibleEnd(partition: ServedPartition): Offset {
-    return this.replicaId === consumerReplicaId ? partition.replica.highWatermark : partition.log.logEndOffset
+  private visibleEnd({ log, replica }: ServedPartition): Offset {
+    if (this.replicaId !== consumerReplicaId) return log.logEndOffset
+    return this.readCommitted ? log.lastStableOffset(replica.highWatermark) : replica.highWatermark
   }
 
   private isBehind(partition: ServedPartition): boolean {

@@ -3,12 +3,14 @@ import { asFatal } from '../../base/containment.ts'
 import { type Clock, DiskError } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
+import { fromClient } from '../../log/append-plan.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { AppendOutcome, FollowerOutcome } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import type { TouchKind } from '../../replication/fetch-sessions.ts'
 import {
   type PartitionAssignment,
@@ -18,6 +20,7 @@ import {
   type PartitionReplicaOptions,
 } from '../../replication/partition-replica.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
+import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
 import type { Sleeper, WakeQueue } from './wake-queue.ts'
 
 /** Handles the effects that reach beyond one partition. */
@@ -62,6 +65,7 @@ export class HostedPartition implements Sleeper {
   private readonly deps: PartitionDeps
   private readonly produces = new TurnoverMap<number, ProduceDone>()
   private readonly lowWatermarkWaiters = new Set<() => void>()
+  private verificationGuards: VerificationGuards | null = null
   private nextTicket = 1
   /** The leader to fetch from. It stays set while fetching is paused. */
   private following: { readonly leader: NodeId; readonly epoch: Epoch } | null = null
@@ -94,6 +98,11 @@ export class HostedPartition implements Sleeper {
 
   get isLeader(): boolean {
     return this.replica.role === 'leader'
+  }
+
+  /** Created on first use, because most partitions have no transactions. */
+  get guards(): VerificationGuards {
+    return (this.verificationGuards ??= new VerificationGuards(this))
   }
 
   /** The offset up to which the log satisfies `flush.messages`; see `GroupCommit`. */
@@ -177,14 +186,22 @@ export class HostedPartition implements Sleeper {
   }
 
   /**
-   * Appends batches that the caller has validated. This broker must be the leader. For `isLent`, see `PartitionLog.appendAsLeader`.
+   * Appends batches that the caller has validated, except markers. This broker must be the leader. For `isLent`, see `PartitionLog.appendAsLeader`.
    * @throws DiskError, with nothing changed
    */
-  appendAsLeader(records: Buffer, now: Timestamp, isLent = false): AppendOutcome {
+  appendAsLeader(records: Buffer, now: Timestamp, isLent = false, origin = fromClient): AppendOutcome {
     assert(this.isLeader, `this broker is not the leader of ${this.name}`)
     this.requireFreeSpace()
-    const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent)
+    const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent, origin)
     if (outcome.kind === 'appended') this.onAppended()
+    return outcome
+  }
+
+  /** Ends a producer's transaction, and revokes its verification guards. This broker must be the leader. @throws DiskError, with nothing changed */
+  appendMarker(marker: TransactionMarker, now: Timestamp): AppendOutcome {
+    const origin = { kind: 'coordinator', transactionVersion: marker.transactionVersion } as const
+    const outcome = this.appendAsLeader(endTransactionBatch(marker, now), now, false, origin)
+    if (outcome.kind !== 'refused') this.verificationGuards?.onMarker(marker)
     return outcome
   }
 

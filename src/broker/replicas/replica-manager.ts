@@ -4,7 +4,7 @@ import { replicaSelectorOf } from '../../config/replica-selector.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { FetchSessions } from '../../replication/fetch-sessions.ts'
-import { longAppendDefaults, type LongAppendOptions } from '../api/produce/long-appends.ts'
+import { AppendQueues, longAppendDefaults, type LongAppendOptions } from '../api/produce/long-appends.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
@@ -37,6 +37,8 @@ export class ReplicaManager {
   readonly assignments: DirectoryAssignments
   readonly moves: ReplicaMoves
   readonly longAppends: LongAppendOptions
+  /** Orders the long appends of producers, and the short appends and markers that arrive during them. */
+  readonly appendQueues = new AppendQueues()
 
   constructor(context: BrokerContext, metadata: MetadataManager, events: ReplicaEvents) {
     const { ports, config, options, view, settings, directories } = context

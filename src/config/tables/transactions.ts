@@ -3,8 +3,14 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** Transactions and producer ids. */
 export const transactionsRows: readonly ConfigKey[] = [
-  int('add.partitions.to.txn.retry.backoff.max.ms', 100, 'high', { valid: atLeast(0) }),
-  int('add.partitions.to.txn.retry.backoff.ms', 20, 'high', { valid: atLeast(1) }),
+  int('add.partitions.to.txn.retry.backoff.max.ms', 100, 'high', {
+    valid: atLeast(0),
+    does: 'Time for which a partition leader retries adding a partition while the previous transaction of the producer completes.',
+  }),
+  int('add.partitions.to.txn.retry.backoff.ms', 20, 'high', {
+    valid: atLeast(1),
+    does: 'Interval between the retries of `add.partitions.to.txn.retry.backoff.max.ms`.',
+  }),
   int('producer.id.expiration.check.interval.ms', 600000, 'low', {
     valid: atLeast(1),
     internal: true,
@@ -17,7 +23,10 @@ export const transactionsRows: readonly ConfigKey[] = [
   }),
   int('transaction.abort.timed.out.transaction.cleanup.interval.ms', 10000, 'low', { valid: atLeast(1) }),
   int('transaction.max.timeout.ms', 900000, 'high', { valid: atLeast(1) }),
-  boolean('transaction.partition.verification.enable', true, 'low', { mode: 'cluster-wide' }),
+  boolean('transaction.partition.verification.enable', true, 'low', {
+    mode: 'cluster-wide',
+    does: 'Whether a partition leader asks the transaction coordinator before it appends the first batch of a transaction. Transaction version 2 always asks.',
+  }),
   int('transaction.remove.expired.transaction.cleanup.interval.ms', 3600000, 'low', { valid: atLeast(1) }),
   int('transaction.state.log.load.buffer.size', 5242880, 'high', { valid: atLeast(1) }),
   int('transaction.state.log.min.isr', 2, 'high', { valid: atLeast(1) }),

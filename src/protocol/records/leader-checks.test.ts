@@ -143,11 +143,11 @@ test('a batch with wrong counts is rejected, compressed or not', () => {
   }
 })
 
-test('clients cannot write control records, or transactional records without a transactional id', () => {
+test('clients cannot write control records, or transactional records without a producer id', () => {
   refused(buildBatch({ isControl: true }, records), 'INVALID_RECORD')
-  refused(buildBatch({ isTransactional: true }, records), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+  refused(buildBatch({ isTransactional: true }, records), 'INVALID_RECORD')
   const idempotent = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
-  refused(buildBatch({ ...idempotent, isTransactional: true }, records), 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+  refused(buildBatch({ ...idempotent, isTransactional: true, isControl: true }, records), 'INVALID_RECORD')
 })
 
 test('the delete horizon and LogAppendTime attributes of a produced batch are cleared', () => {

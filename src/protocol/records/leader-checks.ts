@@ -170,10 +170,8 @@ function checkHeader(header: BatchHeader): BatchRefused | null {
 
 function checkAttributes(header: BatchHeader): BatchRefused | null {
   const { producerId, producerEpoch, baseSequence } = header
-  if (header.isTransactional) {
-    return refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'A transactional record batch needs a request with a transactional id')
-  }
   if (header.isControl) return refuse('INVALID_RECORD', 'Clients are not allowed to write control records')
+  if (header.isTransactional && producerId < 0) return refuse('INVALID_RECORD', 'A transactional record batch needs a producer id')
   // Any negative id means that the producer is not idempotent.
   if (producerId < 0) return null
   if (!Number.isSafeInteger(producerId)) return refuse('INVALID_RECORD', `Invalid producerId ${producerId} in record batch`)

@@ -183,6 +183,7 @@ export class FakePartition implements ServedPartition {
       sizeBytes: 1234,
       config: { cleanupDelete: cleanup.includes('delete'), cleanupCompact: cleanup.includes('compact') },
       endOffsetForEpoch: (epoch: number) => (epoch === 7 ? { epoch: 7, endOffset: logEndOffset } : { epoch: -1, endOffset: -1 }),
+      lastStableOffset: (offset: number) => offset,
       epochForOffset: () => 7,
       offsetForTimestamp: async (timestamp: number) => {
         const offset = Math.max(logStartOffset, Math.ceil(timestamp / 10))

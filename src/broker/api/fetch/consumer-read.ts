@@ -28,7 +28,7 @@ const firstVersionWithEmptyBatches = 5
 export interface ConsumerFetch {
   readonly offset: Offset
   readonly maxBytes: number
-  /** The high watermark. */
+  /** The high watermark, or the last stable offset for `read_committed`. */
   readonly untilOffset: Offset
   readonly minOneMessage: boolean
   readonly apiVersion: number

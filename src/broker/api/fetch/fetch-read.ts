@@ -1,10 +1,11 @@
 import type { NodeId, Offset } from '../../../base/units.ts'
-import type { Read } from '../../../log/outcomes.ts'
+import type { AbortedTransaction } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { divergence } from '../../../replication/truncation.ts'
 import type { ResponseDraftOf } from '../../../server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
+import type { CommittedRead } from './committed-read.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]
 
@@ -27,6 +28,7 @@ export interface Fetcher {
   readonly replicaId: NodeId
   /** The follower's broker epoch, or -1 if it was not sent. */
   readonly replicaEpoch: number
+  /** Always false for a follower. */
   readonly readCommitted: boolean
   /** A consumer that an in-sync follower may serve (KIP-392). */
   readonly mayReadFromFollower: boolean
@@ -111,27 +113,37 @@ function checkDivergence(hosted: HostedPartition, requested: PartitionFetch, isF
   return { ...withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.NONE)), divergingEpoch: divergingEpoch }
 }
 
-/** Adds the high watermark and log start offset, which error responses carry too. */
+/** Adds the high watermark, last stable offset and log start offset, which error responses carry too. */
 export function withLogOffsets(hosted: HostedPartition, response: FetchedPartition): FetchedPartition {
+  const { log } = hosted
   const { highWatermark } = hosted.replica
-  return { ...response, highWatermark, lastStableOffset: highWatermark, logStartOffset: hosted.log.logStartOffset }
+  return { ...response, highWatermark, lastStableOffset: log.lastStableOffset(highWatermark), logStartOffset: log.logStartOffset }
 }
 
-/** The exclusive read limit: the log end offset for followers, this replica's high watermark for consumers. */
+/** The exclusive read limit: the log end offset for followers, this replica's high watermark or last stable offset for consumers. */
 export function readableEnd(hosted: HostedPartition, fetcher: Fetcher): Offset {
-  return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark
+  if (isFollower(fetcher)) return hosted.log.logEndOffset
+  const { highWatermark } = hosted.replica
+  return fetcher.readCommitted ? hosted.log.lastStableOffset(highWatermark) : highWatermark
 }
 
-/** A successful partition response. Transactions are not supported, so the last stable offset is the high watermark. */
-export function fetched(hosted: HostedPartition, requested: PartitionFetch, fetcher: Fetcher, read: Read | null): FetchedPartition {
+const noTransactions: readonly AbortedTransaction[] = []
+
+/** A successful partition response. */
+export function fetched(
+  hosted: HostedPartition,
+  requested: PartitionFetch,
+  fetcher: Fetcher,
+  read: CommittedRead | null,
+): FetchedPartition {
   const { highWatermark } = hosted.replica
   return {
     partitionIndex: requested.partition,
     errorCode: ErrorCode.NONE,
     highWatermark,
-    lastStableOffset: highWatermark,
+    lastStableOffset: hosted.log.lastStableOffset(highWatermark),
     logStartOffset: hosted.log.logStartOffset,
-    abortedTransactions: fetcher.readCommitted ? [] : null,
+    abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
     records: read === null ? [] : read.records,
   }
 }

@@ -7,6 +7,7 @@ import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult, SessionPartition } from '../../../replication/fetch-sessions.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import { readCommitted } from './committed-read.ts'
 import { readForConsumer } from './consumer-read.ts'
 import {
   admitFetch,
@@ -48,7 +49,7 @@ interface Found extends PartitionResult {
   readonly bytes: number
 }
 
-const readCommitted = 1
+const readCommittedLevel = 1
 /** A fetch may use this many bytes even when response memory is exhausted. */
 const responseBytesMin = 64 * 1024
 /** Older clients neither retry nor refresh metadata on KAFKA_STORAGE_ERROR (KafkaApis.maybeDownConvertStorageError). */
@@ -106,10 +107,11 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.deps = deps
     this.connection = context.connection
     this.apiVersion = context.apiVersion
+    const replicaId = byReplicaState ? request.replicaState.replicaId : request.replicaId
     this.fetcher = {
-      replicaId: byReplicaState ? request.replicaState.replicaId : request.replicaId,
+      replicaId,
       replicaEpoch: byReplicaState ? request.replicaState.replicaEpoch : -1,
-      readCommitted: request.isolationLevel === readCommitted,
+      readCommitted: replicaId < 0 && request.isolationLevel === readCommittedLevel,
       // A consumer with a rack may have been redirected here while a rolling restart adds the selector to the brokers.
       mayReadFromFollower: context.apiVersion >= firstVersionWithRack && (selector !== null || request.rackId !== ''),
     }
@@ -354,18 +356,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       return found(requested, withoutRecords(requested.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
     }
     try {
-      const offset = requested.fetchOffset
-      const minOneMessage = budget.isUntouched
-      const outcome = isFollower(this.fetcher)
-        ? hosted.log.readToSend(offset, maxBytes, end, minOneMessage, true)
-        : readForConsumer(hosted.log, {
-            offset,
-            maxBytes,
-            untilOffset: end,
-            minOneMessage,
-            apiVersion: this.apiVersion,
-            clock: this.deps.clock,
-          })
+      const outcome = this.readLog(hosted, requested.fetchOffset, maxBytes, end, budget.isUntouched)
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Reserve the memory during the disk read, so that other fetches do not count on it.
       this.hold(maxBytes)
@@ -374,6 +365,18 @@ class FetchOperation implements FetchWaiter, Sleeper {
     } catch (error) {
       return failed(error)
     }
+  }
+
+  private readLog(
+    hosted: HostedPartition,
+    offset: Offset,
+    maxBytes: number,
+    untilOffset: Offset,
+    minOneMessage: boolean,
+  ): ReadOutcome | Promise<ReadOutcome> {
+    if (isFollower(this.fetcher)) return hosted.log.readToSend(offset, maxBytes, untilOffset, minOneMessage, true)
+    const fetch = { offset, maxBytes, untilOffset, minOneMessage, apiVersion: this.apiVersion, clock: this.deps.clock }
+    return this.fetcher.readCommitted ? readCommitted(hosted, fetch) : readForConsumer(hosted.log, fetch)
   }
 
   private notHosted(partition: SessionPartition): FetchedPartition {

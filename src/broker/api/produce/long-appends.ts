@@ -50,7 +50,7 @@ export function discardWriteAhead(partition: HostedPartition, onDiskError: (part
   }
 }
 
-/** Runs sliced appends to the same partition one at a time, in arrival order. */
+/** Runs asynchronous appends to the same partition one at a time, in arrival order. */
 export class AppendQueues {
   private readonly ends = new Map<HostedPartition, Promise<void>>()
 
@@ -60,6 +60,12 @@ export class AppendQueues {
 
   has(partition: HostedPartition): boolean {
     return this.ends.has(partition)
+  }
+
+  /** Runs a short append at once, or after the long appends to the partition, whose write-ahead data it would invalidate. */
+  async runBetweenLongAppends(partition: HostedPartition, append: () => void): Promise<void> {
+    if (this.has(partition)) await this.enqueue(partition, () => Promise.resolve(append()))
+    else append()
   }
 
   async enqueue(partition: HostedPartition, work: () => Promise<void>): Promise<void> {

@@ -17,8 +17,11 @@ import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import { internalTopics } from '../../internal-topics.ts'
+import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
-import { AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
+import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 
 export interface ProduceDeps {
   readonly clock: Clock
@@ -28,6 +31,8 @@ export interface ProduceDeps {
   readonly hosted: HostedPartitions
   readonly settings: TopicSettingsCache
   readonly longAppends: LongAppendOptions
+  readonly appendQueues: AppendQueues
+  readonly verifier: PartitionVerifier
   /** Reports a failed write. The directory may be full or faulty. */
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
@@ -47,11 +52,28 @@ interface Target {
 }
 
 /** Validated records, to be appended if this broker is still the leader. */
-interface Admitted<Bytes extends BorrowedBytes = BorrowedBytes> {
-  readonly partition: HostedPartition
+interface Admitted<Bytes extends BorrowedBytes = BorrowedBytes> extends ProducedBatch {
+  /** The topic's name or id, whichever the request has. */
+  readonly topicKey: string
   readonly records: Bytes
   readonly now: Timestamp
 }
+
+/** The position of a partition's result in the response. */
+interface Slot {
+  readonly results: PartitionResult[]
+  readonly at: number
+  readonly topicKey: string
+  readonly index: number
+}
+
+/** State that all requests share. */
+interface Shared {
+  readonly firstBatches: FirstBatchOrder
+  readonly transactions: TransactionalAppends
+}
+
+type Outcome = ResponseDraftOf<'produce'> | typeof noResponse
 
 const noRecords = Buffer.alloc(0)
 const acksAll = -1
@@ -71,38 +93,36 @@ const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
 const ordinaryWorkRatio = 16
 
 /**
- * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large requests. With
+ * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large requests and
+ * for the first batch of a transaction in a partition, which waits for the transaction coordinator (`TransactionalAppends`). With
  * acks=all, the response waits for all in-sync replicas. If the topic sets `flush.messages`, it also waits for the fsync: on the leader
- * with acks=1, and on every in-sync replica with acks=all. Transactions are not supported, so a transactional id is rejected.
+ * with acks=1, and on every in-sync replica with acks=all.
  */
 export function produceHandler(deps: ProduceDeps): Handler<'produce'> {
-  const queues = new AppendQueues()
+  const queues = deps.appendQueues
   const long = deps.longAppends
-  const firstBatches = new FirstBatchOrder(deps.clock, deps.deletedTopics)
+  const shared = {
+    firstBatches: new FirstBatchOrder(deps.clock, deps.deletedTopics),
+    transactions: new TransactionalAppends(deps.clock, deps.verifier),
+  }
   // Shared by all requests, so that many small requests that decompress to a lot cannot block the event loop either.
   const budget = new WorkBudget(long.fromBytes)
   return (request, context) => {
-    const work = new ProduceOperation(deps, firstBatches, request, context)
+    const work = new ProduceOperation(deps, shared, request, context)
     const bytes = recordBytesOf(request)
     const waits = !queues.isEmpty && partitionsOf(deps, request).some((it) => queues.has(it))
-    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInSlices(work, request, context, queues, long)
+    if (waits || bytes >= long.fromBytes || !work.appendWithin(budget)) return produceInSlices(work, request, context)
     budget.refund(bytes * ordinaryWorkRatio)
     return work.finish()
   }
 }
 
 /** Yields to other connections between slices. Later requests on this connection wait, and so do appends to the partition being written. */
-async function produceInSlices(
-  work: ProduceOperation,
-  request: BorrowedRequest,
-  context: RequestContext,
-  queues: AppendQueues,
-  long: LongAppendOptions,
-): Promise<ResponseDraftOf<'produce'> | typeof noResponse> {
+async function produceInSlices(work: ProduceOperation, request: BorrowedRequest, context: RequestContext): Promise<Outcome> {
   const resumeRequests = context.connection.holdRequests()
   const own = withOwnRecords(request)
   try {
-    await work.appendInSlices(own, queues, long.pieceBytes)
+    await work.appendInSlices(own)
   } finally {
     releaseRecords(own)
     resumeRequests()
@@ -146,21 +166,29 @@ function nameOrId({ topicId, name }: TopicRequest): string {
   return topicId === NO_UUID ? name : topicId
 }
 
-class ProduceOperation {
+class ProduceOperation implements BatchSource {
+  readonly transactionalId: string | null
+  readonly context: RequestContext
   private firstError: ErrorCode | null = null
   private readonly deps: ProduceDeps
   private readonly firstBatches: FirstBatchOrder
   private readonly request: BorrowedRequest
-  private readonly context: RequestContext
+  private readonly transactions: TransactionalAppends
+  private readonly requestRefusal: RequestRefusal | null
   private readonly deadline: Millis
   private readonly hints: LeaderHints
   private readonly topics: { readonly name: string; readonly topicId: string; readonly partitionResponses: PartitionResult[] }[] = []
+  /** The appends that wait for a verification; null if there are none. */
+  private deferred: Promise<void>[] | null = null
   private unfinished = 0
   private resolve: ((response: ResponseDraftOf<'produce'>) => void) | null = null
 
-  constructor(deps: ProduceDeps, firstBatches: FirstBatchOrder, request: BorrowedRequest, context: RequestContext) {
+  constructor(deps: ProduceDeps, shared: Shared, request: BorrowedRequest, context: RequestContext) {
     this.deps = deps
-    this.firstBatches = firstBatches
+    this.firstBatches = shared.firstBatches
+    this.transactions = shared.transactions
+    this.transactionalId = request.transactionalId
+    this.requestRefusal = transactionalRefusal(request)
     this.request = request
     this.context = context
     this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
@@ -176,7 +204,10 @@ class ProduceOperation {
       for (const data of topic.partitionData) {
         const admitted = this.admit(topic, name, data, budget)
         if (admitted === null) return false
-        this.recordResult(results, topic, data, (setResult) => ('partition' in admitted ? this.write(admitted, setResult) : admitted))
+        const slot = reserveSlot(results, topic, data.index)
+        if (!('partition' in admitted)) this.recordResult(slot, data.records, () => admitted)
+        else if (this.transactions.mustWait(admitted, this)) (this.deferred ??= []).push(this.appendDeferred(slot, admitted))
+        else this.recordResult(slot, data.records, (setResult) => this.write(admitted, setResult))
       }
     }
     return true
@@ -186,34 +217,53 @@ class ProduceOperation {
    * Appends the batches that have no result yet, yielding after each `pieceBytes` of work. Waits for other such appends to the same partition.
    * `own` is the request with records that stay valid across yields.
    */
-  async appendInSlices(own: RequestOf<'produce'>, queues: AppendQueues, pieceBytes: number): Promise<void> {
-    const { clock, image } = this.deps
+  async appendInSlices(own: RequestOf<'produce'>): Promise<void> {
+    const { clock, image, longAppends } = this.deps
+    if (this.deferred !== null) await this.awaitDeferred(this.deferred)
     this.unfinished += 1
     for (const [index, topic] of own.topicData.entries()) {
       const name = nameOf(topic, image)
       const results = this.topics[index]?.partitionResponses ?? this.begin(topic)
       for (const data of topic.partitionData.slice(results.length)) {
-        const admitted = await this.admitInSlices(topic, name, data, pieceBytes)
-        const recordResult = (append: Append): void => this.recordResult(results, topic, data, append)
-        if ('partition' in admitted)
-          await queues.enqueue(admitted.partition, () => this.appendLong(name, admitted, recordResult, pieceBytes))
-        else recordResult(() => admitted)
+        const admitted = await this.admitInSlices(topic, name, data, longAppends.pieceBytes)
+        const slot = reserveSlot(results, topic, data.index)
+        if ('partition' in admitted) await this.transactions.runInOrder(admitted, this, (check) => this.appendLong(slot, admitted, check))
+        else this.recordResult(slot, data.records, () => admitted)
         await yieldToEventLoop(clock)
       }
     }
     this.unfinished -= 1
   }
 
-  private async appendLong(
-    name: string,
-    admitted: Admitted<Buffer>,
-    recordResult: (append: Append) => void,
-    pieceBytes: number,
-  ): Promise<void> {
+  private appendLong(slot: Slot, admitted: Admitted<Buffer>, check: AppendCheck): Promise<void> {
+    const { clock, appendQueues, longAppends } = this.deps
     const { partition, records, now } = admitted
-    await writeAhead(this.deps.clock, records.length, pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
-    recordResult((setResult) => this.recheckPartition(name, partition) ?? this.write(admitted, setResult, true))
-    discardWriteAhead(partition, this.deps.onDiskError)
+    return appendQueues.enqueue(partition, async () => {
+      if (check() === null)
+        await writeAhead(clock, records.length, longAppends.pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
+      this.recordResult(slot, records, (setResult) => this.recheck(partition, check) ?? this.write(admitted, setResult, true))
+      discardWriteAhead(partition, this.deps.onDiskError)
+    })
+  }
+
+  /** Takes ownership of the records before the first await, because the request frame is reused after this event-loop iteration. */
+  private async appendDeferred(slot: Slot, borrowed: Admitted): Promise<void> {
+    const admitted = { ...borrowed, records: retainBytes(borrowed.records) }
+    const { partition, records } = admitted
+    const append = (check: AppendCheck): void =>
+      this.recordResult(slot, records, (setResult) => this.recheck(partition, check) ?? this.write(admitted, setResult))
+    try {
+      await this.transactions.runInOrder(admitted, this, (check) =>
+        this.deps.appendQueues.runBetweenLongAppends(partition, () => append(check)),
+      )
+    } finally {
+      largeFrames.release(records)
+    }
+  }
+
+  private async awaitDeferred(appends: readonly Promise<void>[]): Promise<void> {
+    this.deferred = null
+    await Promise.all(appends)
   }
 
   private begin(topic: TopicRequest): PartitionResult[] {
@@ -223,19 +273,17 @@ class ProduceOperation {
   }
 
   /** `append` returns the provisional result. If the response must wait, the final result arrives later through its callback. */
-  private recordResult(results: PartitionResult[], topic: TopicRequest, { index, records }: PartitionRequest, append: Append): void {
-    const at = results.length
-    const pending = refused(index, ErrorCode.NONE, null)
-    results.push(pending)
+  private recordResult({ results, at, topicKey, index }: Slot, records: BorrowedBytes | null, append: Append): void {
+    const pending = results[at]
     const first = append((final) => (results[at] = final))
-    if (first.errorCode !== ErrorCode.NONE)
-      this.firstBatches.onRejected(nameOrId(topic), index, viewBytes(records ?? noRecords), first.errorCode)
+    if (first.errorCode !== ErrorCode.NONE) this.firstBatches.onRejected(topicKey, index, viewBytes(records ?? noRecords), first.errorCode)
     // If the commit needed no follower, the callback has already set the final result.
     if (results[at] === pending) results[at] = first
     this.firstError ??= errorOf(results[at])
   }
 
-  finish(): ResponseDraftOf<'produce'> | typeof noResponse | Promise<ResponseDraftOf<'produce'>> {
+  finish(): Outcome | Promise<Outcome> {
+    if (this.deferred !== null) return this.awaitDeferred(this.deferred).then(() => this.finish())
     if (this.request.acks === 0) {
       // With acks=0 there is no response for the error. Like KafkaApis, close the connection so that the producer refreshes its metadata.
       if (this.firstError !== null) throw new MalformedError(`produce with acks=0: ${errorName(this.firstError)}`)
@@ -280,8 +328,10 @@ class ProduceOperation {
     found: BatchRefused | BatchAccepted,
   ): Admitted<Buffer> | PartitionResult {
     if ('error' in found) return refusedBatch(partition, found)
-    const outOfOrder = this.firstBatches.check(nameOrId(topic), partition, found.header)
-    return outOfOrder === null ? { partition, records: found.records, now: rules.now } : refusedBatch(partition, outOfOrder)
+    const { records, header } = found
+    if (header.isTransactional && internalTopics.has(partition.topic))
+      return refused(partition.partition, ErrorCode.INVALID_TOPIC_EXCEPTION, `${partition.topic} is internal`)
+    return { partition, topicKey: nameOrId(topic), header, records, now: rules.now }
   }
 
   private targetOf(topic: TopicRequest, name: string, index: number): Target | PartitionResult {
@@ -308,17 +358,24 @@ class ProduceOperation {
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */
-  private recheckPartition(name: string, partition: HostedPartition): PartitionResult | null {
-    if (this.deps.hosted.byName(name, partition.partition) !== partition) return this.notHosted(name, partition.partition)
+  private recheck(partition: HostedPartition, check: AppendCheck): PartitionResult | null {
+    const { topic, partition: index } = partition
+    if (this.deps.hosted.byName(topic, index) !== partition) return this.notHosted(topic, index)
     const leadership = partition.replica.appendError(this.request.acks)
-    return leadership === ErrorCode.NONE ? null : this.refusedWithHint(partition, leadership)
+    if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
+    const refusal = check()
+    if (refusal === null) return null
+    const logStartOffset = refusal.isAppendError && errorsWithLogStartOffset.has(refusal.error) ? partition.log.logStartOffset : -1
+    return { ...this.refusedWithHint(partition, refusal.error), errorMessage: refusal.message, logStartOffset }
   }
 
   /**
    * With acks=all, the request holds its memory until the commit anyway. A large batch is therefore lent to the log, so that follower
    * fetches need not read it from disk.
    */
-  private write({ partition, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
+  private write({ partition, topicKey, header, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
+    const outOfOrder = this.firstBatches.check(topicKey, partition, header)
+    if (outOfOrder !== null) return refusedBatch(partition, outOfOrder)
     const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)
@@ -372,15 +429,10 @@ class ProduceOperation {
   }
 
   /** The request-level and topic-level checks. */
-  private refusal(topic: TopicRequest, name: string): { readonly error: ErrorCode; readonly message: string | null } | null {
-    const { acks, transactionalId } = this.request
+  private refusal(topic: TopicRequest, name: string): RequestRefusal | null {
+    const { acks } = this.request
+    if (this.requestRefusal !== null) return this.requestRefusal
     if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
-    if (transactionalId !== null) {
-      return {
-        error: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-        message: 'Transactions are not supported by this broker yet: produce without a transactional id.',
-      }
-    }
     if (topic.topicId !== NO_UUID && name === '') return { error: ErrorCode.UNKNOWN_TOPIC_ID, message: null }
     if (internalTopics.has(name) && this.context.clientId !== adminClientId)
       return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `${name} is internal` }
@@ -398,6 +450,10 @@ class ProduceOperation {
     if (error !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
     return { ...result, ...this.hints.ofPartition(partition.topicId, partition.partition) }
   }
+}
+
+function reserveSlot(results: PartitionResult[], topic: TopicRequest, index: number): Slot {
+  return { results, at: results.push(refused(index, ErrorCode.NONE, null)) - 1, topicKey: nameOrId(topic), index }
 }
 
 function refusedBatch(partition: HostedPartition, found: BatchRefused): PartitionResult {
