@@ -131,7 +131,6 @@ const ENTRIES = new Set([
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',
-  'transactions/transaction-state-machine.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',
 ])

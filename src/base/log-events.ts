@@ -124,12 +124,22 @@ export const logEvents = {
     'scrub-failed': 'The scrubber could not read a log.',
   },
   'Group coordinator': {
-    'coordinator-loaded': 'This broker loaded a partition of `__consumer_offsets` and coordinates its groups.',
-    'coordinator-unloaded': 'This broker stopped coordinating a partition of `__consumer_offsets`.',
-    'coordinator-load-failed': 'A partition of `__consumer_offsets` cannot be read. Move its leadership to another replica.',
+    'coordinator-loaded': 'This broker loaded a partition of `__consumer_offsets` or `__transaction_state` and is its coordinator.',
+    'coordinator-unloaded': 'This broker stopped coordinating a partition of `__consumer_offsets` or `__transaction_state`.',
+    'coordinator-load-failed':
+      'A partition of `__consumer_offsets` or `__transaction_state` cannot be read. Move its leadership to another replica.',
     'coordinator-failed': 'A coordinator partition hit a bug and is reloaded with backoff. Report the stack trace.',
-    'coordinator-batch-too-large': 'The records of a group exceed `max.message.bytes` of `__consumer_offsets`. Raise that setting.',
+    'coordinator-batch-too-large':
+      'The records of a group or transaction exceed `max.message.bytes` of the coordinator’s topic. Raise that setting.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',
+  },
+  Transactions: {
+    'transaction-timed-out': 'A transaction exceeded its `transaction.timeout.ms`. The coordinator aborts it and fences its producer.',
+    'transaction-markers-stuck':
+      'A transaction cannot complete because a partition does not accept its marker. Restore its leader and ISR.',
+    'transaction-marker-fenced': 'A partition rejected a transaction marker because it has seen a newer coordinator or producer epoch.',
+    'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
+    'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',
   },
   'Controller and quorum': {
     'quorum-not-voter': 'This controller started as an observer. Add it with `kafka-metadata-quorum add-controller`, or enable auto-join.',

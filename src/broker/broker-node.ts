@@ -8,9 +8,12 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { apis } from '../protocol/apis.ts'
 import type { HandlerTable } from '../server/handlers.ts'
 import { brokerTable } from './api/broker-table.ts'
+import { ProducerIds } from './api/producer-ids.ts'
+import { addPartitionsToTxn } from './api/transactions/add-partitions-to-txn.ts'
 import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
+import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
@@ -38,7 +41,7 @@ const openFilesMaxDefault = 512
  *  2. The logs are opened and recovered.
  *  3. The broker registers with the controller and replays the metadata log up to its own registration.
  *  4. It opens its replicas and the gate, and its next heartbeat makes the controller unfence it.
- *  5. Background tasks and the group coordinator start.
+ *  5. Background tasks and the coordinators start.
  */
 export class BrokerNode {
   readonly config: ServerConfig
@@ -48,6 +51,7 @@ export class BrokerNode {
   private readonly metadataManager: MetadataManager
   private readonly replicas: ReplicaManager
   private readonly groups: GroupCoordinator
+  private readonly transactions: TransactionCoordinator
   private readonly logDirs: LogDirManager
   private readonly verifierChannel: BrokerChannel
   private readonly verifier: PartitionVerifier
@@ -66,7 +70,10 @@ export class BrokerNode {
       gate: this.listeners.gate,
     }))
     this.replicas = new ReplicaManager(this.context, this.metadataManager, {
-      onPartitionChanged: (partition) => this.groups.onTouched(partition),
+      onPartitionChanged: (partition) => {
+        this.groups.onTouched(partition)
+        this.transactions.onTouched(partition)
+      },
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
     })
@@ -74,6 +81,7 @@ export class BrokerNode {
     this.verifier = this.createVerifier()
     this.markerWriter = this.createMarkerWriter()
     this.groups = this.createGroupCoordinator()
+    this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
   }
 
@@ -88,6 +96,7 @@ export class BrokerNode {
     await this.metadataManager.start(previousBrokerEpoch, incarnationId)
     this.logDirs.start()
     this.groups.start()
+    this.transactions.start()
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
   }
@@ -102,6 +111,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     await this.logDirs.stop()
     this.verifierChannel.close()
+    this.transactions.stop()
     this.groups.stop()
     const highWatermarks = this.replicas.stop()
     await this.listeners.stop()
@@ -111,10 +121,11 @@ export class BrokerNode {
   }
 
   /**
-   * For a test cluster whose wall clock has jumped forward by `ms`. Moves the deadlines of groups by the same amount, and runs the periodic
+   * For a test cluster whose wall clock has jumped forward by `ms`. Moves the deadlines of groups and transactions by the same amount, and runs the periodic
    * work that depends on time. Broker sessions, replication and request timeouts are not affected.
    */
   async skipTime(ms: Millis): Promise<void> {
+    await this.transactions.skipTime(ms)
     await this.groups.skipTime(ms)
     await this.logDirs.runTimedTasks()
   }
@@ -122,6 +133,11 @@ export class BrokerNode {
   /** The replicas on this broker, for tests and simulation checkers. */
   get partitions(): Iterable<HostedPartition> {
     return this.replicas.hosted.all()
+  }
+
+  /** Whether a transaction that this broker coordinates is waiting for its markers. */
+  get isWritingMarkers(): boolean {
+    return this.transactions.isWritingMarkers
   }
 
   /** The metadata image, and the offset of the last record applied to it. */
@@ -173,7 +189,9 @@ export class BrokerNode {
       view,
       hosted: this.replicas.hosted,
       send: (coordinator, request) =>
-        this.verifierChannel.request(coordinator, apis.addPartitionsToTxn, request, { timeoutMs: view.config.requestTimeoutMs }),
+        coordinator === this.config.nodeId
+          ? addPartitionsToTxn(this.transactions, request.transactions, apis.addPartitionsToTxn.versionMax)
+          : this.verifierChannel.request(coordinator, apis.addPartitionsToTxn, request, { timeoutMs: view.config.requestTimeoutMs }),
     })
   }
 
@@ -187,6 +205,26 @@ export class BrokerNode {
       appendQueues,
       completeOffsets: (partition, marker) => this.groups.completeTransaction(partition, marker),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
+  }
+
+  private createTransactionCoordinator(): TransactionCoordinator {
+    const { ports, config } = this.context
+    const { lifecycle, channel } = this.metadataManager
+    const producerIds = new ProducerIds({
+      ...ports,
+      config,
+      brokerId: config.nodeId,
+      get brokerEpoch() {
+        return lifecycle.brokerEpoch
+      },
+      controller: channel,
+    })
+    return new TransactionCoordinator(this.context, {
+      producerIds,
+      leaseUntil: () => this.metadataManager.leaseUntil,
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+      writeMarkers: (request) => this.markerWriter.write(request),
     })
   }
 
@@ -211,6 +249,7 @@ export class BrokerNode {
       lifecycle,
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
+      transactions: this.transactions,
       gate: this.listeners.gate,
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves),

@@ -1,6 +1,7 @@
 import type { NodeId } from '../base/units.ts'
 import type { Addresses } from './addresses.ts'
 import { groupConfigsOf } from './group-configs.ts'
+import { transactionConfigsOf } from './transaction-configs.ts'
 import { parseConnectionOverrides } from './listeners.ts'
 import type { ConfigLayer, Role, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
@@ -36,6 +37,7 @@ export function buildServerConfig(
     maxConnectionsPerIpOverrides: overridesOf(values),
     topicDefaults: topicConfigOf(noLayer, values.layer),
     ...groupConfigsOf(values),
+    ...transactionConfigsOf(values),
     controllerQuorumElectionTimeoutMs: values.number('controller.quorum.election.timeout.ms'),
     controllerQuorumFetchTimeoutMs: values.number('controller.quorum.fetch.timeout.ms'),
     controllerQuorumElectionBackoffMaxMs: values.number('controller.quorum.election.backoff.max.ms'),

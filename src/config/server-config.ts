@@ -1,5 +1,6 @@
 import type { Millis, NodeId } from '../base/units.ts'
 import type { GroupConfigs } from './group-configs.ts'
+import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 
 export type Role = 'broker' | 'controller'
@@ -56,7 +57,7 @@ export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
  * The typed configuration of a node. Field names are Kafka's keys in camel case, with Kafka's units. Longs beyond the safe integer range
  * (Kafka's "unlimited") become `Number.MAX_SAFE_INTEGER`. The special values -1 and 0 keep their meaning.
  */
-export interface ServerConfig extends TopicDefaults, GroupConfigs {
+export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionConfigs {
   /** The unparsed properties: the static layer of DescribeConfigs. */
   readonly staticConfig: ConfigLayer
 

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../protocol/errors.ts'
 import { internalTopics, OFFSETS_TOPIC } from '../protocol/internal-topics.ts'
-import type { AddOffsetsCommand, AddPartitionsCommand, ProducerRequest, TopicPartitions } from './commands.ts'
+import type { AddOffsetsCommand, AddPartitionsCommand, ProducerRequest, TopicPartitions, TransactionReply } from './commands.ts'
 import type { TransactionsDeps } from './deps.ts'
 import { epochBumpVersion, isPrepared, type TransactionMetadata, transition } from './metadata.ts'
 import { errorReply, type Outcome, partitionsReply, rejected, waitForMarkers } from './replies.ts'
@@ -15,17 +15,21 @@ export function addPartitionsToTxn(
   command: AddPartitionsCommand,
 ): Outcome {
   const isFromBroker = command.version >= brokerVersionMin
-  const errorOf = (topic: string, partition: number): ErrorCode | null => {
-    if (!isFromBroker && internalTopics.has(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    return deps.hasPartition(topic, partition) ? null : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  }
-  if (command.topics.some(({ topic, partitions }) => partitions.some((partition) => errorOf(topic, partition) !== null))) {
-    const reply = partitionsReply(command, (topic, partition) => errorOf(topic, partition) ?? ErrorCode.OPERATION_NOT_ATTEMPTED)
-    return { metadata: null, reply }
-  }
+  const reply = unknownPartitionsReply(deps, command)
+  if (reply !== null) return { metadata: null, reply }
   if (command.transactionalId === '') return rejected(command, ErrorCode.INVALID_REQUEST)
   if (command.verifyOnly) return verify(current, command)
   return add(deps, current, command, { topics: command.topics, clientTransactionVersion: isFromBroker ? epochBumpVersion : 0 })
+}
+
+/** The response if a partition does not exist, or if a client names an internal topic. Null otherwise. */
+export function unknownPartitionsReply(deps: TransactionsDeps, command: AddPartitionsCommand): TransactionReply | null {
+  const errorOf = (topic: string, partition: number): ErrorCode | null => {
+    if (command.version < brokerVersionMin && internalTopics.has(topic)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    return deps.hasPartition(topic, partition) ? null : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  }
+  if (command.topics.every(({ topic, partitions }) => partitions.every((partition) => errorOf(topic, partition) === null))) return null
+  return partitionsReply(command, (topic, partition) => errorOf(topic, partition) ?? ErrorCode.OPERATION_NOT_ATTEMPTED)
 }
 
 /** AddOffsetsToTxn adds the group's partition of `__consumer_offsets`. */

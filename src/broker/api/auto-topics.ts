@@ -3,7 +3,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { RequestContext } from '../../server/handlers.ts'
-import { OFFSETS_TOPIC } from '../internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../internal-topics.ts'
 import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
 import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
@@ -14,9 +14,15 @@ const topicsInFlightMax = 1000
 /** As a partition count or replication factor in CreateTopics, this selects the controller's default (KIP-464). */
 const controllerDefault = -1
 const clusterMetadataTopic = '__cluster_metadata'
-/** Every starting consumer triggers creation of the offsets topic, so retries and warnings after a failure are rate-limited. */
-const offsetsTopicRetryMs: Millis = 250
-const offsetsTopicWarningIntervalMs: Millis = 30_000
+/** Every starting client triggers creation of its coordinator's topic, so retries and warnings after a failure are rate-limited. */
+const coordinatorTopicRetryMs: Millis = 250
+const coordinatorTopicWarningIntervalMs: Millis = 30_000
+
+/** For each coordinator's topic: the feature that needs it, and the key of its replication factor. */
+const coordinatorTopics: ReadonlyMap<string, { readonly feature: string; readonly key: string }> = new Map([
+  [OFFSETS_TOPIC, { feature: 'consumer groups', key: 'offsets.topic.replication.factor' }],
+  [TRANSACTIONS_TOPIC, { feature: 'transactions', key: 'transaction.state.log.replication.factor' }],
+])
 
 /**
  * Auto-creates missing topics (DefaultAutoTopicCreationManager) by forwarding a CreateTopics request. Each topic has at most one request in
@@ -25,14 +31,14 @@ const offsetsTopicWarningIntervalMs: Millis = 30_000
 export class AutoTopicCreator {
   private readonly broker: BrokerContext
   private readonly inFlight = new Set<string>()
-  private offsetsTopicRetryAt: Millis = -Infinity
-  private lastWarning: { readonly text: string; readonly until: Millis } | null = null
+  /** The latest failure to create each coordinator's topic. */
+  private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly warnedAt: Millis }>()
 
   constructor(broker: BrokerContext) {
     this.broker = broker
   }
 
-  /** Starts creating the topics and returns immediately. Skips invalid names, and internal topics other than `__consumer_offsets`. */
+  /** Starts creating the topics and returns immediately. Skips invalid names, and internal topics without a coordinator. */
   createMissing(names: readonly string[], context: RequestContext): void {
     const capacity = Math.min(topicsPerRequestMax, topicsInFlightMax - this.inFlight.size)
     const wanted = names.filter((name) => this.isCreatable(name)).slice(0, Math.max(0, capacity))
@@ -49,7 +55,7 @@ export class AutoTopicCreator {
 
   private isCreatable(name: string): boolean {
     if (this.inFlight.has(name)) return false
-    if (name === OFFSETS_TOPIC) return this.broker.clock.mono() >= this.offsetsTopicRetryAt
+    if (coordinatorTopics.has(name)) return this.broker.clock.mono() >= (this.failures.get(name)?.retryAt ?? -Infinity)
     return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
   }
 
@@ -65,27 +71,29 @@ export class AutoTopicCreator {
   /** TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first. */
   private onResult(name: string, error: number, message: string | null): void {
     if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
-    const advice = name === OFFSETS_TOPIC && error === ErrorCode.INVALID_REPLICATION_FACTOR ? `; ${this.advice()}` : ''
+    const advice = error === ErrorCode.INVALID_REPLICATION_FACTOR ? this.advice(name) : ''
     this.warn(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
   }
 
-  private advice(): string {
-    const { offsetsTopicReplicationFactor } = this.broker.config
-    return `consumer groups are unavailable until ${offsetsTopicReplicationFactor} brokers are running or offsets.topic.replication.factor is lowered`
+  private advice(name: string): string {
+    const topic = coordinatorTopics.get(name)
+    if (topic === undefined) return ''
+    const { replicationFactor } = creatableTopic(name, this.broker.config)
+    return `; ${topic.feature} are unavailable until ${replicationFactor} brokers are running or ${topic.key} is lowered`
   }
 
   private warn(name: string, why: string): void {
     const text = `${name}: ${why}`
-    if (name === OFFSETS_TOPIC && this.throttleWarning(text)) return
+    if (coordinatorTopics.has(name) && this.throttleWarning(name, text)) return
     this.broker.log.write('warn', 'auto-create-failed', `Auto topic creation failed for ${text}`)
   }
 
-  private throttleWarning(text: string): boolean {
+  private throttleWarning(name: string, warning: string): boolean {
     const now = this.broker.clock.mono()
-    this.offsetsTopicRetryAt = now + offsetsTopicRetryMs
-    if (this.lastWarning?.text === text && now < this.lastWarning.until) return true
-    this.lastWarning = { text, until: now + offsetsTopicWarningIntervalMs }
-    return false
+    const last = this.failures.get(name)
+    const isRepeat = last?.warning === warning && now < last.warnedAt + coordinatorTopicWarningIntervalMs
+    this.failures.set(name, { retryAt: now + coordinatorTopicRetryMs, warning, warnedAt: isRepeat ? last.warnedAt : now })
+    return isRepeat
   }
 
   private forget(names: readonly string[]): void {
@@ -104,9 +112,11 @@ interface CreatableTopic {
 
 /**
  * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
- * GroupCoordinatorService.groupMetadataTopicConfigs; other topics get the defaults that this broker's file sets, or else the controller's.
+ * GroupCoordinatorService.groupMetadataTopicConfigs, and `__transaction_state` those of TransactionCoordinator.transactionStateTopicConfigs.
+ * Other topics get the defaults that this broker's file sets, or else the controller's.
  */
 function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
+  if (name === TRANSACTIONS_TOPIC) return transactionsTopic(config)
   if (name !== OFFSETS_TOPIC) {
     const numPartitions = config.staticConfig.has('num.partitions') ? config.numPartitions : controllerDefault
     const replicationFactor = config.staticConfig.has('default.replication.factor') ? config.defaultReplicationFactor : controllerDefault
@@ -121,6 +131,22 @@ function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
       { name: 'cleanup.policy', value: 'compact' },
       { name: 'compression.type', value: 'producer' },
       { name: 'segment.bytes', value: String(config.offsetsTopicSegmentBytes) },
+    ],
+  }
+}
+
+function transactionsTopic(config: ServerConfig): CreatableTopic {
+  return {
+    name: TRANSACTIONS_TOPIC,
+    numPartitions: config.transactionStateLogNumPartitions,
+    replicationFactor: config.transactionStateLogReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'compression.type', value: 'uncompressed' },
+      { name: 'min.insync.replicas', value: String(config.transactionStateLogMinIsr) },
+      { name: 'segment.bytes', value: String(config.transactionStateLogSegmentBytes) },
+      { name: 'unclean.leader.election.enable', value: 'false' },
     ],
   }
 }

@@ -31,14 +31,14 @@ import { featureVersions } from './features.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
 import { groupHandlers } from './groups/group-handlers.ts'
-import { initProducerIdHandler } from './init-producer-id.ts'
 import { listConfigResourcesHandler } from './list-config-resources.ts'
 import { listOffsetsHandler } from './list-offsets.ts'
 import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 import type { AppendQueues, LongAppendOptions } from './produce/long-appends.ts'
 import { produceHandler } from './produce/produce.ts'
-import { ProducerIds } from './producer-ids.ts'
+import type { TransactionCoordinatorPort } from './transactions/context.ts'
+import { transactionHandlers } from './transactions/transaction-handlers.ts'
 
 /** The parts of the broker that its handlers use. */
 export interface BrokerParts {
@@ -51,6 +51,7 @@ export interface BrokerParts {
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
+  readonly transactions: TransactionCoordinatorPort
   readonly gate: StartupGate
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
@@ -85,13 +86,15 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     },
     onDiskError: (partition: HostedPartition, error: DiskError) => parts.onDiskError(partition, error),
   }
+  const context = contextOf(parts)
   const others = brokerHandlers(
-    contextOf(parts),
+    context,
     () => table,
     () => parts.kraftVersion(),
   )
   const handlers: Handlers = {
     ...others,
+    ...transactionHandlers(context, parts.transactions),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
@@ -144,7 +147,7 @@ function contextOf({
   }
 }
 
-/** All broker handlers except Produce, Fetch and WriteTxnMarkers. `table` lazily returns the complete handler table, which ApiVersions advertises. */
+/** All broker handlers except Produce, Fetch, WriteTxnMarkers and those of the transaction coordinator. `table` lazily returns the complete handler table, which ApiVersions advertises. */
 export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number): Handlers {
   const topicCreator = new AutoTopicCreator(broker)
   return {
@@ -164,6 +167,5 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     deleteRecords: deleteRecordsHandler(broker),
     listOffsets: listOffsetsHandler(broker),
     offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
-    initProducerId: initProducerIdHandler(broker, new ProducerIds(broker)),
   }
 }

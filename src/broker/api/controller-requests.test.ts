@@ -10,8 +10,8 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from './address-bytes.ts'
 import { brokerHandlers } from './broker-table.ts'
 import { contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
-import { initProducerIdHandler } from './init-producer-id.ts'
 import { ProducerIds } from './producer-ids.ts'
+import { initProducerIdHandler } from './transactions/init-producer-id.ts'
 
 function setUp() {
   const clock = new ManualClock()
@@ -140,7 +140,8 @@ describe('InitProducerId', () => {
       start += size
       return { errorCode: 0, producerIdStart: start - size, producerIdLen: size }
     }
-    return { clock, broker, ids: new ProducerIds(broker) }
+    const ids = new ProducerIds(broker)
+    return { clock, broker, ids, handler: initProducerIdHandler(broker, { producerIds: ids, submit: () => assert.fail('submitted') }) }
   }
   const request = {
     transactionalId: null,
@@ -168,25 +169,32 @@ describe('InitProducerId', () => {
   })
 
   test('without a controller, the client gets a retriable error and the broker keeps trying', async () => {
-    const { clock, broker, ids } = blocks(10)
+    const { clock, broker, handler } = blocks(10)
     const good = broker.stub
     broker.stub = () => null
-    const late = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
+    const late = Promise.resolve(handler(request, contextOf(5)))
     await clock.advance(30_000)
     const response = roundTrip(apis.initProducerId, 5, await late)
     assert.deepEqual([response.errorCode, response.producerId], [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1])
     broker.stub = good
-    const next = Promise.resolve(initProducerIdHandler(broker, ids)(request, contextOf(5)))
+    const next = Promise.resolve(handler(request, contextOf(5)))
     await clock.advance(100)
     assert.equal(roundTrip(apis.initProducerId, 5, await next).producerId, 0)
   })
 
-  test('a transactional id is rejected with a fatal error', async () => {
-    const { broker, ids } = blocks(10)
-    const handler = initProducerIdHandler(broker, ids)
+  test('a reserved id is the next one, and reserving again uses no further id', async () => {
+    const { ids } = blocks(10)
+    assert.equal(ids.take(), null)
+    await ids.reserve(1000)
+    await ids.reserve(1000)
+    assert.deepEqual([ids.take(), ids.take()], [0, 1])
+  })
+
+  test('invalid requests are rejected, and a transactional id waits until all brokers support transactions', async () => {
+    const { handler } = blocks(10)
     const code = async (changes: Partial<typeof request> | { transactionalId: string }) =>
       roundTrip(apis.initProducerId, 5, await handler({ ...request, ...changes }, contextOf(5))).errorCode
-    assert.equal(await code({ transactionalId: 'x' }), ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    assert.equal(await code({ transactionalId: 'x' }), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(await code({ transactionalId: '' }), ErrorCode.INVALID_REQUEST)
     assert.equal(await code({ producerId: 5 }), ErrorCode.INVALID_REQUEST)
   })

@@ -5,6 +5,8 @@ import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { NoControllerError } from '../metadata/controller-channel.ts'
 import type { BrokerContext } from './context.ts'
 
+export type ProducerIdsContext = Pick<BrokerContext, 'brokerId' | 'brokerEpoch' | 'config' | 'clock' | 'log' | 'controller'>
+
 interface Block {
   next: number
   /** Exclusive. */
@@ -18,17 +20,19 @@ const retryBackoffMs: Millis = 50
 const waitersMax = 10_000
 
 /**
- * Hands out ids to idempotent producers, from blocks that the controller allocates (AllocateProducerIds, 67). Each block goes to one
+ * Hands out ids to idempotent and transactional producers, from blocks that the controller allocates (AllocateProducerIds, 67). Each block goes to one
  * broker, so ids are unique in the cluster. The next block is prefetched; callers wait if no id is available.
  */
 export class ProducerIds {
-  private readonly broker: BrokerContext
+  private readonly broker: ProducerIdsContext
   private block: Block | null = null
   private nextBlock: Block | null = null
+  /** Ids that `reserve` has set aside for `take`. */
+  private readonly reserved: number[] = []
   private isFetching = false
   private waiting: ((id: number) => void)[] = []
 
-  constructor(broker: BrokerContext) {
+  constructor(broker: ProducerIdsContext) {
     this.broker = broker
   }
 
@@ -51,7 +55,16 @@ export class ProducerIds {
     })
   }
 
-  private take(): number | null {
+  /** Waits at most `timeoutMs` until the next `take` can return an id. */
+  async reserve(timeoutMs: Millis): Promise<void> {
+    const id = await this.next(timeoutMs)
+    if (id !== null) this.reserved.push(id)
+  }
+
+  /** Returns null if no id is available now. */
+  take(): number | null {
+    const reserved = this.reserved.shift()
+    if (reserved !== undefined) return reserved
     if (this.block === null || this.block.next >= this.block.end) {
       this.block = this.nextBlock
       this.nextBlock = null

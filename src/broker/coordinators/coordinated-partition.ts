@@ -33,7 +33,11 @@ export interface CoordinatorKind<Command, Rec, Reply> {
    * Extends deadlines by the time during which writes were rejected, so that members do not expire because of it. Submitted before any
    * other command.
    */
-  postpone(byMs: Millis): Command
+  postpone?(byMs: Millis): Command
+  /** Called while the partition is active, after its decisions and commits. `committedEnd` is the high watermark. */
+  onProgress?(stateMachine: HostedStateMachine<Command, Rec, Reply>, committedEnd: Offset, epoch: Epoch): void
+  /** Called when the state machine is discarded. */
+  onUnloaded?(): void
 }
 
 /** The coordinator's view of its replica. `HostedPartition` implements it. */
@@ -167,9 +171,15 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     if (epoch !== NO_EPOCH && this.state.kind === 'idle') void this.load(epoch)
     try {
       if (this.state.kind === 'active') this.host.commitTo(replica.highWatermark)
+      this.reportProgress()
     } catch (error) {
       this.onUnexpectedError(error)
     }
+  }
+
+  private reportProgress(): void {
+    const { state, host } = this
+    if (state.kind === 'active') this.kind.onProgress?.(host.stateMachine, host.committedOffset, state.epoch)
   }
 
   private leadsIn(epoch: Epoch): boolean {
@@ -183,6 +193,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.refusedSince = null
     this.host = this.newHost()
     this.options.wakeQueue.cancel(this)
+    this.kind.onUnloaded?.()
     host.resign()
     if (state.kind === 'active') this.logEvent('debug', 'coordinator-unloaded', `Finished unloading ${this.kind.names.state}`)
   }
@@ -223,6 +234,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.host.lead(this.end(epoch))
     this.host.commitTo(this.hosted.replica.highWatermark)
     this.host.submit(this.options.clock.mono(), this.kind.activate, () => {})
+    this.reportProgress()
     this.options.wakeQueue.schedule(this)
     this.reloadIfWriteFailed()
   }
@@ -326,6 +338,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
       if (this.canWrite()) this.extendDeadlines()
       isSubmitted = true
       this.host.submit(this.options.clock.mono(), command, respond)
+      this.reportProgress()
     } catch (error) {
       // Unloading responds to every command that the host has taken.
       this.onUnexpectedError(error)
@@ -339,7 +352,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   async runToCompletion(command: Command): Promise<void> {
     const { clock } = this.options
     await new Promise((resolve) => this.submit(command, resolve))
-    while (this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
+    while (this.canWrite() && this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
   }
 
   private refusal(command: Command): ErrorName | null {
@@ -359,7 +372,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     if (refusedSince === null) return
     const now = this.options.clock.mono()
     this.refusedSince = null
-    this.host.submit(now, this.kind.postpone(now - refusedSince), () => {})
+    if (this.kind.postpone !== undefined) this.host.submit(now, this.kind.postpone(now - refusedSince), () => {})
   }
 
   /** Counts from activation at the earliest, because a new leader may still be waiting for its first lease. */
@@ -393,6 +406,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     if (this.canWrite()) {
       this.extendDeadlines()
       this.host.wake(now)
+      this.reportProgress()
       return this.reloadIfWriteFailed()
     }
     this.host.expireCommands(now)

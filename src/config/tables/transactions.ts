@@ -22,17 +22,41 @@ export const transactionsRows: readonly ConfigKey[] = [
     does: 'Time without a write after which a partition expires a producer ID.',
   }),
   int('transaction.abort.timed.out.transaction.cleanup.interval.ms', 10000, 'low', { valid: atLeast(1) }),
-  int('transaction.max.timeout.ms', 900000, 'high', { valid: atLeast(1) }),
+  int('transaction.max.timeout.ms', 900000, 'high', {
+    valid: atLeast(1),
+    does: 'Largest `transaction.timeout.ms` that a producer may request.',
+  }),
   boolean('transaction.partition.verification.enable', true, 'low', {
     mode: 'cluster-wide',
     does: 'Whether a partition leader asks the transaction coordinator before it appends the first batch of a transaction. Transaction version 2 always asks.',
   }),
-  int('transaction.remove.expired.transaction.cleanup.interval.ms', 3600000, 'low', { valid: atLeast(1) }),
-  int('transaction.state.log.load.buffer.size', 5242880, 'high', { valid: atLeast(1) }),
-  int('transaction.state.log.min.isr', 2, 'high', { valid: atLeast(1) }),
-  int('transaction.state.log.num.partitions', 50, 'high', { valid: atLeast(1) }),
-  short('transaction.state.log.replication.factor', 3, 'high', { valid: atLeast(1) }),
-  int('transaction.state.log.segment.bytes', 104857600, 'high', { valid: atLeast(1) }),
+  int('transaction.remove.expired.transaction.cleanup.interval.ms', 3600000, 'low', {
+    valid: atLeast(1),
+    does: 'Interval between checks for expired transactional IDs.',
+  }),
+  int('transaction.state.log.load.buffer.size', 5242880, 'high', {
+    valid: atLeast(1),
+    does: 'Bytes read at a time while loading a partition of `__transaction_state`.',
+  }),
+  int('transaction.state.log.min.isr', 2, 'high', {
+    valid: atLeast(1),
+    does: '`min.insync.replicas` of `__transaction_state`. Applies when the topic is created.',
+  }),
+  int('transaction.state.log.num.partitions', 50, 'high', {
+    valid: atLeast(1),
+    does: 'Number of partitions of `__transaction_state`. Applies when the topic is created.',
+  }),
+  short('transaction.state.log.replication.factor', 3, 'high', {
+    valid: atLeast(1),
+    does: 'Replication factor of `__transaction_state`. Creating the topic fails until this many brokers are available.',
+  }),
+  int('transaction.state.log.segment.bytes', 104857600, 'high', {
+    valid: atLeast(1),
+    does: '`segment.bytes` of `__transaction_state`. Applies when the topic is created.',
+  }),
   boolean('transaction.two.phase.commit.enable', false, 'low'),
-  int('transactional.id.expiration.ms', 604800000, 'high', { valid: atLeast(1) }),
+  int('transactional.id.expiration.ms', 604800000, 'high', {
+    valid: atLeast(1),
+    does: 'Time without a transaction after which the coordinator expires a transactional ID.',
+  }),
 ]

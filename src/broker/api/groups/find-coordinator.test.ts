@@ -94,12 +94,18 @@ describe('FindCoordinator', () => {
     assert.equal(broker.lines.length, 2)
   })
 
-  test('transaction and share coordinators are rejected immediately', () => {
-    const { send, sendAll } = setUp()
+  test('transactional ids get a retriable error while a registered broker cannot write markers', () => {
+    const { broker, send, sendAll } = setUp()
     const transaction = sendAll(4, ['tx'], 1)[0]
-    assert.equal(transaction?.errorCode, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-    assert.match(transaction?.errorMessage ?? '', /does not serve transactions/)
-    assert.equal(send(1, 'tx', 1).errorCode, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    assert.equal(transaction?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    assert.match(transaction?.errorMessage ?? '', /release of broker 1 does not support them/)
+    assert.equal(send(1, 'tx', 1).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    assert.equal(broker.lines.filter((it) => it.includes('transactions-unavailable')).length, 1)
+    assert.deepEqual(broker.seen, [], 'the topic is not created')
+  })
+
+  test('share coordinators are rejected immediately', () => {
+    const { sendAll } = setUp()
     assert.equal(sendAll(6, ['g:AAAAAAAAAAAAAAAAAAAAAA:0'], 2)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
     assert.equal(sendAll(6, ['x'], 9)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
   })

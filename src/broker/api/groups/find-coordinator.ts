@@ -1,8 +1,10 @@
-import { NO_NODE, type NodeId } from '../../../base/units.ts'
+import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext } from '../../../server/handlers.ts'
 import { endpointOf } from '../topic-entries.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics.ts'
+import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
+import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics.ts'
 import type { AutoTopicCreator } from '../auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -12,6 +14,7 @@ const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 interface Deps {
   readonly broker: GroupHandlersContext
   readonly topicCreator: AutoTopicCreator
+  nextUpgradeWarning: Millis
 }
 
 interface Found {
@@ -23,18 +26,17 @@ interface Found {
 }
 
 const firstVersionWithKeys = 4
+const upgradeWarningIntervalMs: Millis = 60_000
 
 /**
- * FindCoordinator (10), versions 0–6, with several keys from version 4. A group's coordinator is the leader of its partition of
- * `__consumer_offsets`, which the first request creates. Until that leader is reachable on the request's listener, the response is the
- * retriable COORDINATOR_NOT_AVAILABLE.
- *
- * Transaction and share coordinators are not supported. As in InitProducerId, a transactional id gets the one error that every client
- * treats as fatal, and the message gives the reason.
+ * FindCoordinator (10), versions 0–6, with several keys from version 4. The coordinator of a group or transactional id is the leader of its
+ * partition of `__consumer_offsets` or `__transaction_state`, which the first request creates. Until that leader is reachable on the request's
+ * listener, the response is the retriable COORDINATOR_NOT_AVAILABLE. Share coordinators are not supported.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
+  const deps: Deps = { broker, topicCreator, nextUpgradeWarning: -Infinity }
   return (request, context) => {
-    const find = (key: string): Found => findByType({ broker, topicCreator }, request.keyType, key, context)
+    const find = (key: string): Found => findByType(deps, request.keyType, key, context)
     if (context.apiVersion < firstVersionWithKeys) return { throttleTimeMs: 0, ...withNoneMessage(find(request.key)) }
     return { throttleTimeMs: 0, coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
   }
@@ -43,12 +45,9 @@ export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreato
 function findByType(deps: Deps, keyType: number, key: string, context: RequestContext): Found {
   switch (keyType) {
     case CoordinatorType.GROUP:
-      return findGroupCoordinator(deps, key, context)
+      return findLeader(deps, OFFSETS_TOPIC, key, context)
     case CoordinatorType.TRANSACTION:
-      return failed(
-        ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-        'This cluster does not serve transactions: use a producer without transactional.id.',
-      )
+      return refusalDuringUpgrade(deps) ?? findLeader(deps, TRANSACTIONS_TOPIC, key, context)
     case CoordinatorType.SHARE:
       return failed(ErrorCode.INVALID_REQUEST, 'This cluster does not serve share groups.')
     default:
@@ -56,17 +55,30 @@ function findByType(deps: Deps, keyType: number, key: string, context: RequestCo
   }
 }
 
-function findGroupCoordinator({ broker, topicCreator }: Deps, groupId: string, context: RequestContext): Found {
-  const { topics, brokers } = broker.image
-  const topic = topics.byName(OFFSETS_TOPIC)
-  if (topic === undefined) {
-    topicCreator.createMissing([OFFSETS_TOPIC], context)
-    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${OFFSETS_TOPIC} is being created.`)
+function refusalDuringUpgrade(deps: Deps): Found | null {
+  const { image, clock, log } = deps.broker
+  const outdated = brokerWithoutTransactions(image)
+  if (outdated === undefined) return null
+  const message = `Transactions are unavailable because the release of broker ${outdated} does not support them. Upgrade that broker, or unregister it.`
+  if (clock.mono() >= deps.nextUpgradeWarning) {
+    deps.nextUpgradeWarning = clock.mono() + upgradeWarningIntervalMs
+    log.write('warn', 'transactions-unavailable', message)
   }
-  const leader = brokers.byId(topic.partitions[broker.groups.partitionFor(groupId)]?.leader ?? NO_NODE)
+  return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
+}
+
+function findLeader({ broker, topicCreator }: Deps, topicName: string, key: string, context: RequestContext): Found {
+  const { topics, brokers } = broker.image
+  const topic = topics.byName(topicName)
+  if (topic === undefined) {
+    topicCreator.createMissing([topicName], context)
+    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${topicName} is being created.`)
+  }
+  const partition = topicName === OFFSETS_TOPIC ? broker.groups.partitionFor(key) : partitionOfKey(key, topic.partitions.length)
+  const leader = brokers.byId(topic.partitions[partition]?.leader ?? NO_NODE)
   const endpoint = endpointOf(leader, context.connection.listenerName)
   if (leader === undefined || endpoint === undefined || leader.fenced) {
-    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The group's partition of ${OFFSETS_TOPIC} has no leader now.`)
+    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `Partition ${partition} of ${topicName} has no leader now.`)
   }
   return { nodeId: leader.id, host: endpoint.host, port: endpoint.port, errorCode: ErrorCode.NONE, errorMessage: '' }
 }

@@ -1,0 +1,51 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from '../../../protocol/messages/add-partitions-to-txn.ts'
+import type { Handler } from '../../../server/handlers.ts'
+import type { TransactionCoordinatorPort } from './context.ts'
+
+type Transactions = AddPartitionsToTxnRequest['transactions']
+
+const firstBatchedVersion = 4
+
+/**
+ * AddPartitionsToTxn (24), versions 0–5. Producers send versions 0–3. From version 4, a partition leader adds or verifies the partitions of
+ * several transactions (KIP-890).
+ */
+export function addPartitionsToTxnHandler(coordinator: TransactionCoordinatorPort): Handler<'addPartitionsToTxn'> {
+  return async (request, { apiVersion }) => {
+    if (apiVersion >= firstBatchedVersion) return addPartitionsToTxn(coordinator, request.transactions, apiVersion)
+    const { topicResults } = await addPartitions(coordinator, apiVersion, {
+      transactionalId: request.v3AndBelowTransactionalId,
+      producerId: request.v3AndBelowProducerId,
+      producerEpoch: request.v3AndBelowProducerEpoch,
+      verifyOnly: false,
+      topics: request.v3AndBelowTopics,
+    })
+    return { throttleTimeMs: 0, resultsByTopicV3AndBelow: topicResults }
+  }
+}
+
+/** The batched form, which this broker's partitions also call without a connection. */
+export async function addPartitionsToTxn(
+  coordinator: TransactionCoordinatorPort,
+  transactions: Transactions,
+  version: number,
+): Promise<AddPartitionsToTxnResponse> {
+  const resultsByTransaction = await Promise.all(transactions.map((it) => addPartitions(coordinator, version, it)))
+  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, resultsByTransaction, resultsByTopicV3AndBelow: [] }
+}
+
+async function addPartitions(coordinator: TransactionCoordinatorPort, version: number, transaction: Transactions[number]) {
+  const { transactionalId, producerId, producerEpoch, verifyOnly } = transaction
+  const topics = transaction.topics.map(({ name, partitions }) => ({ topic: name, partitions }))
+  const { topicResults } = await coordinator.submit({
+    api: 'addPartitionsToTxn',
+    version,
+    transactionalId,
+    producerId,
+    producerEpoch,
+    verifyOnly,
+    topics,
+  })
+  return { transactionalId, topicResults }
+}

@@ -1,0 +1,22 @@
+import type {
+  DescribeTransactionCommand,
+  ListTransactionsCommand,
+  ProducerCommand,
+  TransactionCommand,
+  TransactionListing,
+  TransactionResponses,
+} from '../../../transactions/commands.ts'
+import type { ProducerIds } from '../producer-ids.ts'
+
+/** A command for one transactional id. */
+export type KeyedCommand = ProducerCommand | DescribeTransactionCommand
+export type ResponseTo<Command extends TransactionCommand> = TransactionResponses[Command['api']]
+
+/** The handlers' interface to the coordinator. `TransactionCoordinator` implements it. */
+export interface TransactionCoordinatorPort {
+  readonly producerIds: ProducerIds
+  /** Submits a command to the partition of its transactional id. Errors such as NOT_COORDINATOR are ordinary responses, not rejections. */
+  submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>>
+  /** Submits ListTransactions to every partition that this broker coordinates. Each partition can fail separately. */
+  submitToAll(command: ListTransactionsCommand): Promise<readonly TransactionListing[]>
+}

@@ -1,0 +1,35 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Handler, ResponseDraftOf } from '../../../server/handlers.ts'
+import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
+import type { BrokerContext } from '../context.ts'
+import type { TransactionCoordinatorPort } from './context.ts'
+
+/**
+ * InitProducerId (22), versions 0–5. Without a transactional id, any broker returns a new producer id with epoch 0. With one, the coordinator
+ * fences earlier producers and ends their transaction.
+ */
+export function initProducerIdHandler(
+  broker: BrokerContext,
+  coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'submit'>,
+): Handler<'initProducerId'> {
+  return (request, { apiVersion: version }) => {
+    const { transactionalId } = request
+    if (transactionalId === '' || request.producerId < 0 !== request.producerEpoch < 0) return failed(ErrorCode.INVALID_REQUEST)
+    if (transactionalId === null) {
+      const id = coordinator.producerIds.next(broker.config.requestTimeoutMs)
+      return id instanceof Promise ? id.then(toResponse) : toResponse(id)
+    }
+    if (brokerWithoutTransactions(broker.image) !== undefined) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    return coordinator.submit({ ...request, api: 'initProducerId', version, transactionalId }).then((it) => ({ throttleTimeMs: 0, ...it }))
+  }
+}
+
+/** Clients retry on COORDINATOR_LOAD_IN_PROGRESS (RPCProducerIdManager.generateProducerId). */
+function toResponse(id: number | null): ResponseDraftOf<'initProducerId'> {
+  if (id === null) return failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 }
+}
+
+function failed(errorCode: ErrorCode): ResponseDraftOf<'initProducerId'> {
+  return { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 }
+}

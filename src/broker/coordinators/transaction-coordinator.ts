@@ -1,0 +1,256 @@
+import { assert } from '../../base/assert.ts'
+import type { DiskError } from '../../base/ports.ts'
+import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
+import { printable } from '../../config/look-alikes.ts'
+import { TRANSACTION_VERSION } from '../../metadata/supported-features.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
+import type {
+  ListTransactionsCommand,
+  PreparedTransaction,
+  TransactionCommand,
+  TransactionListing,
+  TransactionReply,
+} from '../../transactions/commands.ts'
+import type { TransactionsDeps } from '../../transactions/deps.ts'
+import { listTransactions } from '../../transactions/describe.ts'
+import type { TransactionRecord } from '../../transactions/records.ts'
+import { errorReply } from '../../transactions/replies.ts'
+import { TransactionStateMachine } from '../../transactions/transaction-state-machine.ts'
+import { invalidRequestReply } from '../../transactions/validation.ts'
+import type { ProducerIds } from '../api/producer-ids.ts'
+import type { KeyedCommand, ResponseTo, TransactionCoordinatorPort } from '../api/transactions/context.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { TRANSACTIONS_TOPIC } from '../internal-topics.ts'
+import { BrokerChannel } from '../metadata/broker-channel.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
+import { CoordinatedPartitions } from './coordinated-partitions.ts'
+import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
+import { partitionOfKey } from './partition-of-key.ts'
+import { decodeTransactionBatch, encodeTransactionBatch } from './transaction-log.ts'
+
+export interface TransactionCoordinatorOptions {
+  readonly producerIds: ProducerIds
+  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
+  leaseUntil(): Millis
+  onDiskError(partition: HostedPartition, error: DiskError): void
+  /** This broker's WriteTxnMarkers handler. */
+  writeMarkers(request: WriteTxnMarkersRequest): Promise<WriteTxnMarkersResponseDraft>
+}
+
+type Coordinated = CoordinatedPartition<TransactionCommand, TransactionRecord, TransactionReply>
+
+/** A command whose records take longer to commit gets COORDINATOR_NOT_AVAILABLE. */
+const commitTimeoutMs: Millis = 5_000
+/** The retry interval for a CompleteCommit or CompleteAbort record while the ISR is too small. */
+const completeRetryMs: Millis = 100
+/** The longest wait for a block of producer ids. A known transactional id needs none, so the request is decided afterwards. */
+const producerIdWaitMs: Millis = 1_000
+
+/**
+ * The transaction coordinator: one state machine for each partition of `__transaction_state` that this broker leads, and one sender for
+ * their markers. The partition's leader epoch is the coordinator epoch.
+ */
+export class TransactionCoordinator implements TransactionCoordinatorPort {
+  readonly producerIds: ProducerIds
+  private readonly context: BrokerContext
+  private readonly options: TransactionCoordinatorOptions
+  private readonly deps: TransactionsDeps
+  private readonly partitions: CoordinatedPartitions<TransactionCommand, TransactionRecord, TransactionReply>
+  private readonly channel: BrokerChannel
+  private readonly sender: MarkerSender
+  private hasLoggedUnknownRecord = false
+  private nextExpiry: Millis = NEVER
+
+  constructor(context: BrokerContext, options: TransactionCoordinatorOptions) {
+    const { ports, config, view, wakeQueue } = context
+    this.context = context
+    this.options = options
+    this.producerIds = options.producerIds
+    this.deps = stateMachineDeps(context, options.producerIds)
+    this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted))
+    this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-txn-marker-sender`)
+    this.sender = new MarkerSender({
+      ...ports,
+      brokerId: config.nodeId,
+      wakeQueue,
+      partition: (topic, partition) => view.image.topics.byName(topic)?.partitions[partition],
+      write: (brokerId, request) => this.writeMarkers(brokerId, request),
+    })
+    view.subscribe(() => this.sender.onMetadata())
+  }
+
+  get isWritingMarkers(): boolean {
+    return this.sender.size > 0
+  }
+
+  start(): void {
+    this.scheduleExpiry(this.context.ports.clock.mono())
+    this.context.wakeQueue.schedule(this)
+  }
+
+  onTouched(partition: HostedPartition): void {
+    this.partitions.onTouched(partition)
+  }
+
+  async submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>> {
+    const invalid = invalidRequestReply(this.deps, command)
+    if (invalid !== null) return responseOf(command, invalid)
+    if (command.api === 'initProducerId' && this.coordinatorOf(command.transactionalId) !== undefined)
+      await this.producerIds.reserve(producerIdWaitMs)
+    return submit(this.coordinatorOf(command.transactionalId), command)
+  }
+
+  async submitToAll(command: ListTransactionsCommand): Promise<readonly TransactionListing[]> {
+    // A broker without partitions still reports invalid filters.
+    if (this.partitions.size === 0) return [responseOf(command, listTransactions(new Map(), command, this.deps.wallTime()))]
+    return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
+  }
+
+  wakeAt(): Millis {
+    return this.nextExpiry
+  }
+
+  wake(now: Millis): void {
+    this.scheduleExpiry(now)
+    this.partitions.broadcast({ api: 'expire' })
+  }
+
+  /** Aborts the transactions that time out in the next `ms`, and expires transactional ids. */
+  async skipTime(ms: Millis): Promise<void> {
+    for (const coordinated of this.partitions.all()) {
+      await coordinated.runToCompletion({ api: 'skipTime', ms })
+      // The response to this command follows the commit of the PrepareAbort records.
+      await coordinated.runToCompletion({ api: 'expire' })
+    }
+  }
+
+  /** Fails pending commands with NOT_COORDINATOR, and drops unsent markers. */
+  stop(): void {
+    this.nextExpiry = NEVER
+    this.partitions.stop()
+    this.channel.close()
+  }
+
+  private scheduleExpiry(now: Millis): void {
+    this.nextExpiry = now + this.context.config.transactionRemoveExpiredTransactionCleanupIntervalMs
+  }
+
+  private coordinatorOf(transactionalId: string): Coordinated | undefined {
+    const topic = this.context.view.image.topics.byName(TRANSACTIONS_TOPIC)
+    return topic === undefined ? undefined : this.partitions.get(partitionOfKey(transactionalId, topic.partitions.length))
+  }
+
+  private writeMarkers(brokerId: NodeId, request: WriteTxnMarkersRequest): Promise<WriteTxnMarkersResponseDraft> {
+    const { nodeId, requestTimeoutMs } = this.context.config
+    if (brokerId === nodeId) return this.options.writeMarkers(request)
+    return this.channel.request(brokerId, apis.writeTxnMarkers, request, { timeoutMs: requestTimeoutMs })
+  }
+
+  private coordinate(hosted: HostedPartition): Coordinated {
+    const { ports, config, wakeQueue } = this.context
+    const coordinated: Coordinated = new CoordinatedPartition(
+      hosted,
+      { ...this.kind(), ...this.markerHooks(() => coordinated) },
+      {
+        ...ports,
+        wakeQueue,
+        commitTimeoutMs,
+        loadChunkBytes: config.transactionStateLogLoadBufferSize,
+        leaseUntil: () => this.options.leaseUntil(),
+        onDiskError: (error) => this.options.onDiskError(hosted, error),
+      },
+    )
+    return coordinated
+  }
+
+  private kind(): Kind {
+    const { deps } = this
+    return {
+      names: { state: 'transaction metadata', entities: 'transactional ids' },
+      create: () => new TransactionStateMachine(deps),
+      records: (header, bytes, at) => decodeTransactionBatch(header, bytes, at, (reason) => this.onUnknown(reason)),
+      batch: (records) => encodeTransactionBatch(records, deps.wallTime()),
+      batchBytesMax: () => deps.settings.recordBatchBytesMax,
+      refuse: (command, error) => errorReply(command, ErrorCode[error]),
+      isRead,
+      // As in Kafka, verification needs no lease, so transactions continue while the controllers are down.
+      needsLease: ({ api }) => api === 'describeTransaction' || api === 'listTransactions',
+      activate: { api: 'activate' },
+    }
+  }
+
+  /** Passes a partition's prepared transactions to the sender, and completes them for as long as the same state machine is active. */
+  private markerHooks(coordinated: () => Coordinated): Pick<Kind, 'onProgress' | 'onUnloaded'> {
+    let current: MarkerOwner | null = null
+    const complete = (owner: MarkerOwner, transaction: PreparedTransaction): void => {
+      if (owner !== current) return
+      coordinated().submit({ api: 'markersWritten', transaction }, (reply) => {
+        if (reply.api === 'markersWritten' && reply.response.errorCode === ErrorCode.NONE) return
+        this.context.ports.clock.after(completeRetryMs, () => complete(owner, transaction))
+      })
+    }
+    const newOwner = (coordinatorEpoch: Epoch): MarkerOwner => {
+      const owner: MarkerOwner = { coordinatorEpoch, onWritten: (transaction) => complete(owner, transaction) }
+      return owner
+    }
+    return {
+      onProgress: (stateMachine, committedEnd, epoch) => {
+        assert(stateMachine instanceof TransactionStateMachine, 'the partition runs a transaction state machine')
+        for (const transaction of stateMachine.takePrepared(committedEnd)) this.sender.send((current ??= newOwner(epoch)), transaction)
+      },
+      onUnloaded: () => {
+        if (current !== null) this.sender.cancel(current)
+        current = null
+      },
+    }
+  }
+
+  private onUnknown(reason: string): void {
+    if (this.hasLoggedUnknownRecord) return
+    this.hasLoggedUnknownRecord = true
+    this.context.ports.log.write('warn', 'unknown-transaction-record', `Ignoring unsupported records in ${TRANSACTIONS_TOPIC}: ${reason}`)
+  }
+}
+
+type Kind = CoordinatorKind<TransactionCommand, TransactionRecord, TransactionReply>
+
+/** These commands are served from memory even below min ISR. */
+function isRead(command: TransactionCommand): boolean {
+  if (command.api === 'addPartitionsToTxn') return command.verifyOnly
+  return command.api === 'describeTransaction' || command.api === 'listTransactions' || command.api === 'skipTime'
+}
+
+function stateMachineDeps({ ports, config, view, settings }: BrokerContext, producerIds: ProducerIds): TransactionsDeps {
+  return {
+    get settings() {
+      return {
+        transactionVersion: view.image.features.level(TRANSACTION_VERSION),
+        transactionMaxTimeoutMs: config.transactionMaxTimeoutMs,
+        transactionalIdExpirationMs: config.transactionalIdExpirationMs,
+        recordBatchBytesMax: settings.of(TRANSACTIONS_TOPIC).log.maxMessageBytes,
+      }
+    },
+    wallTime: () => ports.clock.wall(),
+    nextProducerId: () => producerIds.take(),
+    hasPartition: (topic, partition) => view.image.topics.byName(topic)?.partitions[partition] !== undefined,
+    onTimeout: (transactionalId) =>
+      ports.log.write(
+        'info',
+        'transaction-timed-out',
+        `Starting rollback of ongoing transaction for transactionalId ${printable(transactionalId)} due to timeout`,
+      ),
+  }
+}
+
+function submit<Command extends TransactionCommand>(coordinated: Coordinated | undefined, command: Command): Promise<ResponseTo<Command>> {
+  if (coordinated === undefined) return Promise.resolve(responseOf(command, errorReply(command, ErrorCode.NOT_COORDINATOR)))
+  return new Promise((resolve) => coordinated.submit(command, (reply) => resolve(responseOf(command, reply))))
+}
+
+function responseOf<Command extends TransactionCommand>(command: Command, reply: TransactionReply): ResponseTo<Command> {
+  assert(reply.api === command.api, `${command.api} got a response for ${reply.api}`)
+  return reply.response as ResponseTo<Command>
+}
