@@ -15,6 +15,8 @@ export interface HostedStateMachine<Command, Rec, Reply> extends StateMachine<Co
   respondWhileBusy?(now: Millis, command: Command, pending: readonly Rec[]): Reply | null
   /** The exclusive end offset of the records that this response depends on. Null if it may depend on any replayed record. */
   dependsOn?(command: Command, reply: Reply): Offset | null
+  /** Responds to the parked commands whose wait has ended. Unlike `wake`, it also runs while the log cannot be written. */
+  expireParked?(now: Millis): Decision<Rec, Reply>['replies']
 }
 
 /** The log that the active node appends to. */
@@ -358,10 +360,12 @@ export class StateMachineHost<Command, Rec, Reply> {
   }
 
   /**
-   * Times out commands whose records have not committed. `wake` includes this; a driver that must not write at the moment calls it
+   * Times out parked commands and those whose records have not committed. `wake` includes this; a driver that must not write at the moment calls it
    * directly.
    */
   expireCommands(now: Millis): void {
+    const replies = this.current.expireParked?.(now)
+    if (replies !== undefined) this.respondOnceCommitted(now, { records: [], replies })
     const timeout = this.options.commitTimeout
     if (timeout === undefined) return
     let late = 0

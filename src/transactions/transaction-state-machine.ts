@@ -2,7 +2,7 @@ import { unreachable } from '../base/assert.ts'
 import { Deadlines } from '../base/deadlines.ts'
 import { addTo } from '../base/grouped.ts'
 import type { Decision, Ticket } from '../base/machine.ts'
-import type { Millis, Offset, Timestamp } from '../base/units.ts'
+import { type Millis, NEVER, type Offset, type Timestamp } from '../base/units.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { batchHeaderBytes } from '../protocol/records/batch-header.ts'
 import type { HostedStateMachine } from '../state-machine/state-machine-host.ts'
@@ -39,7 +39,7 @@ interface WaitingRequest {
   readonly until: Millis
 }
 
-type Deadline = { readonly kind: 'timeout' | 'markerWait'; readonly transactionalId: string } | { readonly kind: 'expiry' }
+type Deadline = { readonly kind: 'timeout'; readonly transactionalId: string } | { readonly kind: 'expiry' }
 
 interface Result extends Decision<TransactionRecord, TransactionReply> {
   readonly records: TransactionRecord[]
@@ -47,7 +47,6 @@ interface Result extends Decision<TransactionRecord, TransactionReply> {
 }
 
 const timeoutKey = (transactionalId: string): string => `timeout ${transactionalId}`
-const markerWaitKey = (transactionalId: string): string => `markerWait ${transactionalId}`
 const nonePrepared: readonly PreparedTransaction[] = []
 
 /**
@@ -77,6 +76,8 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   private readonly deadlines = new Deadlines<Deadline>()
   /** By transactional id, in order of arrival. */
   private readonly waiting = new Map<string, WaitingRequest[]>()
+  /** The end of the earliest wait of each id in `waiting`. */
+  private readonly waitEnds = new Deadlines<string>()
   /** Prepared transactions that `takePrepared` has not returned, in log order. */
   private readonly untaken: { readonly endOffset: Offset; readonly prepared: PreparedTransaction }[] = []
   /** The ids that the expiry check in progress has yet to examine. */
@@ -213,15 +214,14 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
 
   private addWaiting(transactionalId: string, request: WaitingRequest): void {
     addTo(this.waiting, transactionalId, request)
-    const key = markerWaitKey(transactionalId)
-    if (this.deadlines.at(key) === null) this.deadlines.set(key, request.until, { kind: 'markerWait', transactionalId })
+    if (request.until < (this.waitEnds.at(transactionalId) ?? NEVER)) this.waitEnds.set(transactionalId, request.until, transactionalId)
   }
 
   /** Removes the id's waiting requests. Responds to those whose wait has ended, and returns the others. */
   private takeWaiting(result: Result, transactionalId: string): readonly WaitingRequest[] {
     const requests = this.waiting.get(transactionalId) ?? []
     this.waiting.delete(transactionalId)
-    this.deadlines.cancel(markerWaitKey(transactionalId))
+    this.waitEnds.cancel(transactionalId)
     for (const request of requests) if (request.until <= this.now) respond(result, request, ErrorCode.CONCURRENT_TRANSACTIONS)
     return requests.filter(({ until }) => until > this.now)
   }
@@ -240,17 +240,24 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   }
 
   wakeAt(): Millis {
-    return this.deadlines.wakeAt()
+    return Math.min(this.deadlines.wakeAt(), this.waitEnds.wakeAt())
+  }
+
+  expireParked(now: Millis): Result['replies'] {
+    this.now = now
+    const result: Result = { records: [], replies: [] }
+    for (let id = this.waitEnds.take(now); id !== null; id = this.waitEnds.take(now))
+      for (const request of this.takeWaiting(result, id)) this.addWaiting(id, request)
+    return result.replies
   }
 
   wake(now: Millis): Decision<TransactionRecord, TransactionReply> {
     this.now = now
-    const result: Result = { records: [], replies: [] }
+    const result: Result = { records: [], replies: this.expireParked(now) }
     const deadline = this.deadlines.take(now)
     if (deadline === null) return result
     if (deadline.kind === 'expiry') this.expire(result)
-    else if (deadline.kind === 'timeout') this.abortTimedOut(result, deadline.transactionalId)
-    else for (const request of this.takeWaiting(result, deadline.transactionalId)) this.addWaiting(deadline.transactionalId, request)
+    else this.abortTimedOut(result, deadline.transactionalId)
     return result
   }
 

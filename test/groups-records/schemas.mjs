@@ -1,11 +1,10 @@
-// The __consumer_offsets record schemas of the build under test, and Kafka's definitions of them.
+// The __consumer_offsets record schemas of the build under test, and the jar with Kafka's definitions of them.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { jarsComplete, jarsDirectory, kafkaVersion } from '../rig/peers.mjs'
-import { textsOfJar } from '../wire/jar.mjs'
 import { load } from '../wire/schemas.mjs'
 
-const jar = join(jarsDirectory(), `kafka-group-coordinator-${kafkaVersion}.jar`)
+export const jar = join(jarsDirectory(), `kafka-group-coordinator-${kafkaVersion}.jar`)
 
 /** For a test's `skip` option: false if the jar exists, otherwise the reason to skip. */
 export function withoutGroupCoordinator() {
@@ -21,10 +20,3 @@ export async function recordTypes() {
 
 /** The class that Kafka generates for a message. @param {{ name: string }} schema */
 export const javaClass = ({ name }) => `org.apache.kafka.coordinator.group.generated.${name}`
-
-/** Kafka's definitions by name. The files are JSON with comment lines. */
-export function definitions() {
-  const texts = [...textsOfJar(jar, (name) => /^common\/message\/\w+\.json$/.test(name)).values()]
-  const parsed = texts.map((text) => JSON.parse(text.replace(/^\s*\/\/.*$/gm, '')))
-  return new Map(parsed.map((definition) => [definition.name, definition]))
-}
