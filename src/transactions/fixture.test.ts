@@ -17,7 +17,12 @@ export interface Producer {
 }
 export const noProducer: Producer = { producerId: -1, producerEpoch: -1 }
 
-const request = ({ producerId, producerEpoch }: Producer, version: number) => ({ version, transactionalId: 'id', producerId, producerEpoch })
+const request = ({ producerId, producerEpoch }: Producer, version: number) => ({
+  version,
+  transactionalId: 'id',
+  producerId,
+  producerEpoch,
+})
 
 export function init(producer = noProducer, version = 5): Extract<ProducerCommand, { api: 'initProducerId' }> {
   return { api: 'initProducerId', ...request(producer, version), transactionTimeoutMs: timeoutMs, enable2Pc: false, keepPreparedTxn: false }

@@ -56,7 +56,7 @@ class Model {
       coordinator.submit({ api: 'markersWritten', transaction: random.pick(this.taken.slice(-2)) })
     else if (action < 98) coordinator.advance(random.chance(0.2) ? timeoutMs : 200)
     else {
-      coordinator.wallTime += random.between(-timeoutMs, timeoutMs)
+      coordinator.wallTime += random.between(-3_600_000, 3_600_000)
       coordinator.failOver(random.chance(0.5) ? coordinator.committedEnd : coordinator.log.length)
     }
     this.takePrepared()

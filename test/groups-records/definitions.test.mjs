@@ -14,7 +14,7 @@ test("every group record schema matches Kafka's definition", { skip }, async (co
       [value, 'coordinator-value'],
     ]) {
       await context.test(`${type}: ${schema.name}`, () => {
-assertMatchesDefinition(theirs, schema, kind)
+        assertMatchesDefinition(theirs, schema, kind)
       })
     }
   }

@@ -114,5 +114,9 @@ test("every transition matches Kafka's TransactionCoordinator", { skip: without(
     const [ours, kafka] = [outputLine(it), outputs[i]]
     if (ours !== kafka && !(kafkaFails(it) && /^(!|UNKNOWN_SERVER_ERROR)/.test(kafka))) differences.push({ ...it, ours, kafka })
   }
-  assert.deepEqual(differences.slice(0, 3), [], `${differences.length} of ${cases.length} differ: ${JSON.stringify(differences.slice(0, 3))}`)
+  assert.deepEqual(
+    differences.slice(0, 3),
+    [],
+    `${differences.length} of ${cases.length} differ: ${JSON.stringify(differences.slice(0, 3))}`,
+  )
 })

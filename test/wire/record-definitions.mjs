@@ -77,16 +77,13 @@ export function definitions(jar) {
 
 /** `theirs` is the result of `definitions`, and `kind` is 'coordinator-key' or 'coordinator-value'. */
 export function assertMatchesDefinition(theirs, schema, kind) {
-        const definition = theirs.get(schema.name)
-        assert.ok(definition, 'Kafka has no such record')
-        assert.equal(definition.type, kind)
-        assert.equal(schema.apiKey, definition.apiKey)
-        const valid = versions(definition.validVersions)
-        assert.deepEqual(schema.validVersions, valid)
-        assert.deepEqual(
-          schema.flexibleVersions ?? null,
-          definition.flexibleVersions === 'none' ? null : versions(definition.flexibleVersions),
-        )
-        const structs = new Map((definition.commonStructs ?? []).map(({ name, fields }) => [name, fields]))
-        assert.deepEqual(formOfOurs(schema.fields, valid), formOfTheirs(definition.fields, structs, valid))
+  const definition = theirs.get(schema.name)
+  assert.ok(definition, 'Kafka has no such record')
+  assert.equal(definition.type, kind)
+  assert.equal(schema.apiKey, definition.apiKey)
+  const valid = versions(definition.validVersions)
+  assert.deepEqual(schema.validVersions, valid)
+  assert.deepEqual(schema.flexibleVersions ?? null, definition.flexibleVersions === 'none' ? null : versions(definition.flexibleVersions))
+  const structs = new Map((definition.commonStructs ?? []).map(({ name, fields }) => [name, fields]))
+  assert.deepEqual(formOfOurs(schema.fields, valid), formOfTheirs(definition.fields, structs, valid))
 }
