@@ -1,4 +1,4 @@
-// Kafka's DumpLogSegments reads the segments, indexes and producer snapshots that Odradek writes, after rolls and a truncation, both
+// Kafka's DumpLogSegments reads the segments, indexes, transaction indexes and producer snapshots that Odradek writes, after rolls and a truncation, both
 // cleanly closed and as a crash leaves them. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -78,6 +78,12 @@ async function writeLog(directory) {
       for (const { producerId, lastSequence } of log.describeProducers()) sequences.set(producerId, lastSequence + 1)
     }
   }
+  const { controlKey } = await load('protocol/records/control-batches')
+  for (const isControl of [false, true]) {
+    const options = { timestamp: 1_750_000_100_000, producerId: 7, producerEpoch: 0, isTransactional: true, isControl }
+    const batch = buildBatch(isControl ? options : { ...options, baseSequence: 0 }, [{ key: controlKey('ABORT'), value: Buffer.alloc(6) }])
+    assert.equal(log.appendAsLeader(batch, 6, options.timestamp).kind, 'appended')
+  }
   return log
 }
 
@@ -99,7 +105,9 @@ function checkWithKafka(directory, logEndOffset) {
       indexes.slice(0, 3000),
     )
   }
-  const snapshots = dumpLog('--files', paths('.snapshot').join(','))
+  const snapshots = dumpLog('--files', [...paths('.snapshot'), ...paths('.txnindex')].join(','))
+  const aborted = `producerId: 7 firstOffset: ${logEndOffset - 2} lastOffset: ${logEndOffset - 1} lastStableOffset: ${logEndOffset}`
+  assert.deepEqual(snapshots.match(/^version: .*/gm), [`version: 0 ${aborted}`])
   assert.deepEqual(snapshots.match(errorPattern), null)
   return { logs: paths('.log').length, indexes: paths('.index').length, snapshots: (snapshots.match(/producerId: /g) ?? []).length }
 }

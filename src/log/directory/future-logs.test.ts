@@ -8,6 +8,7 @@ import { LogDirectory } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
+import { abortedAt, appendData, appendMarker } from '../transactions/fixture.test.ts'
 
 const topicId = 'AbCdEfGhIjKlMnOpQrStUv'
 const config = { ...defaultLogConfig, segmentBytes: 2048, indexIntervalBytes: 100 }
@@ -66,6 +67,25 @@ describe('a future log', () => {
     const again = await world.open('b')
     assert.equal(again.logs.size, 0)
     assert.deepEqual([again.futures.get('t-0')?.logEndOffset, again.futures.get('t-0')?.topicId], [40, topicId])
+  })
+
+  test('takes over aborted, open and unreplicated transactions, also across a restart', async () => {
+    const world = new TwoDirectories()
+    const [a, b] = [await world.open('a'), await world.open('b')]
+    const log = await a.create('t', 0, topicId, config)
+    for (const producerId of [7, 8, 9]) appendData(log, producerId)
+    for (const producerId of [7, 8]) appendMarker(log, 'ABORT', producerId)
+    const future = await b.createFuture(log, topicId)
+    await copyAll(log, future)
+    await future.flush()
+    const next = b.promoteFuture(log, a)
+    assert.deepEqual([next.lastStableOffset(4), next.lastStableOffset(5)], [1, 2])
+    appendMarker(next, 'ABORT', 9)
+    const aborted = ['7:0-3', '8:1-4', '9:2-5']
+    assert.deepEqual(await abortedAt(next, 0), aborted)
+    await b.closeCleanly(() => 0, 1)
+    const again = (await world.open('b')).logs.get('t-0')
+    assert.deepEqual(again && (await abortedAt(again, 0)), aborted)
   })
 
   test('replaces the current log with its epochs and producers, and serves the readers of that log', async () => {

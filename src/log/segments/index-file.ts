@@ -38,6 +38,11 @@ export class IndexFile {
     return this.written + this.pendingCount
   }
 
+  /** The expected size of the file. */
+  get writtenBytes(): number {
+    return this.written * this.entryBytes
+  }
+
   /** Adds one entry, which `fill` writes into `bytes` at `at`. */
   append(fill: (bytes: Buffer, at: number) => void): void {
     if (this.pendingCount >= pendingEntries) this.tryWritePending()
@@ -118,9 +123,7 @@ export class IndexFile {
     this.pendingCount = 0
   }
 
-  /** Like `flush`, but on a DiskError the entries stay in memory. */
-  tryWritePending(): void {
-    if (this.pendingCount === 0) return
+  private tryWritePending(): void {
     try {
       this.flush()
     } catch (error) {

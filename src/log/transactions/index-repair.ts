@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import { DiskError } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import type { Offset } from '../../base/units.ts'
@@ -132,14 +133,16 @@ export class TransactionIndexRepair {
     return open
   }
 
+  /** Null if they are unknown. Without a snapshot, no transaction is open before the first segment. */
   private knownOpenBefore(i: number, resume: ScanStart | null): OpenTransactions | null {
     const { segments, snapshots } = this.log
     const [previous, segment] = [segments[i - 1], segments[i]]
-    if (segment === undefined) return new OpenTransactions()
+    assert(segment !== undefined, 'the segment is in the log')
     if (resume?.segment === segment) return resume.open
     if (previous !== undefined && previous.txnIndex.stableOffset >= segment.baseOffset) return new OpenTransactions()
     const snapshot = snapshots.list().includes(segment.baseOffset) ? snapshots.readNewest(segment.baseOffset) : null
-    return snapshot?.offset === segment.baseOffset ? new OpenTransactions(snapshot.entries) : null
+    if (snapshot?.offset === segment.baseOffset) return new OpenTransactions(snapshot.entries)
+    return i === 0 ? new OpenTransactions() : null
   }
 
   /** Scans from `from` to the segment's current size, and returns that size. */

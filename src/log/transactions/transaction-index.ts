@@ -123,7 +123,12 @@ export class TransactionIndex {
 
   /** Writes the entries that are only in memory, if the disk allows it. */
   tryFlush(): void {
-    this.file.tryWritePending()
+    if (this.file.writtenBytes === this.entries * abortedTransactionBytes) return
+    try {
+      this.flush()
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+    }
   }
 
   /** The number of the first entry whose marker is at or above `offset`. Throws DiskError, CorruptLogError. */
@@ -233,11 +238,14 @@ export class TransactionIndex {
 
   /** Writes all entries to the index file, which may then be empty. Throws DiskError. */
   flush(): void {
-    this.file.flush()
+    const file = this.files.use(this.paths.index, true)
     this.state.hasIndexFile = true
-    // A failed write, or an earlier temporary file of the same name, may have left bytes behind the entries.
-    const file = this.files.use(this.paths.index)
-    if (file.size() > this.entries * abortedTransactionBytes) file.truncate(this.entries * abortedTransactionBytes)
+    const size = file.size()
+    // The file has lost entries, and a write would replace them with zeros.
+    if (size < this.file.writtenBytes) this.invalidate()
+    // A failed write, or an earlier temporary file of the same name, has left bytes behind the entries.
+    if (size > this.file.writtenBytes) file.truncate(this.file.writtenBytes)
+    this.file.flush()
   }
 
   /** Replaces the entries with those of `rebuilt`, whose file is renamed. The checksum file follows with `seal`. Throws DiskError. */
