@@ -114,6 +114,7 @@ function contextOf({
   channel,
   lifecycle,
   groups,
+  verifier,
   directories,
   moves,
 }: BrokerParts): GroupHandlersContext {
@@ -144,6 +145,7 @@ function contextOf({
     directories,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
+    verifier,
   }
 }
 

@@ -20,6 +20,8 @@ export interface CoordinatorKind<Command, Rec, Reply> {
   records(header: BatchHeader, bytes: Buffer, at: number): readonly Rec[]
   /** Encodes the records as one batch. */
   batch(records: readonly Rec[]): Buffer
+  /** Replaces the plain append of `batch`, for a coordinator that also writes on behalf of producers. @throws DiskError */
+  append?(records: readonly Rec[], batch: Buffer, now: Timestamp): AppendOutcome
   /** `max.message.bytes` of the topic. */
   batchBytesMax(): number
   refuse(command: Command, error: ErrorName): Reply
@@ -293,7 +295,8 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
       return null
     }
     try {
-      const outcome = this.hosted.appendAsLeader(records, this.options.clock.wall())
+      const now = this.options.clock.wall()
+      const outcome = this.kind.append?.(batchRecords, records, now) ?? this.hosted.appendAsLeader(records, now)
       if (outcome.kind === 'refused' && fencingErrors.has(outcome.error)) {
         this.writeError = errorName(outcome.error)
         return null

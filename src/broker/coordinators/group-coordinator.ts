@@ -6,6 +6,7 @@ import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse, T
 import { GroupStateMachine } from '../../groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
+import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
@@ -29,6 +30,9 @@ export interface GroupCoordinatorOptions extends BrokerView {
 }
 
 type Coordinated = CoordinatedPartition<GroupCommand, GroupLogRecord, GroupReply>
+
+/** The log checks only the producer epoch of such a batch, not its sequence. */
+const fromCoordinator: AppendOrigin = { kind: 'coordinator', transactionVersion: 0 }
 
 type Names = ReadonlySet<GroupCommand['api']>
 
@@ -62,7 +66,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.partitions = new CoordinatedPartitions(
       OFFSETS_TOPIC,
       options.clock,
-      (hosted) => new CoordinatedPartition(hosted, this.kind(), this.partitionOptions(hosted)),
+      (hosted) => new CoordinatedPartition(hosted, this.kind(hosted), this.partitionOptions(hosted)),
     )
   }
 
@@ -75,13 +79,15 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.partitions.onTouched(partition)
   }
 
-  private kind(): CoordinatorKind<GroupCommand, GroupLogRecord, GroupReply> {
+  private kind(hosted: HostedPartition): CoordinatorKind<GroupCommand, GroupLogRecord, GroupReply> {
     const { options, context } = this
     return {
       names: { state: 'offsets and group metadata', entities: 'groups' },
       create: () => new GroupStateMachine(context),
       records: (header, bytes, at) => decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType)),
       batch: (records) => encodeGroupBatch(records, options.clock.wall(), this.codec),
+      append: ([first], batch, now) =>
+        first?.type === 'endTransaction' ? hosted.appendMarker(first, now) : hosted.appendAsLeader(batch, now, false, fromCoordinator),
       batchBytesMax: () => context.settings.recordBatchBytesMax,
       refuse: refusedReply,
       isRead: (command) => reads.has(command.api),

@@ -99,6 +99,7 @@ export class FakeBroker implements GroupHandlersContext {
   readonly seen: { readonly api: string; readonly version: number; readonly request: unknown }[] = []
   stub: ControllerStub = () => null
   readonly groups = new FakeGroups()
+  readonly verifier = { verifyByName: async () => ErrorCode.NOT_LEADER_OR_FOLLOWER }
   readonly clock: BrokerContext['clock']
 
   constructor(clock: BrokerContext['clock']) {

@@ -1,5 +1,6 @@
 import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../../groups/commands.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import type { BrokerContext } from '../context.ts'
 
 /** The group handlers' interface to the coordinator. `GroupCoordinator` implements it. */
@@ -25,4 +26,5 @@ export interface GroupCoordinatorPort {
 /** The group handlers' view of the broker. */
 export interface GroupHandlersContext extends BrokerContext {
   readonly groups: GroupCoordinatorPort
+  readonly verifier: Pick<PartitionVerifier, 'verifyByName'>
 }

@@ -14,6 +14,7 @@ import { offsetCommitHandler } from './offset-commit.ts'
 import { offsetDeleteHandler } from './offset-delete.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
 import { syncGroupHandler } from './sync-group.ts'
+import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 
 /** The handlers for groups and committed offsets. They share the topic creator with Metadata, so that a topic is not requested twice. */
 export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoTopicCreator): Handlers {
@@ -29,6 +30,7 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     listGroups: listGroupsHandler(context),
     deleteGroups: deleteGroupsHandler(context),
     offsetCommit: offsetCommitHandler(context),
+    txnOffsetCommit: txnOffsetCommitHandler(context),
     offsetFetch: offsetFetchHandler(context),
     offsetDelete: offsetDeleteHandler(context),
   }

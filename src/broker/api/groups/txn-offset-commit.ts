@@ -1,0 +1,83 @@
+import { txnOffsetCommitResponse } from '../../../groups/offsets/offset-commit.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import { OFFSETS_TOPIC } from '../../internal-topics.ts'
+import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
+import type { GroupHandlersContext } from './context.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
+
+type Request = RequestOf<'txnOffsetCommit'>
+type Response = ResponseDraftOf<'txnOffsetCommit'>
+type TopicResult = Response['topics'][number]
+
+/** Producers that send older versions fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296). */
+const firstVersionWithLoadInProgress = 2
+const firstVersionWithAbortableError = 4
+const firstVersionThatAddsPartition = 5
+
+/** Maps errors of the verification to errors that a client of a group coordinator retries (CoordinatorOperationExceptionHelper). */
+const coordinatorErrors: ReadonlyMap<ErrorCode, ErrorCode> = new Map<ErrorCode, ErrorCode>([
+  [ErrorCode.NETWORK_EXCEPTION, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS],
+  [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.COORDINATOR_NOT_AVAILABLE],
+  [ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.COORDINATOR_NOT_AVAILABLE],
+  [ErrorCode.REQUEST_TIMED_OUT, ErrorCode.COORDINATOR_NOT_AVAILABLE],
+  [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_COORDINATOR],
+  [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NOT_COORDINATOR],
+])
+
+/**
+ * TxnOffsetCommit (28), versions 0–5. Unknown topics and partitions are rejected individually and come first in the response
+ * (KafkaApis.handleTxnOffsetCommitRequest). The rest go to the group coordinator, once the transaction coordinator has confirmed that the
+ * group's partition of `__consumer_offsets` is in the transaction. From version 5 on, that step adds the partition (KIP-890).
+ */
+export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'txnOffsetCommit'> {
+  const withPartitions = (request: Request, exist: boolean): Request => {
+    const topics = request.topics.flatMap(({ name, partitions: all }) => {
+      const image = broker.image.topics.byName(name)
+      const partitions = all.filter((it) => (image?.partitions[it.partitionIndex] !== undefined) === exist)
+      return partitions.length > 0 || (image === undefined && !exist) ? [{ name, partitions }] : []
+    })
+    return { ...request, topics }
+  }
+  return async (request, context) => {
+    const refused = txnOffsetCommitResponse(withPartitions(request, false), () => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    const known = withPartitions(request, true)
+    if (known.topics.length === 0) return refused
+    const { topics } = await commit(broker, known, context)
+    return { throttleTimeMs: 0, topics: merged([...refused.topics, ...topics], context.apiVersion) }
+  }
+}
+
+async function commit(broker: GroupHandlersContext, request: Request, context: RequestContext): Promise<Response> {
+  const { groupId, transactionalId, producerId, producerEpoch } = request
+  const refuse = (error: ErrorCode): Response => txnOffsetCommitResponse(request, () => coordinatorErrors.get(error) ?? error)
+  if (!isGroupId(groupId)) return refuse(ErrorCode.INVALID_GROUP_ID)
+  const producer = { transactionalId, producerId, producerEpoch, operation: operationOf(context.apiVersion) }
+  const guard = await broker.verifier.verifyByName(OFFSETS_TOPIC, broker.groups.partitionFor(groupId), producer)
+  if (typeof guard === 'number') return refuse(guard)
+  const error = guard.error()
+  guard.release()
+  // Such a producer gets here only if verification is disabled. A transactional batch cannot be written without an id and an epoch.
+  if (producerId < 0 || producerEpoch < 0) return refuse(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+  // `submit` appends before it returns, so no marker can come between the check of the guard and the append.
+  return error === ErrorCode.NONE ? broker.groups.submit(groupId, groupCommand('txnOffsetCommit', request, context)) : refuse(error)
+}
+
+function operationOf(version: number): VerificationOperation {
+  if (version >= firstVersionThatAddsPartition) return 'add'
+  return version >= firstVersionWithAbortableError ? 'verify-abortable' : 'verify'
+}
+
+/** Merges the results into one entry per topic, with the errors that the version allows. */
+function merged(topics: readonly TopicResult[], version: number): TopicResult[] {
+  const byName = new Map<string, TopicResult['partitions'][number][]>()
+  for (const { name, partitions } of topics) {
+    const results = byName.get(name) ?? []
+    byName.set(name, results)
+    for (const { partitionIndex, errorCode } of partitions) {
+      const isUnexpected = errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && version < firstVersionWithLoadInProgress
+      results.push({ partitionIndex, errorCode: isUnexpected ? ErrorCode.COORDINATOR_NOT_AVAILABLE : errorCode })
+    }
+  }
+  return [...byName].map(([name, partitions]) => ({ name, partitions }))
+}
