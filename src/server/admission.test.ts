@@ -45,7 +45,18 @@ for (const listener of [{ isInterBroker: true }, { listenerKind: 'controller' }]
     const server = await world.serve({}, listener, budget)
     const silent = await connect(world, 200)
     assert.equal(open(silent), budget.shares.clients + budget.unidentifiedMax)
-    const nodes = ['broker-2', 'broker-2-fetcher', 'broker-2-space', 'broker-2-deputy', 'raft-client--1', 'metadata-2', 'controller-search']
+    const nodes = [
+      'broker-2',
+      'broker-2-fetcher',
+      'broker-2-space',
+      'broker-2-deputy',
+      'broker-2-txn-verifier',
+      'AddPartitionsManager-client-2',
+      'broker-2-txn-marker-sender',
+      'raft-client--1',
+      'metadata-2',
+      'controller-search',
+    ]
     for (const id of nodes) assert.equal(await isServed(world, await world.client(), id), true, id)
     for (const id of ['', 'rdkafka', 'broker-2-app']) assert.equal(await isServed(world, await world.client(), id), false, id)
     await world.clock.advance(1_000)

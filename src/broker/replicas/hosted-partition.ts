@@ -334,6 +334,7 @@ export class HostedPartition implements Sleeper {
   private applyEffect(effect: PartitionEffect): void {
     switch (effect.type) {
       case 'highWatermark':
+        this.log.onHighWatermark(effect.offset)
         return this.deps.touched(this, 'highWatermark')
       case 'lowWatermark':
         for (const listener of this.lowWatermarkWaiters) listener()

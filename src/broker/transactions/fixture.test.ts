@@ -8,7 +8,7 @@ import type { AddPartitionsToTxnRequest } from '../../protocol/messages/add-part
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import type { Handler } from '../../server/handlers.ts'
+import type { Handler, Handlers } from '../../server/handlers.ts'
 import { ask, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { TRANSACTIONS_TOPIC } from '../internal-topics.ts'
@@ -77,15 +77,17 @@ export async function send(peer: Peer, batches: readonly (Buffer | null)[], opti
   return (await peer.request(apis.produce, version, body, limit)).responses[0]?.partitionResponses ?? []
 }
 
-export async function transactionCluster(
-  properties: Readonly<Record<string, string>> = {},
-  configs: Readonly<Record<string, string>> = {},
-) {
+export interface ClusterOptions {
+  readonly topicConfigs?: Readonly<Record<string, string>>
+  /** Node 1 runs the product's coordinator, and Produce requests are decoded in place as in production. */
+  readonly hasRealCoordinator?: boolean
+}
+
+export async function transactionCluster({ topicConfigs: configs = {}, hasRealCoordinator = false }: ClusterOptions = {}) {
   const coordinator = new ScriptedCoordinator()
-  const world = new ClusterWorld(3, 1, properties, {
-    longAppends: { fromBytes: 20_000, pieceBytes: 500 },
-    wrapHandlers: (handlers) => ({ ...handlers, addPartitionsToTxn: coordinator.handler }),
-  })
+  const wrapHandlers = (handlers: Handlers): Handlers => ({ ...handlers, addPartitionsToTxn: coordinator.handler })
+  const longAppends = { fromBytes: 20_000, pieceBytes: 500 }
+  const world = new ClusterWorld(3, 1, {}, hasRealCoordinator ? { longAppends } : { longAppends, wrapHandlers })
   await world.startAll()
   const topic = (name: string, replicas: readonly (readonly NodeId[])[], values: typeof configs) => ({
     name,

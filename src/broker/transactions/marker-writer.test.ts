@@ -24,7 +24,7 @@ test('each partition of a marker has its own result', async () => {
 })
 
 test('a marker is acknowledged once the ISR has it, and refused below min.insync.replicas', async () => {
-  const { world, sendMarker, mark, hosted } = await transactionCluster({}, { 'min.insync.replicas': '2' })
+  const { world, sendMarker, mark, hosted } = await transactionCluster({ topicConfigs: { 'min.insync.replicas': '2' } })
   hosted(follower).setDiskSlow(true)
   await world.clock.advance(600)
   let isAcknowledged = false

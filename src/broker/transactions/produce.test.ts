@@ -190,3 +190,35 @@ test('verification can be switched off while the broker runs, except for adding 
   assert.equal(await produce(transactional('a')), NONE)
   assert.equal(await produce(transactional('b', { producerId: 8 }), { version: 12 }), ErrorCode.TRANSACTION_ABORTABLE)
 })
+
+test('with the real coordinator, pipelined batches keep their bytes, and a batch delayed past the abort is refused', async () => {
+  const { world, peer, produce, content, hosted } = await transactionCluster({ hasRealCoordinator: true })
+  const { producerId, producerEpoch } = await ask(world, 1, apis.initProducerId, { transactionalId: 'tx', transactionTimeoutMs: 60_000 }, 5)
+  const batch = (text: string, baseSequence: number) => transactional(text, { producerId, producerEpoch, baseSequence })
+  const texts = ['a', 'b', 'c', 'd'].map((it) => it.repeat(3_000))
+  const sent = texts.map((text, sequence) => send(peer, [batch(text, sequence)], { version: 12 }))
+  assert.deepEqual(codes((await world.run(Promise.all(sent))).flat()), [NONE, NONE, NONE, NONE])
+  const ended = await ask(world, 1, apis.endTxn, { transactionalId: 'tx', producerId, producerEpoch, committed: false })
+  assert.equal(ended.errorCode, NONE)
+  await world.until(() => hosted(leader).replica.highWatermark === 5, 1_000)
+  assert.equal(await produce(batch('late', 4), { version: 12 }), ErrorCode.INVALID_PRODUCER_EPOCH)
+  assert.deepEqual(codes(await world.run(send(peer, [null, batch('late', 0)], { version: 12 }))), [ErrorCode.INVALID_PRODUCER_EPOCH])
+  assert.deepEqual([content(0), content(1)], [[...texts, 'marker'], []])
+})
+
+test('with acks=0, a verified batch is appended and a refused one closes the connection', async () => {
+  const { world, coordinator, peer, content } = await transactionCluster()
+  const sendWithoutAck = (records: Buffer) =>
+    peer.send(
+      apis.produce,
+      11,
+      { transactionalId: 'tx', acks: 0, timeoutMs: 0, topicData: [{ name: 't', partitionData: [{ index: 0, records }] }] },
+      limit,
+    )
+  await world.run(sendWithoutAck(transactional('a')))
+  await world.until(() => content().length === 1, 1_000)
+  coordinator.errorOf = () => ErrorCode.TRANSACTION_ABORTABLE
+  await world.run(sendWithoutAck(transactional('b', { producerId: 8 })))
+  await assert.rejects(world.run(send(peer, [null, batchOf('c')])), { name: 'PeerError' })
+  assert.deepEqual(content(), ['a'])
+})

@@ -57,8 +57,8 @@ export const clusterMutants = [
     edits: [
       {
         file: 'broker/api/fetch/fetch-read.ts',
-        find: 'return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark',
-        replace: 'return fetcher.replicaId > -9 ? hosted.log.logEndOffset : hosted.replica.highWatermark',
+        find: 'if (isFollower(fetcher)) return hosted.log.logEndOffset',
+        replace: 'if (fetcher.replicaId > -9) return hosted.log.logEndOffset',
       },
     ],
     detectors: [cluster(60, failovers)],
@@ -70,8 +70,8 @@ export const clusterMutants = [
     edits: [
       {
         file: 'broker/api/fetch/fetch-read.ts',
-        find: 'return isFollower(fetcher) ? hosted.log.logEndOffset : hosted.replica.highWatermark',
-        replace: 'return isFollower(fetcher) || !hosted.isLeader ? hosted.log.logEndOffset : hosted.replica.highWatermark',
+        find: 'if (isFollower(fetcher)) return hosted.log.logEndOffset',
+        replace: 'if (isFollower(fetcher) || !hosted.isLeader) return hosted.log.logEndOffset',
       },
     ],
     detectors: [{ test: 'broker/cluster-tests/fetch-from-follower.test.ts' }],
