@@ -41,7 +41,6 @@ As in Kafka, Produce is advertised from version 0 for the sake of older librdkaf
 
 Not supported:
 
-- Transactions (AddPartitionsToTxn, TxnOffsetCommit, EndTxn, …). FindCoordinator and InitProducerId reject a transactional ID.
 - Share groups and streams groups.
 - Security: SASL, ACLs, delegation tokens and SCRAM.
 - Client quotas and client metrics.

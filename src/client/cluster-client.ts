@@ -4,9 +4,11 @@ import { partitionName } from '../base/units.ts'
 import type { Api } from '../protocol/apis.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName, type ErrorName, isRetriable } from '../protocol/errors.ts'
+import type { FetchResponse } from '../protocol/messages/fetch.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import { addToSequence, batchHeaders } from '../protocol/records/batch-header.ts'
 import { buildBatch, type NewRecord } from '../protocol/records/batch-builder.ts'
+import { readControlRecord } from '../protocol/records/control-batches.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
@@ -44,12 +46,21 @@ export interface NewTopic {
 
 export interface Fetched {
   readonly highWatermark: Offset
+  readonly lastStableOffset: Offset
   readonly logStartOffset: Offset
   readonly records: readonly DecodedRecord[]
   /** The offset for the next fetch. It also passes control batches and batches that compaction has emptied. */
   readonly nextOffset: Offset
 }
 
+export interface ReadOptions extends RequestOptions {
+  /** Reads end at the last stable offset and omit aborted records. Default: false. */
+  readonly readCommitted?: boolean
+}
+
+type AbortedTransactions = NonNullable<FetchResponse['responses'][number]['partitions'][number]['abortedTransactions']>
+
+const transactionKeyType = 1
 /** Versions 13 and later identify topics only by id. */
 const produceByNameMax = 12
 const fetchByNameMax = 12
@@ -131,10 +142,11 @@ export class ClusterClient {
     return own
   }
 
-  async fetch(at: TopicPartition, offset: Offset, options: RequestOptions & { readonly maxWaitMs: Millis }): Promise<Fetched> {
+  async fetch(at: TopicPartition, offset: Offset, options: ReadOptions & { readonly maxWaitMs: Millis }): Promise<Fetched> {
     const { topic, partition } = at
     const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: fetchBytesMax }]
-    const body = { maxWaitMs: options.maxWaitMs, minBytes: 1, maxBytes: fetchBytesMax, topics: [{ topic, partitions }] }
+    const isolationLevel = isolationLevelOf(options)
+    const body = { maxWaitMs: options.maxWaitMs, isolationLevel, minBytes: 1, maxBytes: fetchBytesMax, topics: [{ topic, partitions }] }
     return this.retrying(options, async (left) => {
       const response = await this.sendToLeader(at, apis.fetch, body, left, fetchByNameMax)
       const found = response.responses[0]?.partitions[0]
@@ -142,16 +154,21 @@ export class ClusterClient {
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch from ${partitionName(topic, partition)}`)
       return {
         highWatermark: found?.highWatermark ?? -1,
+        lastStableOffset: found?.lastStableOffset ?? -1,
         logStartOffset: found?.logStartOffset ?? -1,
-        ...dataRecords(found?.records ?? null, offset),
+        ...dataRecords(found?.records ?? null, offset, found?.abortedTransactions ?? []),
       }
     })
   }
 
   /** The offset for a timestamp; -1 means the latest offset and -2 the earliest. */
-  async listOffset(at: TopicPartition, timestamp: number, options: RequestOptions): Promise<Offset> {
+  async listOffset(at: TopicPartition, timestamp: number, options: ReadOptions): Promise<Offset> {
     const { topic, partition } = at
-    const body = { replicaId: -1, topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }] }
+    const body = {
+      replicaId: -1,
+      isolationLevel: isolationLevelOf(options),
+      topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }],
+    }
     return this.retrying(options, async (left) => {
       const found = (await this.sendToLeader(at, apis.listOffsets, body, left)).topics[0]?.partitions[0]
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `list offsets of ${partitionName(topic, partition)}`)
@@ -171,6 +188,24 @@ export class ClusterClient {
       check(group?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch the offsets of group ${groupId}`)
       check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `fetch the offset of ${partitionName(at.topic, at.partition)}`)
       return found?.committedOffset ?? -1
+    })
+  }
+
+  /** The state of a transactional id, or null if it is unknown. Like any FindCoordinator request, it may auto-create `__transaction_state`. */
+  async transactionState(transactionalId: string, options: RequestOptions): Promise<string | null> {
+    return this.retrying(options, async (left) => {
+      const lookup = { keyType: transactionKeyType, coordinatorKeys: [transactionalId] }
+      const [coordinator] = (await this.sendToAny(apis.findCoordinator, lookup, left)).coordinators
+      if (coordinator?.errorCode !== ErrorCode.NONE)
+        throw new ApiError(
+          coordinator?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR,
+          `find the coordinator of transactional id ${transactionalId}`,
+        )
+      const api = apis.describeTransactions
+      const [found] = (await this.send(coordinator, api, { transactionalIds: [transactionalId] }, left, api.versionMax)).transactionStates
+      if (found?.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return null
+      check(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `describe transactional id ${transactionalId}`)
+      return found?.transactionState ?? null
     })
   }
 
@@ -314,14 +349,30 @@ function check(code: number, action: string, detail: string | null = null): void
   if (code !== ErrorCode.NONE) throw new ApiError(code, action, detail)
 }
 
-/** The data records from `offset` on. Skips control batches, and a truncated last batch. */
-function dataRecords(bytes: Buffer | null, offset: Offset): Pick<Fetched, 'records' | 'nextOffset'> {
+function isolationLevelOf({ readCommitted = false }: ReadOptions): number {
+  return readCommitted ? 1 : 0
+}
+
+/** The data records from `offset` on. Skips control batches, the batches of `aborted` transactions, and a truncated last batch. */
+function dataRecords(bytes: Buffer | null, offset: Offset, aborted: AbortedTransactions): Pick<Fetched, 'records' | 'nextOffset'> {
   const records: DecodedRecord[] = []
   let nextOffset = offset
   if (bytes === null) return { records, nextOffset }
+  const upcoming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
+  const abortedProducers = new Set<number>()
   for (const { at, header } of batchHeaders(bytes)) {
     nextOffset = Math.max(nextOffset, header.lastOffset + 1)
-    if (!header.isControl) for (const record of decodeRecords(bytes, at)) if (record.offset >= offset) records.push(record)
+    for (let next = upcoming.at(-1); next !== undefined && next.firstOffset <= header.lastOffset; next = upcoming.at(-1)) {
+      abortedProducers.add(next.producerId)
+      upcoming.pop()
+    }
+    const isAborted = header.isTransactional && abortedProducers.has(header.producerId)
+    if (header.isControl) {
+      if (isAborted && decodeRecords(bytes, at).some((it) => readControlRecord(it).type === 'ABORT'))
+        abortedProducers.delete(header.producerId)
+    } else if (!isAborted) {
+      for (const record of decodeRecords(bytes, at)) if (record.offset >= offset) records.push(record)
+    }
   }
   return { records, nextOffset }
 }

@@ -46,6 +46,16 @@ export interface TopicOptions {
   readonly config?: Config | undefined
 }
 
+export interface RecordsOptions {
+  /** Default: all partitions. */
+  readonly partition?: number | undefined
+  /**
+   * `read_uncommitted`, the default, returns all records below the high watermark. `read_committed` omits the records of aborted transactions,
+   * and ends before the first open transaction of each partition.
+   */
+  readonly isolationLevel?: 'read_uncommitted' | 'read_committed' | undefined
+}
+
 export interface WaitOptions {
   /** The time until the call rejects with `TIMEOUT`. Neither fake timers nor `advanceClock` affect it. Default: 30,000. */
   readonly timeoutMs?: number | undefined
@@ -68,8 +78,8 @@ export interface Cluster {
   describeTopic(name: string): Promise<TopicDescription>
   /** The id of the partition's leader. Waits for a leader that serves requests, so after a fault it returns the new leader. */
   leaderOf(topic: string, partition: number): Promise<number>
-  /** All records below the high watermark, ordered by partition and then by offset. Injected failures do not affect this call. */
-  records(topic: string, options?: { readonly partition?: number | undefined }): Promise<TopicRecord[]>
+  /** The topic's records, ordered by partition and then by offset. Injected failures do not affect this call. */
+  records(topic: string, options?: RecordsOptions): Promise<TopicRecord[]>
 
   /** Like `leaderOf`, but also waits until the leader is a broker other than `not`. */
   waitForLeader(topic: string, partition: number, options?: WaitOptions & { readonly not?: number | undefined }): Promise<number>
@@ -94,7 +104,7 @@ export interface Cluster {
   /** Executes the next matching request, waits for its result, and then closes the connection instead of responding. */
   dropNextResponse(api: KafkaApiName, options?: RequestFilter): Promise<Injection>
 
-  /** Moves the clock of all nodes forward, for retention and expiry. The clocks of clients do not move. */
+  /** Moves the clock of all nodes forward, for retention, expiry and transaction timeouts. The clocks of clients do not move. */
   advanceClock(ms: number): Promise<void>
   /** Undoes all faults and cancels all injections. Resolves when every partition has a leader and a full ISR. */
   heal(options?: WaitOptions): Promise<void>

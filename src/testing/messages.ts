@@ -49,7 +49,7 @@ export interface Operations {
   heal(timeoutMs: Millis): Promise<void>
   createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
   describeTopic(name: string): TopicDescription
-  records(topic: string, partition: number | undefined, timeoutMs: Millis): Promise<TopicRecord[]>
+  records(topic: string, partition: number | undefined, readCommitted: boolean, timeoutMs: Millis): Promise<TopicRecord[]>
   waitForLeader(at: TopicPartition, not: NodeId | undefined, timeoutMs: Millis): Promise<NodeId>
   waitForIsr(at: TopicPartition, size: number, timeoutMs: Millis): Promise<NodeId[]>
   waitForCommittedOffset(group: string, at: TopicPartition, offset: Offset, timeoutMs: Millis): Promise<Offset>

@@ -28,7 +28,7 @@ after(async () => {
 
 const withoutTimestamp = ({ timestamp: _timestamp, ...rest }) => rest
 
-test('a started cluster has its brokers, its topics and the offsets topic, and an empty history', async () => {
+test('a started cluster has its brokers, its topics and the coordinators’ topics, and an empty history', async () => {
   const described = await admin.describeCluster()
   assert.equal(described.clusterId, cluster.clusterId)
   assert.deepEqual(cluster.brokerIds, [1, 2, 3])
@@ -37,7 +37,7 @@ test('a started cluster has its brokers, its topics and the offsets topic, and a
     described.brokers.toSorted((a, b) => a.nodeId - b.nodeId).map(({ host, port }) => `${host}:${port}`),
   )
   assert.equal(cluster.broker(2).address, cluster.bootstrapServers[1])
-  assert.deepEqual(new Set(await admin.listTopics()), new Set(['__consumer_offsets', 'orders']))
+  assert.deepEqual(new Set(await admin.listTopics()), new Set(['__consumer_offsets', '__transaction_state', 'orders']))
   assert.deepEqual(cluster.events.all(), [])
   const [{ partitions }] = (await admin.fetchTopicMetadata({ topics: ['orders'] })).topics
   assert.deepEqual(await cluster.describeTopic('orders'), {
@@ -198,4 +198,35 @@ test("a bad argument fails only its call, with a code, a remedy and the caller's
   assert.throws(() => cluster.broker(Promise.resolve(1)), { code: 'INVALID_ARGUMENT', message: /is a promise\. Add await/ })
   await cluster.broker(1).kill()
   await assert.rejects(cluster.broker(1).pause(), { code: 'INVALID_STATE', message: /Restart it first/ })
+})
+
+test('read_committed returns committed transactions only, and advanceClock aborts an open one and expires its id', async (t) => {
+  const own = await startCluster({ brokers: 3, topics: { payments: { partitions: 2 } } })
+  t.after(() => own.stop())
+  const client = new Kafka({ brokers: own.bootstrapServers, logLevel: logLevel.NOTHING, retry: { initialRetryTime: 10 } })
+  const writer = client.producer({ transactionalId: 'writer', createPartitioner: Partitioners.DefaultPartitioner })
+  await writer.connect()
+  const begin = async (value, partitions = [0, 1]) => {
+    const transaction = await writer.transaction()
+    await transaction.send({ topic: 'payments', messages: partitions.map((partition) => ({ partition, value })) })
+    return transaction
+  }
+  const values = async (isolationLevel) =>
+    (await own.records('payments', { partition: 1, isolationLevel })).map(({ value }) => String(value))
+  const failure = await own.failNext('AddPartitionsToTxn', { topic: 'payments', error: 'CONCURRENT_TRANSACTIONS' })
+  await (await begin('aborted', [1])).abort()
+  assert.equal(await failure.timesFired(), 1)
+  await (await begin('committed')).commit()
+  assert.deepEqual(await values('read_committed'), ['committed'])
+
+  const open = await begin('open')
+  assert.deepEqual(await values(undefined), ['aborted', 'committed', 'open'])
+  await own.advanceClock(61_000)
+  await assert.rejects(open.commit(), { type: 'INVALID_PRODUCER_EPOCH' })
+  assert.deepEqual(await values('read_committed'), ['committed'])
+  await writer.disconnect()
+
+  await own.advanceClock(8 * 24 * 3_600_000)
+  assert.equal((await own.records('__transaction_state')).at(-1).value, null)
+  await assert.rejects(values('committed'), { code: 'INVALID_ARGUMENT', message: /isolationLevel must be one of/ })
 })

@@ -129,7 +129,7 @@ describe('Metadata', () => {
     const { clock, broker, send } = setUp()
     broker.config = fakeConfig({ 'num.partitions': '3', 'default.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
-    const names = ['new', '__consumer_offsets', '__transaction_state', '../x']
+    const names = ['new', '__consumer_offsets', '__transaction_state', '__share_group_state', '../x']
     for (let i = 0; i < 2; i += 1) {
       const response = send(9, { topics: named(...names), allowAutoTopicCreation: true })
       assert.equal(response.topics[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -142,6 +142,7 @@ describe('Metadata', () => {
       [
         ['new', 3, 2],
         ['__consumer_offsets', 50, 3],
+        ['__transaction_state', 50, 3],
       ],
     )
     send(9, { topics: named('new'), allowAutoTopicCreation: true })

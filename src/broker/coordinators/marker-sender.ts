@@ -87,7 +87,7 @@ const stuckWarningMs: Millis = 30_000
  *   in flight -> queued     another broker has become the leader
  *   waiting   -> queued     the backoff has passed, or the leader or leader epoch has changed
  *
- *  1. A marker is never resent to a broker while its request to that broker is in flight. Before transaction version 2, the earlier copy
+ *  1. A marker in flight is resent only after a leader change, however slow its response. Before transaction version 2, the earlier copy
  *     could arrive late and end the producer's next transaction.
  *  2. A fencing error, or `cancel`, drops all markers of the transaction. It stays prepared, and the next coordinator sends them.
  *  3. Markers for a slow partition go in requests of their own, one at a time, so other partitions keep their connections.

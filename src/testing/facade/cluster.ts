@@ -5,6 +5,7 @@ import type { Started } from '../messages.ts'
 import {
   checkInteger,
   checkMillis,
+  checkOneOf,
   checkOptions,
   checkString,
   checkTimeout,
@@ -57,8 +58,12 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
     describeTopic: async (name) => worker.call('describeTopic', checkString('topic', name)),
     leaderOf: async (topic, partition) => worker.call('waitForLeader', checkPartition(topic, partition), undefined, timeoutMsDefault),
     records: async (topic, options) => {
-      const { partition } = checkOptions('the options of records', options, ['partition'])
-      return worker.call('records', checkString('topic', topic), optional(partition, checkPartitionIndex), timeoutMsDefault)
+      const { partition, isolationLevel = 'read_uncommitted' } = checkOptions('the options of records', options, [
+        'partition',
+        'isolationLevel',
+      ])
+      const readCommitted = checkOneOf('isolationLevel', isolationLevel, ['read_uncommitted', 'read_committed']) === 'read_committed'
+      return worker.call('records', checkString('topic', topic), optional(partition, checkPartitionIndex), readCommitted, timeoutMsDefault)
     },
     waitForLeader: async (topic, partition, options) => {
       const { not, timeoutMs } = checkOptions('the options of waitForLeader', options, ['not', 'timeoutMs'])

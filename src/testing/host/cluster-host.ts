@@ -44,6 +44,8 @@ const pollMs: Millis = 1
 /** The longest wait for brokers to serve, not counting stalls of the event loop. */
 const startMsMax: Millis = 60_000
 
+const markersWaitMsMax: Millis = 1_000
+
 /** The production brokers and controllers of one test cluster, on the current thread, with their faults (decision 0040). */
 export class ClusterHost {
   readonly brokerIds: readonly NodeId[]
@@ -190,10 +192,19 @@ export class ClusterHost {
     await this.runMissedWork()
   }
 
-  /** Moves the wall clock and the deadlines of groups. Resolves when the running brokers have done the work that became due. */
+  /** Moves the wall clock and the deadlines of groups and transactions. Resolves when the running brokers have done the work that became due. */
   async advanceClock(ms: Millis): Promise<void> {
     this.clock.advance(ms)
     await this.skipTime(this.nodes, ms)
+    await this.awaitMarkers()
+  }
+
+  /** A commit or abort is acknowledged before its markers are written. This waits for them, unless a fault holds them up. */
+  async awaitMarkers(): Promise<void> {
+    const { clock } = this.clientPorts
+    const limit = clock.mono() + markersWaitMsMax
+    const isWriting = (id: NodeId): boolean => this.state(id) === 'running' && this.brokerNode(id)?.isWritingMarkers === true
+    while (this.brokerIds.some(isWriting) && clock.mono() < limit) await new Promise<void>((resolve) => void clock.after(1, resolve))
   }
 
   /** Ends all nodes: with a controlled shutdown if their data is on disk, and at once otherwise. Idempotent. */

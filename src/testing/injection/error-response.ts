@@ -105,7 +105,7 @@ function identityOf({ kind, responseFields, version }: Layout, entry: Entry): St
   }
   const identity: Record<string, unknown> = {}
   for (const [name, field] of fields) {
-    const isCopied = isText(field) || name === 'topicId' || name === 'resourceType'
+    const isCopied = isText(field) || name === 'topicId' || name === 'resourceType' || name === 'producerId'
     const value = aliases.includes(name) ? firstOf(entry, aliases) : isCopied ? entry[name] : undefined
     if (value !== undefined) identity[name] = value === null && !isNullable(field, version) ? '' : value
   }
@@ -113,7 +113,13 @@ function identityOf({ kind, responseFields, version }: Layout, entry: Entry): St
 }
 
 function errorEntry(layout: Layout, identity: Struct, errorCode: ErrorCode): Struct {
-  return { ...emptyEntry(layout), ...identity, errorCode, ...('errorMessage' in layout.responseFields ? { errorMessage } : {}) }
+  const errorField = 'partitionErrorCode' in layout.responseFields ? 'partitionErrorCode' : 'errorCode'
+  return {
+    ...emptyEntry(layout),
+    ...identity,
+    [errorField]: errorCode,
+    ...('errorMessage' in layout.responseFields ? { errorMessage } : {}),
+  }
 }
 
 function emptyEntry({ responseFields }: Layout): Struct {

@@ -60,13 +60,25 @@ function responseOf(api: Api, version: number, found: FailurePlan): Struct {
 
 /** The path of each entry that has an error, such as `a/1`. The path of the response itself is ''. */
 function failedPaths(entry: Struct, path: readonly unknown[] = []): string[] {
-  const key = ['groupId', 'key', 'name', 'topic', 'topicName', 'resourceName', 'index', 'partition', 'partitionIndex', 'partitionId']
+  const key = [
+    'groupId',
+    'transactionalId',
+    'key',
+    'name',
+    'topic',
+    'topicName',
+    'resourceName',
+    'index',
+    'partition',
+    'partitionIndex',
+    'partitionId',
+  ]
     .map((name) => entry[name])
     .find((it) => it !== undefined && it !== null && it !== '')
   const own = [...path, key ?? topicName(String(entry['topicId']))].filter((it) => it !== undefined).map(String)
   const lists = Object.keys(entry).filter((name) => Array.isArray(entry[name]))
   const inner = lists.flatMap((name) => entriesOf(entry, name).flatMap((it) => failedPaths(it, own)))
-  return (entry['errorCode'] ?? 0) === 0 ? inner : [own.join('/'), ...inner]
+  return (entry['errorCode'] ?? entry['partitionErrorCode'] ?? 0) === 0 ? inner : [own.join('/'), ...inner]
 }
 
 function pathsFor(name: ApiName, version: number, code: ErrorCode, topic?: string, partition?: number): string[] {
@@ -109,7 +121,7 @@ test('the APIs that accept a topic or partition filter', () => {
   const expected = {
     partition:
       'Produce Fetch ListOffsets OffsetCommit OffsetFetch DeleteRecords OffsetForLeaderEpoch AlterReplicaLogDirs ElectLeaders ' +
-      'AlterPartitionReassignments OffsetDelete DescribeQuorum DescribeProducers',
+      'AlterPartitionReassignments OffsetDelete DescribeQuorum DescribeProducers AddPartitionsToTxn TxnOffsetCommit WriteTxnMarkers',
     topic:
       'Metadata CreateTopics DeleteTopics DescribeConfigs AlterConfigs CreatePartitions IncrementalAlterConfigs DescribeTopicPartitions',
   }

@@ -57,7 +57,7 @@ function kindOf(parent: Layout['kind'], requestList: string, resultFields: Field
 
 function hasErrorCode(list: Field<unknown>): boolean {
   const fields = entryFields(list)
-  return 'errorCode' in fields || Object.values(fields).some(hasErrorCode)
+  return 'errorCode' in fields || 'partitionErrorCode' in fields || Object.values(fields).some(hasErrorCode)
 }
 
 function entryFields({ shape }: Field<unknown>): Fields {

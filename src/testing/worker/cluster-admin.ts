@@ -57,19 +57,24 @@ export class ClusterAdmin {
     return this.attempt((client, options) => client.committedOffset(group, at, options)).catch(rethrowRefusal)
   }
 
-  /** Reads up to the high watermark at the time of the call, so it ends even while producers continue. */
-  async records(at: TopicPartition): Promise<TopicRecord[]> {
+  transactionState(transactionalId: string): Promise<string | null | Pending> {
+    return this.attempt((client, options) => client.transactionState(transactionalId, options)).catch(rethrowRefusal)
+  }
+
+  /** Reads up to the high watermark or last stable offset at the time of the call, so it ends even while producers continue. */
+  async records(at: TopicPartition, readCommitted: boolean): Promise<TopicRecord[]> {
     const records: TopicRecord[] = []
     await this.awaitReplication(at)
-    const end = await this.fromLeader(at, (client, options) => client.listOffset(at, latestTimestamp, options))
+    const end = await this.fromLeader(at, (client, options) => client.listOffset(at, latestTimestamp, { ...options, readCommitted }))
     for (let offset = 0; offset < end;) {
       offset = await this.fromLeader(at, async (client, options) => {
         try {
-          const fetched = await client.fetch(at, offset, { ...options, maxWaitMs: 0 })
+          const fetched = await client.fetch(at, offset, { ...options, readCommitted, maxWaitMs: 0 })
           for (const record of fetched.records) if (record.offset < end) records.push(toTopicRecord(at, record))
           // An empty response means that compaction has removed the rest, unless a new leader's high watermark is still behind.
           if (fetched.nextOffset > offset) return fetched.nextOffset
-          return fetched.highWatermark >= end ? end : new Pending(`the high watermark is ${fetched.highWatermark} instead of ${end}`)
+          const [name, limit] = readCommitted ? ['last stable offset', fetched.lastStableOffset] : ['high watermark', fetched.highWatermark]
+          return limit >= end ? end : new Pending(`the ${name} is ${limit} instead of ${end}`)
         } catch (error) {
           if (!(error instanceof ApiError && error.error === 'OFFSET_OUT_OF_RANGE')) throw error
           const start = await client.listOffset(at, earliestTimestamp, options)

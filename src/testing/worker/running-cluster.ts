@@ -60,11 +60,16 @@ export class RunningCluster implements Operations {
     const createTopics = async (admin: ClusterAdmin): Promise<void> => {
       for (const topic of topics) if (host.image().topics.byName(topic.name) === undefined) await admin.createTopic(topic)
     }
-    // A coordinator lookup creates the offsets topic. Without it, the first consumer group would wait for its client's retry backoff.
-    const loadCoordinator = (admin: ClusterAdmin): Promise<Offset> =>
+    // A coordinator lookup creates its topic. Without it, the first group or transaction would wait for its client's retry backoff.
+    const loadGroups = (admin: ClusterAdmin): Promise<Offset> =>
       deadline.until(() => admin.committedOffset(internalClientId, { topic: OFFSETS_TOPIC, partition: 0 }))
-    const canCreateOffsetsTopic = Number(config?.['offsets.topic.replication.factor'] ?? 1) <= brokers
-    await Promise.all([this.withAdmin(deadline, createTopics), canCreateOffsetsTopic && this.withAdmin(deadline, loadCoordinator)])
+    const loadTransactions = (admin: ClusterAdmin): Promise<unknown> => deadline.until(() => admin.transactionState(internalClientId))
+    const hasBrokersFor = (replicationFactorKey: string): boolean => Number(config?.[replicationFactorKey] ?? 1) <= brokers
+    await Promise.all([
+      this.withAdmin(deadline, createTopics),
+      hasBrokersFor('offsets.topic.replication.factor') && this.withAdmin(deadline, loadGroups),
+      hasBrokersFor('transaction.state.log.replication.factor') && this.withAdmin(deadline, loadTransactions),
+    ])
     await deadline.until(() => this.view().health())
     this.events = new EventSource(host, (events) => this.post({ type: 'events', events }))
     const addressOf = (id: NodeId): string => `${host.address(id).host}:${host.address(id).port}`
@@ -126,11 +131,12 @@ export class RunningCluster implements Operations {
     return { name, partitions: partitions.flatMap((it) => (it === undefined ? [] : describePartition(it))) }
   }
 
-  async records(topic: string, only: number | undefined, timeoutMs: Millis): Promise<TopicRecord[]> {
+  async records(topic: string, only: number | undefined, readCommitted: boolean, timeoutMs: Millis): Promise<TopicRecord[]> {
     const partitions = only === undefined ? [...this.view().topic(topic).partitions.keys()] : [only]
     return this.withAdmin(this.deadline(timeoutMs, `the records of topic ${JSON.stringify(topic)}`), async (admin) => {
       const records: TopicRecord[][] = []
-      for (const partition of partitions) records.push(await admin.records({ topic, partition }))
+      if (readCommitted) await this.host.awaitMarkers()
+      for (const partition of partitions) records.push(await admin.records({ topic, partition }, readCommitted))
       return records.flat()
     })
   }
