@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { optionsOf } from './options.mjs'
 import { bundle, root } from '../test/sabotage/bundle.mjs'
-import { mutants, notApplicable } from '../test/sabotage/mutants.mjs'
+import { mutants } from '../test/sabotage/mutants.mjs'
 import { formatReport } from '../test/sabotage/report.mjs'
 import { runMutant } from '../test/sabotage/run-mutant.mjs'
 
@@ -59,8 +59,7 @@ process.stdout.write(
     `${survivors.length === 0 ? '' : `; not killed: ${survivors.map(({ name }) => name).join('; ')}`}\n`,
 )
 const left = mutants.filter((mutant) => !isKnown(mutant)).length
-if (left === 0)
-  writeFileSync(reportPath, formatReport(mutants, new Map(mutants.map(({ name }) => [name, known.get(name).result])), notApplicable))
+if (left === 0) writeFileSync(reportPath, formatReport(mutants, new Map(mutants.map(({ name }) => [name, known.get(name).result]))))
 else
   process.stdout.write(
     `.build/sabotage/report.md was not updated: ${left} other mutants have no current result. Run them with --missing.\n`,

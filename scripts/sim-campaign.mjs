@@ -108,7 +108,7 @@ function progressOf(totals) {
     `${seconds.toFixed(0)} s: ${totals.seeds} seeds passed, ${totals.findings.length} failed`,
     `${simulated.toFixed(2)} simulated hours (${(totals.simulatedMs / 1000 / seconds).toFixed(1)} times real time)`,
     `${(totals.events / seconds).toFixed(0)} events/s`,
-    `${faults} faults, ${totals.acknowledged} records acknowledged`,
+    `${faults} faults, ${totals.acknowledged} records acknowledged, ${totals.commits} transactions committed`,
   ].join('; ')
 }
 
@@ -122,10 +122,10 @@ export async function runOne({ dist, quorum, seed, explain, shrinks }) {
     process.stdout.write(explain ? `The seed violates ${failure.rule}: ${failure.message}\n` : describeFailure(failure))
     return 1
   }
-  const { simulatedMs, events, acknowledged, operations, digest } = report
+  const { simulatedMs, events, acknowledged, commits, operations, digest } = report
   process.stdout.write(
     `seed ${seed} passed: ${(simulatedMs / 1000).toFixed(1)} simulated seconds, ${events} events, ${operations} operations, ` +
-      `${acknowledged} records acknowledged, digest ${digest}\n`,
+      `${acknowledged} records acknowledged, ${commits} transactions committed, digest ${digest}\n`,
   )
   return 0
 }

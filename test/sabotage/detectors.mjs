@@ -51,7 +51,7 @@ const simulations = {
   },
   cluster: async (seed, { plan, ...overrides }) => {
     const { failure } = await runSeed(seed, {
-      overrides: { hasBoundarySettings: false, ...overrides },
+      overrides: { hasBoundarySettings: false, transactions: null, ...overrides },
       ...(plan === undefined ? {} : { plan }),
     })
     return failure === null ? null : { rule: failure.rule, line: failure.message.split('\n')[0] ?? '' }

@@ -1,4 +1,4 @@
-// All mutants by subject, and the known bugs that cannot have a mutant.
+// All mutants by subject.
 import { clusterMutants } from './mutants/cluster.mjs'
 import { durableMutants } from './mutants/durable.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
@@ -8,6 +8,7 @@ import { quorumMutants } from './mutants/quorum.mjs'
 import { replicationMutants } from './mutants/replication.mjs'
 import { silentMutants } from './mutants/silent.mjs'
 import { storageMutants } from './mutants/storage.mjs'
+import { transactionMutants } from './mutants/transactions.mjs'
 
 /**
  * @typedef {{
@@ -30,18 +31,7 @@ export const mutants = [
   ...of('Quorum', quorumMutants),
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
   ...of('Groups', groupsMutants),
+  ...of('Transactions', transactionMutants),
   ...of('Brokers', clusterMutants),
   ...of('ZooKeeper', ensembleMutants),
-]
-
-const noTransactions = 'Transactions are not supported: a transactional id is rejected.'
-
-/** Known bugs in features that Odradek does not have. */
-export const notApplicable = [
-  { name: 'AddPartitionsToTxn races with an abort and leaves a hanging transaction (KIP-890)', why: noTransactions },
-  { name: 'a retried EndTxn ends the next transaction (Jepsen 2024)', why: noTransactions },
-  { name: 'InitProducerId does not bump the epoch', why: noTransactions },
-  { name: 'a marker of an old coordinator epoch is accepted', why: noTransactions },
-  { name: 'the last stable offset ignores a pending transaction', why: noTransactions },
-  { name: "a transaction's offsets are visible before it commits", why: noTransactions },
 ]

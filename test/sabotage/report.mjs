@@ -38,7 +38,7 @@ function survivorTable(mutants, results) {
 }
 
 /** @returns the report, with the survivors first */
-export function formatReport(mutants, results, notApplicable) {
+export function formatReport(mutants, results) {
   const isKilled = ({ name }) => results.get(name).outcome === 'killed'
   const survivors = mutants.filter((mutant) => !isKilled(mutant))
   const sections = [...new Set(mutants.map(({ subject }) => subject))].map((subject) => {
@@ -47,7 +47,6 @@ export function formatReport(mutants, results, notApplicable) {
       .map((mutant) => rowOf(mutant, results.get(mutant.name)))
     return `\n## ${subject}\n\n| mutant | origin | killed by | seeds | s |\n|---|---|---|--:|--:|\n${rows.join('')}`
   })
-  const missing = notApplicable.map(({ name, why }) => `| ${cell(name)} | ${cell(why)} |\n`)
   const count = `\n${mutants.length - survivors.length} of ${mutants.length} mutants were killed.\n\n`
-  return `${head}${count}## Not killed\n\n${survivorTable(survivors, results)}${sections.join('')}\n## Not applicable\n\n| bug | reason |\n|---|---|\n${missing.join('')}`
+  return `${head}${count}## Not killed\n\n${survivorTable(survivors, results)}${sections.join('')}`
 }

@@ -22,6 +22,7 @@ import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
 import { QuorumChecker } from './quorum-checker.ts'
 import { ReplicaChecker } from './replica-checker.ts'
+import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
 import { EventLog } from './event-log.ts'
 import { checkInvariant, Violation } from './violation.ts'
 import { NetworkFaults } from './network-faults.ts'
@@ -45,6 +46,8 @@ export interface RunReport {
   readonly events: number
   readonly faults: ReadonlyMap<FaultKind, number>
   readonly acknowledged: number
+  /** The number of acknowledged transaction commits. */
+  readonly commits: number
   readonly operations: number
   readonly healedMs: Millis
 }
@@ -67,6 +70,7 @@ export class CampaignRun {
   private readonly prng: Prng
   private readonly context: ClientContext
   private readonly workload: Workload
+  private readonly transactions: TransactionWorkload | null
   private uncaught: Error | null = null
   private nextCheckAt = 0
   private healedMs = 0
@@ -79,7 +83,7 @@ export class CampaignRun {
     this.world = this.createWorld()
     this.networkFaults = new NetworkFaults(this.world.network, { ...defaultLink, jitterMs: options.jitterMs })
     this.recorder = new HistoryRecorder((line) => this.digest.add(this.world.clock.mono(), line))
-    const clients = placesOf(options)
+    const clients = [...placesOf(options), ...transactionPlacesOf(options.transactions)]
     this.corruption = new CorruptionTracker(this.world)
     this.nodes = new Nodes(this.world, this.networkFaults, this.eventLog, clients, this.corruption)
     this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
@@ -89,6 +93,7 @@ export class CampaignRun {
     this.quorumChecker = world.ensemble === null ? new QuorumChecker(world) : new EnsembleChecker(world, world.ensemble)
     this.context = { world, recorder: this.recorder, eventLog, seed: options.seed, topic, partitions: options.partitions, topicId: null }
     this.workload = new Workload(options, this.context)
+    this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
   }
 
   private createWorld(): ClusterWorld {
@@ -126,15 +131,12 @@ export class CampaignRun {
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
       true,
     )
-    this.context.topicId = await createTopic(
-      world,
-      topic,
-      options.replicationFactor,
-      { ...settings, 'min.insync.replicas': '2' },
-      options.partitions,
-    )
+    const configs = { ...settings, 'min.insync.replicas': '2' }
+    this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
+    await this.transactions?.prepare(options.replicationFactor, configs)
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
+    this.transactions?.start()
     await this.faultsPhase()
     await this.healPhase()
     await this.quietPhase()
@@ -162,6 +164,7 @@ export class CampaignRun {
       events: clock.events,
       faults: this.faults.counts,
       acknowledged: this.workload.acknowledged,
+      commits: this.transactions?.commits ?? 0,
       operations: this.recorder.history.size,
       healedMs: this.healedMs,
     }
@@ -169,6 +172,7 @@ export class CampaignRun {
 
   private check(): void {
     this.replicaChecker.check()
+    this.transactions?.checker.check()
     this.quorumChecker.check((id) => this.nodes.isStopping(id))
   }
 
@@ -204,6 +208,7 @@ export class CampaignRun {
   private async healPhase(): Promise<void> {
     this.eventLog.record('campaign', 'faults end')
     this.workload.stopDisruptions()
+    this.transactions?.stopDisruptions()
     const away = this.options.healsInTwoSteps ? this.pickNodeToKeepDown() : null
     this.faults.endAll()
     if (away !== null) {
@@ -245,6 +250,7 @@ export class CampaignRun {
     const begin = clock.mono()
     const acknowledged = this.workload.acknowledged
     const [away = null] = this.nodes.ids.filter((id) => !alive.includes(id))
+    const stalledTransactions = this.transactions?.watchProgress(away === null)
     await this.untilNothingIsStuck(() => {
       this.startAll(away)
       this.restartNodesWithOfflineDirectories(alive)
@@ -254,6 +260,7 @@ export class CampaignRun {
         ...(away === null ? this.corruption.describe() : []),
         ...silence,
         ...this.workload.obstacles(),
+        ...(stalledTransactions?.() ?? []),
       ]
     })
     this.healedMs = Math.max(this.healedMs, clock.mono() - begin)
@@ -278,25 +285,35 @@ export class CampaignRun {
 
   private async quietPhase(): Promise<void> {
     const { world } = this
-    await world.run(this.workload.stop(), quietMsMax)
+    await world.run(Promise.all([this.workload.stop(), this.transactions?.stop()]), quietMsMax)
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
     await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.workload.acknowledged)
-    // Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes.
-    await this.untilNothingIsStuck(() => {
-      this.startAll(null)
-      this.restartNodesWithOfflineDirectories(this.nodes.ids)
-      const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
-      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world), ...undelivered, ...this.corruption.describe()]
-    })
+    await this.untilIdle()
+    if (this.transactions !== null) {
+      await this.transactions.finish((ms) => this.passUntil(world.clock.mono() + ms))
+      await this.untilIdle()
+      this.transactions.checker.checkReplicas()
+    }
     this.replicaChecker.checkAtEnd()
     if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
     else this.quorumChecker.check((id) => this.nodes.isStopping(id))
     this.checkHistory()
   }
 
+  /** Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes. */
+  private untilIdle(): Promise<void> {
+    const { world } = this
+    return this.untilNothingIsStuck(() => {
+      this.startAll(null)
+      this.restartNodesWithOfflineDirectories(this.nodes.ids)
+      const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
+      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world), ...undelivered, ...this.corruption.describe()]
+    })
+  }
+
   private checkHistory(): void {
-    const verdict = examine(this.recorder.history)
+    const verdict = examine(this.recorder.history, { copies: this.transactions?.copies ?? [] })
     const [first] = verdict.errors
     if (first === undefined) return
     const counts = [...verdict.errorCounts].map(([kind, count]) => `${count} ${kind}`).join(', ')
@@ -338,6 +355,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'replica.fetch.response.max.bytes': String(options.replicaFetchBytes),
     'log.dirs': Array.from({ length: options.logDirs }, (_unused, at) => `/data/%id/${at}`).join(','),
     'offsets.topic.num.partitions': '1',
+    'transaction.state.log.num.partitions': String(options.transactions?.statePartitions ?? 1),
     'min.insync.replicas': '2',
     'group.initial.rebalance.delay.ms': '100',
     'group.min.session.timeout.ms': '1000',

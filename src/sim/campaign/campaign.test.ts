@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeFailure, runSeed } from './run-seed.ts'
+import type { TransactionOptions } from './transactions/options.ts'
 
 /** Seeds that found a bug, with its description. */
 const regressions = [
@@ -16,7 +17,7 @@ const seedsTwice = [1, 2, 4, 7]
 const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
 
 async function expectPass(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
-  const { report, failure } = await runSeed(seed, { overrides: { quorum, hasBoundarySettings } })
+  const { report, failure } = await runSeed(seed, { overrides: { quorum, hasBoundarySettings, transactions: null } })
   if (failure !== null) assert.fail(describeFailure(failure))
   return report?.digest ?? ''
 }
@@ -43,11 +44,34 @@ test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same 
 for (const seed of seedsOverEnsemble)
   test(`a ZooKeeper-mode cluster survives node and ensemble faults (seed ${seed})`, () => expectPass(seed, 'zookeeper').then(() => {}))
 
+const transactional: TransactionOptions = {
+  level: 0,
+  upgradeAfterMs: 3_000,
+  producers: 2,
+  hasCopier: true,
+  oldClientProbability: 0,
+  timeoutMs: 600,
+  duplicateProbability: 0.3,
+  statePartitions: 1,
+  startsWithCoordinators: true,
+}
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`transactions survive faults and an upgrade to version 2, with the same digest in two runs (${quorum})`, async () => {
+    const overrides = { quorum, transactions: transactional, producers: 1, faultsMs: 6_000 }
+    const { report, failure, timeline } = await runSeed(12, { overrides })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+    for (const event of [/old protocol\): EndTxn: NONE/, /version 2\): EndTxn: NONE/, /TxnOffsetCommit: NONE/, /EndTxn, \d+ ms late/])
+      assert.match(timeline, event)
+    assert.equal((await runSeed(12, { overrides })).report?.digest, report?.digest)
+  })
+}
+
 test('corruption and misdirected writes are never served and are repaired', async () => {
   let corruptions = 0
   for (const seed of [2, 4]) {
     const faults = ['corrupt', 'misdirected', 'kill', 'stop'] as const
-    const { report, failure } = await runSeed(seed, { overrides: { durable: false, faults } })
+    const { report, failure } = await runSeed(seed, { overrides: { durable: false, faults, transactions: null } })
     assert.equal(failure === null ? '' : describeFailure(failure), '')
     corruptions += (report?.faults.get('corrupt') ?? 0) + (report?.faults.get('misdirected') ?? 0)
   }

@@ -1,15 +1,17 @@
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
+import type { TransactionOptions } from './transactions/options.ts'
 
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
-  const { ensemble } = options
+  const { ensemble, transactions } = options
   const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
   return [
     describeCluster(options),
     ...quorumSettings,
     describeEnvironment(options),
     describeClients(options),
+    ...(transactions === null ? [] : [describeTransactionalClients(transactions)]),
     describeFaults(options),
     howToRead,
   ].join('\n')
@@ -51,6 +53,14 @@ function describeClients({ producers, readers, classicMembers, consumerMembers, 
     ...(hasAdmin ? ['an operator'] : []),
   ]
   return `The clients: ${countOf(producers, 'idempotent producer')} with acks=all, ${[countOf(readers, 'reader'), ...groups].join(', ')}.`
+}
+
+function describeTransactionalClients({ level, upgradeAfterMs, producers, hasCopier, timeoutMs }: TransactionOptions): string {
+  const upgrade = upgradeAfterMs === null ? '' : `, raised to 2 after ${upgradeAfterMs / 1000} s`
+  return (
+    `The transactions: ${countOf(producers, 'producer')}${hasCopier ? ', a copier' : ''} and a read_committed reader on topic "transactional", ` +
+    `with a timeout of ${timeoutMs} ms; transaction.version is ${level}${upgrade}.`
+  )
 }
 
 function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {

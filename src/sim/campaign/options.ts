@@ -2,6 +2,7 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
+import { describeTransactions, drawTransactions, type TransactionOptions } from './transactions/options.ts'
 
 /** The cluster, clients and fault kinds of one run. */
 export interface CampaignOptions {
@@ -49,6 +50,8 @@ export interface CampaignOptions {
   readonly durable: boolean
   /** Brokers and topics get extreme settings (`boundary-settings.ts`), and the admin changes them under load. */
   readonly hasBoundarySettings: boolean
+  /** Null in a run without transactional clients. */
+  readonly transactions: TransactionOptions | null
   /** The ZooKeeper ensemble; null in KRaft mode. */
   readonly ensemble: EnsembleOptions | null
 }
@@ -89,6 +92,7 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Op
     scrubMs: prng.pick([1_000, 8_000]),
     longAppendBytes: prng.pick([16_777_216, 16_777_216, 1_000, 200]),
     hasBoundarySettings: prng.chance(0.4),
+    transactions: drawTransactions(seed),
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
   const merged = { ...drawn, ...overrides }
@@ -122,9 +126,10 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, ...rest } = options
+  const { clockRates, faults, ensemble, transactions, ...rest } = options
   const plain = Object.entries(rest).map(([name, value]) => `${name} ${value}`)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
-  return [...plain, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
+  const transactional = `transactions (${transactions === null ? 'none' : describeTransactions(transactions)})`
+  return [...plain, transactional, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
 }

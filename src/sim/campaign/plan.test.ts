@@ -44,3 +44,11 @@ test('ZooKeeper mode adds ensemble faults and leaves the other options and fault
   }
   assert.deepEqual([...seen].sort(), [...ensembleFaultKinds].sort())
 })
+
+test('most seeds run transactions, at every level, and the faults do not depend on them', () => {
+  const drawn = seeds.flatMap((seed) => drawOptions(seed).transactions ?? [])
+  assert.ok(drawn.length > seeds.length / 2)
+  const levels = new Set(drawn.map(({ level, upgradeAfterMs }) => `${level}${upgradeAfterMs === null ? '' : ' to 2'}`))
+  assert.deepEqual([...levels].sort(), ['0', '0 to 2', '1', '1 to 2', '2'])
+  for (const seed of seeds) assert.deepEqual(drawPlan(drawOptions(seed)), drawPlan(drawOptions(seed, { transactions: null })))
+})

@@ -8,13 +8,14 @@ export interface CampaignTotals {
   wallMs: number
   events: number
   acknowledged: number
+  commits: number
   readonly faults: Map<FaultKind, number>
   /** The failed seeds, with the rule that each violated. */
   readonly findings: { readonly seed: number; readonly rule: string }[]
 }
 
 export function emptyTotals(): CampaignTotals {
-  return { seeds: 0, simulatedMs: 0, wallMs: 0, events: 0, acknowledged: 0, faults: new Map(), findings: [] }
+  return { seeds: 0, simulatedMs: 0, wallMs: 0, events: 0, acknowledged: 0, commits: 0, faults: new Map(), findings: [] }
 }
 
 export function addReport(totals: CampaignTotals, report: RunReport): void {
@@ -22,6 +23,7 @@ export function addReport(totals: CampaignTotals, report: RunReport): void {
   totals.simulatedMs += report.simulatedMs
   totals.events += report.events
   totals.acknowledged += report.acknowledged
+  totals.commits += report.commits
   for (const [kind, count] of report.faults) totals.faults.set(kind, (totals.faults.get(kind) ?? 0) + count)
 }
 
