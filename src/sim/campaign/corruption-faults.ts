@@ -27,7 +27,7 @@ type DamageKind = (typeof damageKinds)[number]
 const segmentName = /\/[^/]+-\d+\/\d{20}\.log$/
 const metadataDirectory = '/__cluster_metadata-'
 /** A replica's files other than segments. `directoryNames` lists the checkpoints of a log directory. */
-const otherNames = /\.(index|timeindex|snapshot)$|^leader-epoch-checkpoint$/
+const otherNames = /\.(index|timeindex|txnindex|txnchecksum|snapshot)$|^leader-epoch-checkpoint$/
 const directoryNames = ['recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint']
 const runBytesMax = 64
 
