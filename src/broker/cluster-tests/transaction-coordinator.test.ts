@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId } from '../../base/units.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -98,6 +99,13 @@ test('a commit and an abort write markers to all partitions, and only the coordi
   const world = await cluster(1)
   assert.equal((await find(world))?.nodeId, coordinator(world))
   assert.equal(world.partition(TRANSACTIONS_TOPIC, 0)?.replicas.length, 3)
+  assert.deepEqual(Object.fromEntries(world.image().configs.of(ResourceType.TOPIC, TRANSACTIONS_TOPIC) ?? []), {
+    'cleanup.policy': 'compact',
+    'compression.type': 'uncompressed',
+    'min.insync.replicas': '2',
+    'segment.bytes': '104857600',
+    'unclean.leader.election.enable': 'false',
+  })
   const first = await init(world)
   await write(world, first)
   assert.deepEqual(
@@ -177,6 +185,16 @@ for (const fault of ['kill', 'freeze'] as const) {
     for (const partition of partitions) assert.equal(logOf(world, partition).at(-1), 'COMMIT 0')
   })
 }
+
+test('a topic that is deleted during a transaction does not keep it from completing', async () => {
+  const world = await cluster(7)
+  const producer = await init(world)
+  await write(world, producer)
+  await ask(world, 1, apis.deleteTopics, { topicNames: ['t'], timeoutMs: 1_000 }, 5)
+  await world.until(() => world.partition('t', 0) === undefined, 1_000)
+  assert.equal((await end(world, producer, true)).errorCode, ErrorCode.NONE)
+  await untilState(world, 'CompleteCommit')
+})
 
 test('with too few brokers, the lookup is retriable and one warning names the setting', async () => {
   const world = new ClusterWorld(1, 6)
