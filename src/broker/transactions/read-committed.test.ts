@@ -88,6 +88,9 @@ test('a transaction stays unstable until its marker is replicated', async () => 
   hosted(follower).setDiskSlow(false)
   await world.run(written)
   assert.deepEqual((await world.run(fetch(peer, topicId, 0))).seen.content, ['a', 'marker'])
+  // Both replicas have released the completed transaction, so it does not hold back an earlier high watermark either.
+  await world.clock.advance(2_000)
+  for (const node of [leader, follower]) assert.equal(hosted(node).log.lastStableOffset(1), 1)
 })
 
 test('ListOffsets with read_committed sees up to the last stable offset', async () => {
