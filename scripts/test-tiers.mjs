@@ -9,7 +9,7 @@ const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript)/
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
   stockClients,
-  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions-coordinator|wire|zookeeper)\//,
+  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/cli\/(dev-plain|dev-terminal|signals)\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
@@ -26,6 +26,7 @@ const full = [
   /^test\/quorum\/stalled-appends\./,
   /^test\/storage\/corruption\./,
   /^test\/storage\/power-cut\./,
+  /^test\/transactions\/recording\./,
   /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/log\/crash-points\/enumeration\./,
 ]
@@ -41,7 +42,7 @@ const againInFull = [/^test\/chaos\/chaos\./, /^test\/storage\/differential\./, 
  * still passes on a busy machine. A file that limits an outage, forbids elections or keeps both cores busy must run alone.
  */
 const paired = [
-  /^test\/(config|elections|examples|groups-assignors|groups-records|install|transactions-coordinator|wire)\//,
+  /^test\/(config|elections|examples|groups-assignors|groups-records|install|transactions|transactions-coordinator|wire)\//,
   /^test\/zookeeper\/(?!cluster|server-settings)/,
   /^test\/groups\/log-compatibility\./,
   /^test\/log\/dump-log\./,

@@ -1,0 +1,41 @@
+// The responses in which Odradek deliberately differs from Kafka. docs/compatibility.md lists them under "Different behaviour".
+import assert from 'node:assert/strict'
+
+/**
+ * By sequence: a pattern for one line of Kafka's transcript, Odradek's response to that request (null if the line is absent), and optionally
+ * the transaction versions at which they differ.
+ */
+const differences = {
+  // The response includes the log's offsets.
+  'Fetch and ListOffsets with interleaved transactions': [[/=> OFFSET_OUT_OF_RANGE/, 'OFFSET_OUT_OF_RANGE hw=6 lso=1 aborted=null []']],
+  // Batches are validated before the coordinator is asked, so a refused batch starts no transaction.
+  'Produce with a batch that no transaction may contain (classic client)': [
+    [/control=true/, 'INVALID_RECORD offset=-1'],
+    [/topic="__consumer_offsets"/, 'INVALID_TOPIC_EXCEPTION offset=-1'],
+    [/^Produce v11 -1\//, 'INVALID_RECORD offset=-1'],
+  ],
+  'Produce with a batch that no transaction may contain (KIP-890 client)': [
+    [/^Produce v12 -1\//, 'INVALID_RECORD offset=-1'],
+    [/^DescribeTransactions/, '[@ NONE Empty P1/0 timeout=600000 start=-1 []]'],
+    [/Ongoing P1\/0 \[@-0\]/, null],
+    [/Ongoing P1\/0 \[__consumer_offsets-0, @-0\]/, null],
+  ],
+  // Kafka remembers the sequence number of the refused retry, and then refuses the producer's correct next batch.
+  'a delayed retry of a batch after its transaction': [[/=> OUT_OF_ORDER_SEQUENCE_NUMBER/, 'NONE offset=2']],
+  // The timeout has fenced the producer, as in any other epoch.
+  'a transaction times out in the last epoch (classic client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [0, 1]]],
+  'a transaction times out in the last epoch (KIP-890 client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [1]]],
+}
+
+/** The transcript that Odradek must produce. @param {string} sequence @param {number} level @param {string[]} kafkaLines */
+export function withDeliberateDifferences(sequence, level, kafkaLines) {
+  const lines = [...kafkaLines]
+  for (const [pattern, response, levels = [level]] of differences[sequence] ?? []) {
+    if (!levels.includes(level)) continue
+    const index = lines.findIndex((line) => pattern.test(line))
+    assert.ok(index >= 0, `no recorded line matches ${pattern}; update deliberate-differences.mjs`)
+    if (response === null) lines.splice(index, 1)
+    else lines[index] = `${lines[index].split(' => ')[0]} => ${response}`
+  }
+  return lines
+}
