@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { root } from './prepare.mjs'
 
 /** Tests of stock clients use about half a core each, and a failed one is retried alone, so they run three at a time. */
-const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript)/
+const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|transactions-kafkajs)/
 
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
@@ -35,7 +35,12 @@ const full = [
 const everyTier = [/^test\/simulation\/campaign\./]
 
 /** Runs again in the full tier, with more seeds or scenarios. */
-const againInFull = [/^test\/chaos\/chaos\./, /^test\/storage\/differential\./, /^dist\/quorum\/zookeeper\/simulation\./]
+const againInFull = [
+  /^test\/compat\/transactions-streams\./,
+  /^test\/chaos\/chaos\./,
+  /^test\/storage\/differential\./,
+  /^dist\/quorum\/zookeeper\/simulation\./,
+]
 
 /**
  * Files with real processes that run two at a time. List a file here if it mostly waits (for timeouts, rebalances or other programs) and
@@ -60,7 +65,7 @@ export function concurrencyOf(file) {
 export const tiers = {
   quick: { env: { ODRADEK_CLUSTERS: '5' } },
   integration: { env: { ODRADEK_CLUSTERS: '60', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '4' } },
-  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200' } },
+  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200', ODRADEK_KILLS: '12' } },
 }
 
 /** The names of the tiers that run a file. A file that no pattern matches is in the quick tier. @param {string} file */

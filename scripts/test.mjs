@@ -26,13 +26,16 @@ const isWholeTier = words.length === 0
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 
 /** Files whose timing depends on third-party programs and that check no acknowledged data. They are retried once (decision 0019). */
-const retriable = /^test\/(compat|zookeeper\/(blackhole|client|dev|differential|work))\b/
+const retriable = /^test\/(compat(?!\/transactions-streams)|zookeeper\/(blackhole|client|dev|differential|work))\b/
 
 /** The campaign needs only CPU and lowers its own priority, so it runs beside the tests that use real processes. */
 const campaign = 'test/simulation/campaign.test.mjs'
 
 /** Files that each tier runs over a ZooKeeper ensemble. ODRADEK_QUORUM=zookeeper runs any file that way. */
-const overZooKeeper = { integration: /^test\/(compat\/java-clients|groups\/differential)\./, full: /^test\/compat\/kcat\./ }
+const overZooKeeper = {
+  integration: /^test\/(compat\/(java-clients|transactions-java)|groups\/differential)\./,
+  full: /^test\/compat\/(kcat|transactions-(clients|streams|tools))\./,
+}
 
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 12
