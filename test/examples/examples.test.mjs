@@ -33,8 +33,8 @@ describe('the examples', () => {
   test('Java', { skip: without('java') }, async () => {
     const jars = join(jarsDirectory(), '*')
     const out = temporaryDirectory('example')
-    const source = join(root, 'examples', 'java', 'src', 'main', 'java', 'example', 'Orders.java')
-    await run('javac', ['-d', out, '-cp', jars, source], { timeout })
+    const sources = ['Orders.java', 'Invoices.java'].map((name) => join(root, 'examples', 'java', 'src', 'main', 'java', 'example', name))
+    await run('javac', ['-d', out, '-cp', jars, ...sources], { timeout })
     const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
     assert.match(
       stdout,
@@ -42,5 +42,9 @@ describe('the examples', () => {
     )
     const again = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
     assert.match(again.stdout, /orders already exists\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/)
+    for (const count of [2000, 0]) {
+      const invoices = await run('java', ['-cp', `${out}:${jars}`, 'example.Invoices', cluster.bootstrapList.join()], { timeout })
+      assert.equal(invoices.stdout, `wrote ${count} invoices\n`)
+    }
   })
 })
