@@ -124,6 +124,50 @@ for (const format of formatVersions) {
       assert.deepEqual(await consumeWithKafkajs(cluster.kafka, { topic: 'compacted', groupId: 'again', count: expected.length }), expected)
     })
 
+    test('has working transactions at transaction.version 0, and after an upgrade to level 2', async () => {
+      const level = async () => {
+        const { finalizedFeatures } = await ask(cluster.port, 'apiVersions', 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
+        return finalizedFeatures.find(({ name }) => name === 'transaction.version')?.maxVersionLevel ?? 0
+      }
+      const topic = 'transactional'
+      await admin.createTopics({ topics: [{ topic, numPartitions: 1 }] })
+      const producer = cluster.kafka.producer({ transactionalId: 'stored', idempotent: true, maxInFlightRequests: 1 })
+      await producer.connect()
+      /** @param {string} value @param {number} offset */
+      const begin = async (value, offset) => {
+        const transaction = await producer.transaction()
+        await transaction.send({ topic, messages: [{ key: 'key', value }] })
+        await transaction.sendOffsets({
+          consumerGroupId: groupId,
+          topics: [{ topic, partitions: [{ partition: 0, offset: String(offset) }] }],
+        })
+        return transaction
+      }
+      try {
+        assert.equal(await level(), 0)
+        await (await begin('aborted at level 0', 1)).abort()
+        await (await begin('level 0', 2)).commit()
+        const open = await begin('open during the upgrade', 3)
+        const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 2, upgradeType: 1 }]
+        assert.equal((await ask(cluster.port, 'updateFeatures', 2, { featureUpdates })).errorCode, ErrorCode.NONE)
+        assert.equal(await level(), 2)
+        await open.commit()
+        await (await begin('aborted at level 2', 4)).abort()
+        await (await begin('level 2', 5)).commit()
+      } finally {
+        await producer.disconnect()
+      }
+      const records = await consumeWithKafkajs(cluster.kafka, { topic, groupId: topic, count: 3 })
+      assert.deepEqual(
+        records.map(({ value }) => value),
+        ['level 0', 'open during the upgrade', 'level 2'],
+      )
+      await until(
+        'the last offset is committed',
+        async () => (await admin.fetchOffsets({ groupId, topics: [topic] }))[0].partitions[0].offset === '5',
+      )
+    })
+
     test('no node has logged an error', () => {
       for (const directory of cluster.logDirs) assert.doesNotMatch(readFileSync(join(directory, '..', 'server.log'), 'utf8'), /\bERROR\b/)
     })

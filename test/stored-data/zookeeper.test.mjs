@@ -40,10 +40,31 @@ async function settingsOf(world, resourceType, resourceName, source) {
   return Object.fromEntries(results[0].configs.filter((it) => it.configSource === source).map(({ name, value }) => [name, value]))
 }
 
+/** Adds partition 0 of `added` to a transaction, and returns the error of its EndTxn. */
+async function commitEmptyTransaction(world, endTxnVersion) {
+  const transactionalId = 'stored'
+  const find = async () => (await ask(world, 1, apis.findCoordinator, { keyType: 1, coordinatorKeys: [transactionalId] })).coordinators[0]
+  await find()
+  await world.clock.advance(1000)
+  const { nodeId } = await find()
+  const { producerId, producerEpoch } = await ask(world, nodeId, apis.initProducerId, { transactionalId, transactionTimeoutMs: 10_000 })
+  const add = { v3AndBelowTransactionalId: transactionalId, v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch }
+  await ask(world, nodeId, apis.addPartitionsToTxn, { ...add, v3AndBelowTopics: [{ name: 'added', partitions: [0] }] }, 3)
+  const { errorCode } = await ask(
+    world,
+    nodeId,
+    apis.endTxn,
+    { transactionalId, producerId, producerEpoch, committed: true },
+    endTxnVersion,
+  )
+  await world.clock.advance(500)
+  return errorCode
+}
+
 for (const format of formatVersions) {
   test(`a cluster starts on znodes of format version ${format}, has their metadata, and continues to write`, async () => {
     const { topics, producerId, znodes, disks } = readArchive(format, 'zookeeper')
-    const world = new ClusterWorld(3, 2, {}, { quorum: 'zookeeper' })
+    const world = new ClusterWorld(3, 2, { 'transaction.state.log.num.partitions': '1' }, { quorum: 'zookeeper' })
     await world.run(restoreZnodes(world, znodes), 60_000)
     for (const { id, files } of disks) restoreDisk(world.node(id).disk, files)
     await world.startAll()
@@ -67,6 +88,14 @@ for (const format of formatVersions) {
       for (const id of world.nodes.keys()) assert.deepEqual(textsOf(world.recordsOf(id, topic, 0)), [topic, 'added'])
     }
     await createTopic(world, 'added', 3)
+
+    assert.equal(world.image().features.level('transaction.version'), 0)
+    assert.equal(await commitEmptyTransaction(world, 4), ErrorCode.NONE)
+    const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 2, upgradeType: 1 }]
+    assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates })).errorCode, ErrorCode.NONE)
+    await world.clock.advance(500)
+    assert.equal(await commitEmptyTransaction(world, 5), ErrorCode.NONE)
+    assert.equal(world.recordsOf(world.leaderOf('added', 0), 'added', 0).length, 2, 'both commit markers are written')
     assert.deepEqual(
       world.lines.filter((line) => /^\d+ node \d+ error /.test(line)),
       [],

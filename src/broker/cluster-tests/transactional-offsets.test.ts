@@ -148,6 +148,21 @@ test('without verification, the log still rejects an old epoch, and the coordina
   )
 })
 
+test('a producer of transaction version 2 continues after the level is lowered', async () => {
+  const client = await Client.start(6)
+  assert.equal(await client.commitOffset(1), 'NONE')
+  const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 0, upgradeType: 2 }]
+  assert.equal(errorName((await ask(client.world, 1, apis.updateFeatures, { featureUpdates })).errorCode), 'NONE')
+  await client.world.clock.advance(500)
+  await client.end(true)
+  assert.equal(await client.fetch(), 1)
+  assert.equal(await client.commitOffset(2), 'NONE')
+  await client.end(false)
+  assert.equal(await client.commitOffset(3), 'NONE')
+  await client.end(true)
+  assert.equal(await client.fetch(), 3)
+})
+
 test('unknown partitions and the empty group id are rejected', async () => {
   const { world, producer, groupCoordinator } = await Client.start(4)
   const partitions = [0, 2].map((partitionIndex) => ({ partitionIndex, committedOffset: 1, committedMetadata: null }))

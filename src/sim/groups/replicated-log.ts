@@ -106,7 +106,7 @@ export class ReplicatedLog {
 }
 
 function asRecord(record: GroupLogRecord): GroupRecord {
-  assert(record.type !== 'pendingOffset' && record.type !== 'endTransaction', 'the group coordinator writes no transactions')
+  assert(record.type !== 'pendingOffset' && record.type !== 'endTransaction', 'this simulation has no transactional producers')
   return record
 }
 
