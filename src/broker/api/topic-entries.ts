@@ -3,7 +3,7 @@ import type { BrokerImage, EndpointImage } from '../../metadata/brokers-image.ts
 import type { ClusterImage } from '../../metadata/image.ts'
 import { DIRECTORY_LOST, directoryOf, isReservedDirectory, type PartitionImage } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { internalTopics } from '../internal-topics.ts'
+import { internalTopics } from '../../protocol/internal-topics.ts'
 
 /** A broker as the clients of one listener see it (org.apache.kafka.metadata.KRaftMetadataCache). */
 

@@ -10,7 +10,7 @@ import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { TRANSACTIONS_TOPIC } from '../internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 
 const transactionalId = 'tx'
 const partitions = [0, 1, 2]

@@ -5,7 +5,7 @@ import { apis } from '../../protocol/apis.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 
 const groupId = 'g'
 const transactionalId = 'tx'

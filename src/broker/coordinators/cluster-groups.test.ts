@@ -5,7 +5,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { OFFSETS_TOPIC } from '../internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 
 const groupId = 'g'

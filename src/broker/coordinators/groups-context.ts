@@ -6,7 +6,7 @@ import type { GroupsDeps, GroupTopic, GroupTopics } from '../../groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
-import { OFFSETS_TOPIC } from '../internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
 

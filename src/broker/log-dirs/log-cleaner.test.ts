@@ -6,7 +6,7 @@ import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, fetchRaw, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { OFFSETS_TOPIC } from '../internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 
 const properties = {
   'log.retention.check.interval.ms': '500',

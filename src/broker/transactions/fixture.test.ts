@@ -11,7 +11,7 @@ import { decodeRecords } from '../../protocol/records/records.ts'
 import type { Handler, Handlers } from '../../server/handlers.ts'
 import { ask, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { TRANSACTIONS_TOPIC } from '../internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
 
 export const leader = 2

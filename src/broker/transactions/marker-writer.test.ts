@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf } from '../../sim/cluster-requests.ts'
-import { TRANSACTIONS_TOPIC } from '../internal-topics.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { follower, leader, send, transactional, transactionCluster } from './fixture.test.ts'
 
 const { NONE } = ErrorCode

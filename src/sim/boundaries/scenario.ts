@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, Offset, Uuid } from '../../base/units.ts'
-import { OFFSETS_TOPIC } from '../../broker/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { Peer } from '../../client/peer.ts'
 import { PeerError } from '../../client/peer-error.ts'
 import { ResourceType } from '../../config/alter.ts'

@@ -1,5 +1,5 @@
 import type { NodeId, Uuid } from '../../base/units.ts'
-import { internalTopics } from '../../broker/internal-topics.ts'
+import { internalTopics } from '../../protocol/internal-topics.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { BrokerState, ClusterHost } from '../host/cluster-host.ts'
 import type { ClusterEvent, ClusterEventFields, ClusterEventType } from '../index.ts'

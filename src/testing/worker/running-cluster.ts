@@ -1,5 +1,5 @@
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
-import { OFFSETS_TOPIC } from '../../broker/internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'

@@ -4,7 +4,7 @@ import type { Handler, RequestContext } from '../../../server/handlers.ts'
 import { endpointOf } from '../topic-entries.ts'
 import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
 import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../internal-topics.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { AutoTopicCreator } from '../auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
 

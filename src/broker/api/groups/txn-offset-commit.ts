@@ -1,7 +1,7 @@
 import { txnOffsetCommitResponse } from '../../../groups/offsets/offset-commit.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
-import { OFFSETS_TOPIC } from '../../internal-topics.ts'
+import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'

@@ -1,1 +1,0 @@
-export { internalTopics, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../protocol/internal-topics.ts'
