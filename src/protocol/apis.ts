@@ -58,6 +58,19 @@ import { writeTxnMarkersRequest, writeTxnMarkersResponse } from './messages/writ
 import { txnOffsetCommitRequest, txnOffsetCommitResponse } from './messages/txn-offset-commit.ts'
 import { describeTransactionsRequest, describeTransactionsResponse } from './messages/describe-transactions.ts'
 import { listTransactionsRequest, listTransactionsResponse } from './messages/list-transactions.ts'
+import { saslHandshakeRequest, saslHandshakeResponse } from './messages/sasl-handshake.ts'
+import { describeAclsRequest, describeAclsResponse } from './messages/describe-acls.ts'
+import { createAclsRequest, createAclsResponse } from './messages/create-acls.ts'
+import { deleteAclsRequest, deleteAclsResponse } from './messages/delete-acls.ts'
+import { saslAuthenticateRequest, saslAuthenticateResponse } from './messages/sasl-authenticate.ts'
+import { createDelegationTokenRequest, createDelegationTokenResponse } from './messages/create-delegation-token.ts'
+import { renewDelegationTokenRequest, renewDelegationTokenResponse } from './messages/renew-delegation-token.ts'
+import { expireDelegationTokenRequest, expireDelegationTokenResponse } from './messages/expire-delegation-token.ts'
+import { describeDelegationTokenRequest, describeDelegationTokenResponse } from './messages/describe-delegation-token.ts'
+import { describeClientQuotasRequest, describeClientQuotasResponse } from './messages/describe-client-quotas.ts'
+import { alterClientQuotasRequest, alterClientQuotasResponse } from './messages/alter-client-quotas.ts'
+import { describeUserScramCredentialsRequest, describeUserScramCredentialsResponse } from './messages/describe-user-scram-credentials.ts'
+import { alterUserScramCredentialsRequest, alterUserScramCredentialsResponse } from './messages/alter-user-scram-credentials.ts'
 import type { Schema } from './schema.ts'
 
 /** Which kind of listener serves an API. */
@@ -101,6 +114,7 @@ export const apis = {
   syncGroup: api(14, 'SyncGroup', syncGroupRequest, syncGroupResponse, ['broker'], 0, 5),
   describeGroups: api(15, 'DescribeGroups', describeGroupsRequest, describeGroupsResponse, ['broker'], 0, 6),
   listGroups: api(16, 'ListGroups', listGroupsRequest, listGroupsResponse, ['broker'], 0, 5),
+  saslHandshake: api(17, 'SaslHandshake', saslHandshakeRequest, saslHandshakeResponse, ['broker', 'controller'], 0, 1),
   apiVersions: api(18, 'ApiVersions', apiVersionsRequest, apiVersionsResponse, ['broker', 'controller'], 0, 4),
   createTopics: api(19, 'CreateTopics', createTopicsRequest, createTopicsResponse, ['broker', 'controller'], 2, 7),
   deleteTopics: api(20, 'DeleteTopics', deleteTopicsRequest, deleteTopicsResponse, ['broker', 'controller'], 1, 6),
@@ -112,11 +126,51 @@ export const apis = {
   endTxn: api(26, 'EndTxn', endTxnRequest, endTxnResponse, ['broker'], 0, 5),
   writeTxnMarkers: api(27, 'WriteTxnMarkers', writeTxnMarkersRequest, writeTxnMarkersResponse, ['broker'], 1, 2),
   txnOffsetCommit: api(28, 'TxnOffsetCommit', txnOffsetCommitRequest, txnOffsetCommitResponse, ['broker'], 0, 5),
+  describeAcls: api(29, 'DescribeAcls', describeAclsRequest, describeAclsResponse, ['broker', 'controller'], 1, 3),
+  createAcls: api(30, 'CreateAcls', createAclsRequest, createAclsResponse, ['broker', 'controller'], 1, 3),
+  deleteAcls: api(31, 'DeleteAcls', deleteAclsRequest, deleteAclsResponse, ['broker', 'controller'], 1, 3),
   describeConfigs: api(32, 'DescribeConfigs', describeConfigsRequest, describeConfigsResponse, ['broker', 'controller'], 1, 4),
   alterConfigs: api(33, 'AlterConfigs', alterConfigsRequest, alterConfigsResponse, ['broker', 'controller'], 0, 2),
   alterReplicaLogDirs: api(34, 'AlterReplicaLogDirs', alterReplicaLogDirsRequest, alterReplicaLogDirsResponse, ['broker'], 1, 2),
   describeLogDirs: api(35, 'DescribeLogDirs', describeLogDirsRequest, describeLogDirsResponse, ['broker'], 1, 5),
+  saslAuthenticate: api(36, 'SaslAuthenticate', saslAuthenticateRequest, saslAuthenticateResponse, ['broker', 'controller'], 0, 2),
   createPartitions: api(37, 'CreatePartitions', createPartitionsRequest, createPartitionsResponse, ['broker', 'controller'], 0, 3),
+  createDelegationToken: api(
+    38,
+    'CreateDelegationToken',
+    createDelegationTokenRequest,
+    createDelegationTokenResponse,
+    ['broker', 'controller'],
+    1,
+    3,
+  ),
+  renewDelegationToken: api(
+    39,
+    'RenewDelegationToken',
+    renewDelegationTokenRequest,
+    renewDelegationTokenResponse,
+    ['broker', 'controller'],
+    1,
+    2,
+  ),
+  expireDelegationToken: api(
+    40,
+    'ExpireDelegationToken',
+    expireDelegationTokenRequest,
+    expireDelegationTokenResponse,
+    ['broker', 'controller'],
+    1,
+    2,
+  ),
+  describeDelegationToken: api(
+    41,
+    'DescribeDelegationToken',
+    describeDelegationTokenRequest,
+    describeDelegationTokenResponse,
+    ['broker', 'controller'],
+    1,
+    3,
+  ),
   deleteGroups: api(42, 'DeleteGroups', deleteGroupsRequest, deleteGroupsResponse, ['broker'], 0, 2),
   electLeaders: api(43, 'ElectLeaders', electLeadersRequest, electLeadersResponse, ['broker', 'controller'], 0, 2),
   incrementalAlterConfigs: api(
@@ -147,6 +201,26 @@ export const apis = {
     0,
   ),
   offsetDelete: api(47, 'OffsetDelete', offsetDeleteRequest, offsetDeleteResponse, ['broker'], 0, 0),
+  describeClientQuotas: api(48, 'DescribeClientQuotas', describeClientQuotasRequest, describeClientQuotasResponse, ['broker'], 0, 1),
+  alterClientQuotas: api(49, 'AlterClientQuotas', alterClientQuotasRequest, alterClientQuotasResponse, ['broker', 'controller'], 0, 1),
+  describeUserScramCredentials: api(
+    50,
+    'DescribeUserScramCredentials',
+    describeUserScramCredentialsRequest,
+    describeUserScramCredentialsResponse,
+    ['broker', 'controller'],
+    0,
+    0,
+  ),
+  alterUserScramCredentials: api(
+    51,
+    'AlterUserScramCredentials',
+    alterUserScramCredentialsRequest,
+    alterUserScramCredentialsResponse,
+    ['broker', 'controller'],
+    0,
+    0,
+  ),
   vote: api(52, 'Vote', voteRequest, voteResponse, ['controller'], 0, 2),
   beginQuorumEpoch: api(53, 'BeginQuorumEpoch', beginQuorumEpochRequest, beginQuorumEpochResponse, ['controller'], 0, 1),
   endQuorumEpoch: api(54, 'EndQuorumEpoch', endQuorumEpochRequest, endQuorumEpochResponse, ['controller'], 0, 1),

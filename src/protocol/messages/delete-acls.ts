@@ -1,0 +1,46 @@
+import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+
+export const deleteAclsRequest = message(
+  'DeleteAclsRequest',
+  31,
+  { versions: '1-3', flexible: '2+' },
+  {
+    filters: structs('0+', {
+      resourceTypeFilter: int8('0+'),
+      resourceNameFilter: string('0+', { nullable: '0+' }),
+      patternTypeFilter: int8('1+', { default: 3 }),
+      principalFilter: string('0+', { nullable: '0+' }),
+      hostFilter: string('0+', { nullable: '0+' }),
+      operation: int8('0+'),
+      permissionType: int8('0+'),
+    }),
+  },
+)
+export type DeleteAclsRequest = Message<typeof deleteAclsRequest>
+export type DeleteAclsRequestDraft = Draft<typeof deleteAclsRequest>
+
+export const deleteAclsResponse = message(
+  'DeleteAclsResponse',
+  31,
+  { versions: '1-3', flexible: '2+' },
+  {
+    throttleTimeMs: int32('0+'),
+    filterResults: structs('0+', {
+      errorCode: int16('0+'),
+      errorMessage: string('0+', { nullable: '0+' }),
+      matchingAcls: structs('0+', {
+        errorCode: int16('0+'),
+        errorMessage: string('0+', { nullable: '0+' }),
+        resourceType: int8('0+'),
+        resourceName: string('0+'),
+        patternType: int8('1+', { default: 3 }),
+        principal: string('0+'),
+        host: string('0+'),
+        operation: int8('0+'),
+        permissionType: int8('0+'),
+      }),
+    }),
+  },
+)
+export type DeleteAclsResponse = Message<typeof deleteAclsResponse>
+export type DeleteAclsResponseDraft = Draft<typeof deleteAclsResponse>

@@ -1,0 +1,42 @@
+import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+
+export const describeAclsRequest = message(
+  'DescribeAclsRequest',
+  29,
+  { versions: '1-3', flexible: '2+' },
+  {
+    resourceTypeFilter: int8('0+'),
+    resourceNameFilter: string('0+', { nullable: '0+' }),
+    patternTypeFilter: int8('1+', { default: 3 }),
+    principalFilter: string('0+', { nullable: '0+' }),
+    hostFilter: string('0+', { nullable: '0+' }),
+    operation: int8('0+'),
+    permissionType: int8('0+'),
+  },
+)
+export type DescribeAclsRequest = Message<typeof describeAclsRequest>
+export type DescribeAclsRequestDraft = Draft<typeof describeAclsRequest>
+
+export const describeAclsResponse = message(
+  'DescribeAclsResponse',
+  29,
+  { versions: '1-3', flexible: '2+' },
+  {
+    throttleTimeMs: int32('0+'),
+    errorCode: int16('0+'),
+    errorMessage: string('0+', { nullable: '0+' }),
+    resources: structs('0+', {
+      resourceType: int8('0+'),
+      resourceName: string('0+'),
+      patternType: int8('1+', { default: 3 }),
+      acls: structs('0+', {
+        principal: string('0+'),
+        host: string('0+'),
+        operation: int8('0+'),
+        permissionType: int8('0+'),
+      }),
+    }),
+  },
+)
+export type DescribeAclsResponse = Message<typeof describeAclsResponse>
+export type DescribeAclsResponseDraft = Draft<typeof describeAclsResponse>
