@@ -20,6 +20,7 @@ const DIRECTORIES = {
   zookeeper: { layer: 1, ioClass: 'ported', mayImport: ['protocol'] },
   metadata: { layer: 2, ioClass: 'pure' },
   replication: { layer: 2, ioClass: 'pure' },
+  security: { layer: 2, ioClass: 'pure', mayImport: ['metadata'] },
   controller: { layer: 3, ioClass: 'pure' },
   znodes: { layer: 3, ioClass: 'pure' },
   groups: { layer: 3, ioClass: 'pure' },
@@ -61,6 +62,7 @@ const PORTS = new Set(['base/ports.ts', 'base/simulated-process.ts', 'base/time-
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),
+  security: new Set(['node:crypto']),
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }
 

@@ -95,7 +95,10 @@ export interface UnknownTag {
 export type StructOf<F extends Fields> = { readonly [K in keyof F]: F[K] extends Field<infer T, infer _In, infer _O> ? T : never } & {
   readonly unknownTags?: readonly UnknownTag[]
 }
-type OptionalKeys<F extends Fields> = { [K in keyof F]: F[K] extends { readonly typeOptional?: true } ? K : never }[keyof F]
+/** A handler omits `throttleTimeMs`, because the request pipeline sets it. */
+type OptionalKeys<F extends Fields> = {
+  [K in keyof F]: K extends 'throttleTimeMs' ? K : F[K] extends { readonly typeOptional?: true } ? K : never
+}[keyof F]
 type InputOf<F extends Fields> = {
   readonly [K in Exclude<keyof F, OptionalKeys<F>>]: F[K] extends Field<infer _T, infer In, infer _O> ? In : never
 } & {

@@ -5,9 +5,11 @@ import { type Api, apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readResponse, writeRequest } from '../protocol/frames.ts'
 import type { Draft, Schema } from '../protocol/schema.ts'
+import { anonymous, encodePrincipal } from '../security/principal.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 
 const timeoutMs = 5_000
+const requestPrincipal = encodePrincipal(anonymous)
 
 async function cluster(seed: number) {
   const world = new ClusterWorld(3, seed)
@@ -23,12 +25,7 @@ function envelopes(world: ClusterWorld, node: NodeId) {
   return async <Req extends Schema>(api: Api<Req>, version: number, body: Draft<Req>) => {
     const requestData = Buffer.concat(writeRequest(api, version, 77, 'a client', body)).subarray(frameSizeBytes)
     return world.run(
-      peer.request(
-        apis.envelope,
-        0,
-        { requestData, requestPrincipal: null, clientHostAddress: Buffer.from([127, 0, 0, 1]) },
-        { timeoutMs },
-      ),
+      peer.request(apis.envelope, 0, { requestData, requestPrincipal, clientHostAddress: Buffer.from([127, 0, 0, 1]) }, { timeoutMs }),
     )
   }
 }
@@ -62,7 +59,7 @@ test('an Envelope with a request that is not forwardable is rejected with INVALI
   assert.equal((await send(apis.brokerHeartbeat, 1, heartbeat)).errorCode, ErrorCode.INVALID_REQUEST)
   assert.equal((await send(apis.alterPartition, 3, { brokerId: 1, topics: [] })).errorCode, ErrorCode.INVALID_REQUEST)
   assert.equal((await send(apis.metadata, 12, { topics: null })).errorCode, ErrorCode.INVALID_REQUEST)
-  const nested = { requestData: Buffer.alloc(0), requestPrincipal: null, clientHostAddress: Buffer.alloc(4) }
+  const nested = { requestData: Buffer.alloc(0), requestPrincipal, clientHostAddress: Buffer.alloc(4) }
   assert.equal((await send(apis.envelope, 0, nested)).errorCode, ErrorCode.INVALID_REQUEST)
 })
 
@@ -72,17 +69,31 @@ test('an Envelope with an unknown API version is rejected with UNSUPPORTED_VERSI
   const request = Buffer.concat(writeRequest(apis.createTopics, 7, 77, 'a client', topic('t'))).subarray(frameSizeBytes)
   request.writeInt16BE(99, 2)
   const peer = world.controllerPeer(active)
-  const body = { requestData: request, requestPrincipal: null, clientHostAddress: Buffer.alloc(4) }
+  const body = { requestData: request, requestPrincipal, clientHostAddress: Buffer.alloc(4) }
   const response = await world.run(peer.request(apis.envelope, 0, body, { timeoutMs }))
   assert.equal(response.errorCode, ErrorCode.UNSUPPORTED_VERSION)
   assert.equal((await send(apis.createTopics, 7, topic('t'))).errorCode, ErrorCode.NONE)
+})
+
+test('an Envelope with an invalid principal or address is rejected and changes nothing', async () => {
+  const { world, active } = await cluster(4)
+  const requestData = Buffer.concat(writeRequest(apis.createTopics, 7, 77, 'a client', topic('t'))).subarray(frameSizeBytes)
+  const errorOf = async (principal: Buffer | null, clientHostAddress: Buffer) => {
+    const body = { requestData, requestPrincipal: principal, clientHostAddress }
+    return (await world.run(world.controllerPeer(active).request(apis.envelope, 0, body, { timeoutMs }))).errorCode
+  }
+  const unknownVersion = Buffer.concat([Buffer.from([0, 1]), requestPrincipal.subarray(2)])
+  for (const principal of [null, Buffer.alloc(0), requestPrincipal.subarray(0, 6), unknownVersion])
+    assert.equal(await errorOf(principal, Buffer.alloc(4)), ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE)
+  assert.equal(await errorOf(requestPrincipal, Buffer.alloc(5)), ErrorCode.INVALID_REQUEST)
+  assert.equal(world.image().topics.byName('t'), undefined)
 })
 
 test('a malformed request in an Envelope closes the connection, and the controller keeps running', async () => {
   const { world, active } = await cluster(5)
   const peer = world.controllerPeer(active)
   for (const requestData of [Buffer.alloc(3), Buffer.concat([Buffer.from([0, 19, 0, 7, 0, 0, 0, 1]), Buffer.alloc(2, 0xff)])]) {
-    const body = { requestData, requestPrincipal: null, clientHostAddress: Buffer.alloc(4) }
+    const body = { requestData, requestPrincipal, clientHostAddress: Buffer.alloc(4) }
     await assert.rejects(world.run(peer.request(apis.envelope, 0, body, { timeoutMs })), { name: 'PeerError' })
   }
   assert.equal((await envelopes(world, active)(apis.createTopics, 7, topic('t'))).errorCode, ErrorCode.NONE)

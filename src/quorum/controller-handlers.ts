@@ -8,7 +8,9 @@ import { apiByKey, apis } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
+import { addressText } from '../protocol/inet-address.ts'
 import { within } from '../protocol/schema.ts'
+import { decodePrincipal } from '../security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../server/api-versions.ts'
 import { describeConfigsHandler } from '../server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../server/handlers.ts'
@@ -128,6 +130,10 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
   return async (request, context) => {
     const epoch = deps.activeEpoch()
     if (epoch === null) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
+    const principal = decodePrincipal(request.requestPrincipal)
+    if (principal === null) return { responseData: null, errorCode: ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE }
+    const clientHost = addressText(request.clientHostAddress)
+    if (clientHost === null) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
     const { header, body } = readRequestHeader(request.requestData, (key) => apiByKey.get(key))
     const served = table().get(header.requestApiKey)
     if (served === undefined || !forwardable.has(header.requestApiKey)) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
@@ -135,6 +141,8 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
       return { responseData: null, errorCode: ErrorCode.UNSUPPORTED_VERSION }
     const frame = await served.serve(body, {
       ...context,
+      principal,
+      clientHost,
       apiKey: header.requestApiKey,
       apiVersion: header.requestApiVersion,
       correlationId: header.correlationId,

@@ -7,11 +7,14 @@ import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
+import { canonicalAddress } from '../protocol/inet-address.ts'
 import { MalformedError } from '../protocol/reader.ts'
+import { anonymous, type Principal } from '../security/principal.ts'
 import type { Admission } from './admission.ts'
 import { dispatch, UnsupportedRequestError } from './dispatch.ts'
 import type { ResponseMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
+import type { ListenerSecurity } from './listener-security.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { type InFlightRequest, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
@@ -23,6 +26,7 @@ export interface ConnectionHost {
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
   readonly admission: Admission
+  readonly security: ListenerSecurity
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
   readonly timeBudget: TimeBudget
@@ -59,10 +63,12 @@ const emptyResponse: readonly Buffer[] = []
 export class ServerConnection implements ConnectionContext {
   readonly id: number
   readonly clientHost: string
+  readonly canonicalHost: string
   readonly clientPort: number
   readonly localPort: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
+  principal: Principal
   softwareName = ''
   softwareVersion = ''
   private readonly host: ConnectionHost
@@ -96,6 +102,8 @@ export class ServerConnection implements ConnectionContext {
     this.connection = connection
     this.id = id
     this.clientHost = connection.remoteHost
+    this.canonicalHost = canonicalAddress(connection.remoteHost)
+    this.principal = host.security.initialPrincipal?.(connection) ?? anonymous
     this.clientPort = connection.remotePort
     this.localPort = connection.localPort
     this.listenerName = host.listenerName

@@ -29,7 +29,17 @@ export function dispatch(
     throw new UnsupportedRequestError(`API ${apiKey} is not supported on a ${connection.listenerKind} listener`)
   }
   if (apiVersion < served.api.versionMin || apiVersion > served.api.versionMax) return unsupportedVersion(served, header)
-  return served.serve(body, { connection, apiKey, apiVersion, correlationId, clientId: header.clientId ?? '', receivedAt })
+  const { principal, canonicalHost: clientHost } = connection
+  return served.serve(body, {
+    connection,
+    principal,
+    clientHost,
+    apiKey,
+    apiVersion,
+    correlationId,
+    clientId: header.clientId ?? '',
+    receivedAt,
+  })
 }
 
 /** For an ApiVersions request of a newer version, skips the body and responds in version 0 with the supported range (KIP-511). */

@@ -4,6 +4,7 @@ import { codec } from '../protocol/codec.ts'
 import { writeResponse } from '../protocol/frames.ts'
 import type { Reader } from '../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
+import type { Principal } from '../security/principal.ts'
 import type { Millis } from '../base/units.ts'
 
 /** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
@@ -19,7 +20,12 @@ export interface ConnectionContext {
   readonly id: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
+  /** As the socket reports it. */
   readonly clientHost: string
+  /** `clientHost` in Java's notation; see `canonicalAddress`. */
+  readonly canonicalHost: string
+  /** The peer's principal. For a forwarded request the peer is a broker, so handlers use the request's principal. */
+  readonly principal: Principal
   readonly clientPort: number
   readonly localPort: number
   /** From the connection's ApiVersions request (KIP-511); empty before it. */
@@ -43,6 +49,10 @@ export interface ConnectionContext {
 
 export interface RequestContext {
   readonly connection: ConnectionContext
+  /** The client's principal, also when a broker forwarded the request. */
+  readonly principal: Principal
+  /** The client's address in Java's notation, also when a broker forwarded the request. */
+  readonly clientHost: string
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number

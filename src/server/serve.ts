@@ -7,6 +7,7 @@ import { Admission } from './admission.ts'
 import { type ConnectionHost, ServerConnection } from './connection.ts'
 import type { HandlerTable } from './handlers.ts'
 import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limits.ts'
+import type { ListenerSecurity } from './listener-security.ts'
 import { MemoryBudget } from './memory-budget.ts'
 import { RequestMetrics } from './request-metrics.ts'
 import { TimeBudget } from './time-budget.ts'
@@ -21,6 +22,7 @@ export interface ServeOptions {
   readonly listenerKind: ListenerKind
   /** Other brokers connect here. They always do on a controller listener. */
   readonly isInterBroker?: boolean
+  readonly security?: ListenerSecurity
   readonly limits?: Partial<ServerLimits>
   /** For limits that can change while the listener is open; called for each new connection. Defaults to `limits`. */
   readonly connectionLimits?: () => ConnectionLimits
@@ -63,6 +65,7 @@ class ListeningServer implements Server, ConnectionHost {
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
   readonly admission: Admission
+  readonly security: ListenerSecurity
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
   readonly timeBudget: TimeBudget
@@ -91,6 +94,7 @@ class ListeningServer implements Server, ConnectionHost {
       limits: options.connectionLimits ?? (() => this.limits),
       onRefused: () => void (this.metrics.connectionsRefused += 1),
     })
+    this.security = options.security ?? {}
     this.handlers = handlers
     this.memory = options.memory ?? new MemoryBudget()
     this.timeBudget = new TimeBudget(ports.clock, this.limits.iterationMsMax)

@@ -4,14 +4,14 @@ import { codec } from '../../protocol/codec.ts'
 import { committedOffsetOf } from '../../protocol/envelope-offset.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { readResponse, requestHeaderVersion } from '../../protocol/frames.ts'
-import { defaultPrincipalData } from '../../protocol/messages/default-principal-data.ts'
+import { addressBytes } from '../../protocol/inet-address.ts'
 import { requestHeader } from '../../protocol/messages/header.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { encodePrincipal } from '../../security/principal.ts'
 import type { RequestContext } from '../../server/handlers.ts'
 import { NoControllerError } from '../metadata/controller-channel.ts'
-import { addressBytes } from './address-bytes.ts'
 import type { BrokerContext } from './context.ts'
 
 /**
@@ -26,17 +26,6 @@ export type Forwarded<Res> = { readonly response: Res } | { readonly error: Erro
 export const metadataWaitMsMax: Millis = 5_000
 /** Share of a request's own `timeoutMs` after which the wait ends, so that the response arrives before the client gives up. */
 const requestTimeoutShare = 0.8
-
-const principalVersion = 0
-/** The principal of an unauthenticated connection (KafkaPrincipal.ANONYMOUS). */
-const anonymous = principalBytes('User', 'ANONYMOUS')
-
-function principalBytes(type: string, name: string): Buffer {
-  const writer = new Writer()
-  writer.int16(principalVersion)
-  codec(defaultPrincipalData, principalVersion).write(writer, { type, name, tokenAuthenticated: false })
-  return writer.toBuffer()
-}
 
 /**
  * Returns REQUEST_TIMED_OUT if no controller responds within `request.timeout.ms`, and UNKNOWN_SERVER_ERROR if it rejects the envelope.
@@ -53,8 +42,8 @@ export async function forward<Req extends Schema, Res extends Schema>(
   const clientDeadline = broker.clock.mono() + timeoutOf(body) * requestTimeoutShare
   const envelope = {
     requestData: requestBytes(api, version, body, context),
-    requestPrincipal: anonymous,
-    clientHostAddress: addressBytes(context.connection.clientHost),
+    requestPrincipal: encodePrincipal(context.principal),
+    clientHostAddress: addressBytes(context.clientHost),
   }
   try {
     const options = { timeoutMs: broker.config.requestTimeoutMs, errorOf: (response: { readonly errorCode: number }) => response.errorCode }

@@ -10,6 +10,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { readRequestHeader, writeResponse } from '../../protocol/frames.ts'
 import { envelopeRequest } from '../../protocol/messages/envelope.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import { anonymous } from '../../security/principal.ts'
 import type { RequestContext } from '../../server/handlers.ts'
 import { NoControllerError } from '../../broker/metadata/controller-channel.ts'
 import type { BrokerContext, ServedPartition } from '../../broker/api/context.ts'
@@ -232,6 +233,8 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       listenerName,
       listenerKind: 'broker',
       clientHost: '::ffff:10.1.2.3',
+      canonicalHost: '10.1.2.3',
+      principal: anonymous,
       clientPort: 4000,
       localPort: 9092,
       softwareName: '',
@@ -243,6 +246,8 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       holdRequests: () => () => undefined,
       exemptFromBudget: () => undefined,
     },
+    principal: anonymous,
+    clientHost: '10.1.2.3',
     apiKey: 0,
     apiVersion,
     correlationId: 77,

@@ -1,8 +1,6 @@
 import type { ApiCommandOf, GroupApi, GroupRequest } from '../../../groups/commands.ts'
+import { canonicalAddress } from '../../../protocol/inet-address.ts'
 import type { RequestContext } from '../../../server/handlers.ts'
-import { addressBytes } from '../address-bytes.ts'
-
-const ipv4Bytes = 4
 
 /** Wraps a request in a command for the group coordinator. */
 export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {
@@ -12,10 +10,7 @@ export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K
 
 /** Formats an address like Java's InetAddress without a host name: `/10.0.0.1`, or `/` and all eight hexadecimal groups. */
 export function clientHostOf(address: string): string {
-  const bytes = addressBytes(address)
-  if (bytes.length === ipv4Bytes) return `/${bytes.join('.')}`
-  const groups = Array.from({ length: bytes.length / 2 }, (_, i) => bytes.readUInt16BE(i * 2).toString(16))
-  return `/${groups.join(':')}`
+  return `/${canonicalAddress(address)}`
 }
 
 /** GroupCoordinatorService.isGroupIdNotEmpty. The empty group id is valid only for offsets, for old clients that do not use groups. */

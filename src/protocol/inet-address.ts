@@ -30,3 +30,16 @@ function groups(text: string): readonly number[] {
     return [(a << 8) | b, (c << 8) | d]
   })
 }
+
+/** Formats 4 or 16 bytes as Java's InetAddress.getHostAddress does, which never abbreviates. Null for any other length. */
+export function addressText(bytes: Buffer): string | null {
+  if (bytes.length === ipv4Bytes) return bytes.join('.')
+  if (bytes.length !== ipv6Bytes) return null
+  const all = Array.from({ length: ipv6Groups }, (_, i) => bytes.readUInt16BE(i * 2).toString(16)).join(':')
+  return all.startsWith('0:0:0:0:0:ffff:') ? bytes.subarray(ipv6Bytes - ipv4Bytes).join('.') : all
+}
+
+/** The form in which Kafka compares an address with the host of an ACL: `10.1.2.3` or `0:0:0:0:0:0:0:1`. */
+export function canonicalAddress(address: string): string {
+  return addressText(addressBytes(address)) ?? address
+}
