@@ -1,5 +1,6 @@
 import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
+import type { TlsSettings } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -169,12 +170,27 @@ export interface File {
   close(): void
 }
 
-export interface Network {
-  /** Resolves when connected; rejects with NetworkError. */
-  dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection>
-  /** Rejects with NetworkError (`EADDRINUSE`, `EADDRNOTAVAIL`, `EACCES`). */
-  listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener>
+export interface DialOptions {
+  /** Includes the TLS handshake. */
+  readonly timeoutMs: Millis
+  readonly tls?: TlsSettings | undefined
 }
+
+export interface ListenOptions {
+  readonly tls?: TlsSettings | undefined
+}
+
+export interface Network {
+  /** Resolves when connected. Rejects with NetworkError, whose code is `tlsFailedCode` if the TLS handshake fails. */
+  dial(host: string, port: number, options: DialOptions): Promise<Connection>
+  /**
+   * Rejects with NetworkError (`EADDRINUSE`, `EADDRNOTAVAIL`, `EACCES`) or TlsSettingError. A TLS connection is passed to `onConnection`
+   * before its handshake, so that connection limits apply to handshakes.
+   */
+  listen(host: string, port: number, onConnection: (connection: Connection) => void, options?: ListenOptions): Promise<Listener>
+}
+
+export const tlsFailedCode = 'ETLS'
 
 /** `code` is the system error code. ECONNREFUSED proves that nothing listens at the address; ETIMEDOUT proves nothing. */
 export class NetworkError extends Error {
@@ -198,6 +214,13 @@ export interface ConnectionEvents {
   readonly onData: (bytes: BorrowedBytes) => void
   /** Offers a buffer for the next read, valid until the next `onData`; null for no preference. A connection need not call it. */
   nextReadBuffer?(): Buffer | null
+  /**
+   * Called before the first `onData` of an accepted TLS connection. `peerSubject` is the RFC 2253 name of the verified client certificate,
+   * or null if the client has none.
+   */
+  onHandshake?(peerSubject: string | null): void
+  /** Called before `onClose` of an accepted TLS connection, unless the peer left without sending anything. */
+  onHandshakeFailed?(cause: string): void
   /** Called after `write` has returned false, once the pending bytes have been sent. */
   onDrain(): void
   /** Called exactly once, as the last event. `code` is null for a graceful close. */

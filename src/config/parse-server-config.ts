@@ -7,6 +7,7 @@ import { buildServerConfig } from './build-server-config.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
 import { unusedKeyWarning, warnAboutSettings } from './setting-warnings.ts'
+import { checkTls } from './tls-configs.ts'
 import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
@@ -39,6 +40,7 @@ function parseLiterally(entries: readonly PropertyEntry[]): ParsedServerConfig {
   const nodeId = readNodeId(values, report)
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
+  for (const listener of addresses.listeners) checkTls(staticConfig, listener, true, report)
   warnAboutSettings(values, addresses, warn)
   if (!lines.has('log.dirs') && !lines.has('log.dir')) {
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)

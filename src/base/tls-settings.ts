@@ -1,0 +1,53 @@
+/** A value with the name of the configuration key that it comes from, for error messages. */
+export interface Setting<T> {
+  readonly name: string
+  readonly value: T
+}
+
+export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
+
+export type ClientAuth = 'none' | 'requested' | 'required'
+
+export type StoreType = 'JKS' | 'PKCS12' | 'PEM'
+
+export interface StoreFile {
+  readonly kind: 'file'
+  readonly type: Setting<StoreType>
+  readonly location: Setting<string>
+  readonly password: Setting<string | null>
+}
+
+/** PEM text in the configuration itself. */
+export interface InlineStore {
+  readonly kind: 'inline'
+  readonly certificates: Setting<string>
+  /** Null in a trust store. */
+  readonly key: Setting<string> | null
+}
+
+/** The `ssl.*` settings of a listener or a client. They are plain data, so they can be sent to another thread. */
+export interface TlsSettings {
+  /** The subject of log lines, such as `listener INTERNAL`. */
+  readonly owner: string
+  /** Null: present no certificate. */
+  readonly keystore: StoreFile | InlineStore | null
+  /** If null, the key is decrypted with the password of the key store. */
+  readonly keyPassword: Setting<string | null>
+  /** Null: trust the CA certificates of Node.js. */
+  readonly truststore: StoreFile | InlineStore | null
+  readonly protocols: readonly TlsProtocol[]
+  /** Java's names. Empty selects the defaults. */
+  readonly cipherSuites: Setting<readonly string[]>
+  /** For accepted connections. */
+  readonly clientAuth: ClientAuth
+  /** For outgoing connections: the server's certificate must match the host that was dialled. */
+  readonly checksHostName: boolean
+}
+
+/** The TLS settings cannot be used. The message starts with the name of the setting at fault, and contains no secret. */
+export class TlsSettingError extends Error {
+  override readonly name = 'TlsSettingError'
+  constructor(setting: { readonly name: string }, problem: string) {
+    super(`${setting.name}: ${problem}`)
+  }
+}
